@@ -137,57 +137,62 @@ impl Cause {
         match self {
             Cause::CountedVotes => hints::COUNTED_VOTES,
             Cause::StillLeads => {
-                "what a leader does when it learns of a newer term (5.1): it becomes a follower; and a task that \
-                 builds a request checks under the same lock that the server still leads the term that it sends"
+                "what a leader does when it learns of a newer term (5.1): it must become a \
+                 follower. A task that builds a request must check, under the same lock, that the \
+                 server is still leader in the request's term"
             }
             Cause::OneVote => {
-                "when a vote is granted, and when votedFor is cleared (5.2): only when the term increases, not when a \
-                 candidate or leader steps down within its term"
+                "when a vote is granted, and when votedFor is cleared (5.2): clear it only when \
+                 the term increases, not when a candidate or leader steps down within its term"
             }
             Cause::OwnVote => {
                 "how an election begins (5.2): the server increments currentTerm, votes for itself and builds its \
                  requests, in one step under its lock"
             }
             Cause::NewTermNewVote => {
-                "what a server does when it enters a newer term (5.2): it clears votedFor"
+                "what a server does when it enters a newer term (5.2): it must clear votedFor"
             }
             Cause::UpToDate => {
-                "how a voter compares logs (5.4.1): the later term of the last entry wins; only if these are equal, \
-                 the higher index, which from 3D on counts the entries in a snapshot"
+                "how a voter compares logs (5.4.1): the log whose last entry has the later term \
+                 wins. Only if the terms are equal does the higher last index win (from 3D on, \
+                 including entries in the snapshot)"
             }
             Cause::TermGoesBack => {
                 "every place that assigns currentTerm (5.1): a term from a request or a reply is adopted only if it \
                  is higher, and every reply carries currentTerm"
             }
             Cause::NewerTerm => {
-                "what a server does with a newer term in any request or reply (5.1; Figure 2, All Servers): it \
-                 updates currentTerm and becomes a follower, even if it rejects the request"
+                "what a server does with a newer term in any request or reply (5.1; Figure 2, All \
+                 Servers): it must update currentTerm and become a follower, even if it rejects \
+                 the request"
             }
             Cause::ReplyTerm => {
-                "the term in a reply (Figure 2): it is currentTerm after a newer term was adopted, also when the \
-                 request is rejected"
+                "the term in a reply (Figure 2): send currentTerm after adopting any newer term, \
+                 even when rejecting the request"
             }
             Cause::OlderTerm => {
-                "what a server does with a request of an older term (5.1): it rejects it, and changes nothing"
+                "what a server does with a request from an older term (5.1): it must reject the \
+                 request and change nothing"
             }
             Cause::CandidateYields => {
-                "what a candidate does with a request from the leader of its term (5.2): it becomes a follower"
+                "what a candidate does with a request from the leader of its term (5.2): it must \
+                 become a follower"
             }
             Cause::TermSaved => {
-                "that currentTerm is saved whenever it changes, before any reply or request leaves, and restored at \
-                 start (Figure 2)"
+                "that currentTerm is saved whenever it changes, before any reply or request is \
+                 sent, and is restored on startup (Figure 2)"
             }
             Cause::VoteSaved => {
-                "that votedFor is saved whenever it changes, even if the term does not, before the reply or request \
-                 leaves; and that it is restored at start (Figure 2)"
+                "that votedFor is saved whenever it changes (even within a term), before the reply \
+                 or request is sent, and is restored on startup (Figure 2)"
             }
             Cause::LogSaved => {
-                "that the log is saved whenever it changes, in start() and before AppendEntries is answered, and that \
-                 it is restored at start (Figure 2)"
+                "that the log is saved whenever it changes, in start() and before replying to \
+                 AppendEntries, and is restored on startup (Figure 2)"
             }
             Cause::SnapshotSaved => {
-                "how a snapshot is saved (7): in one save with the shortened log, before InstallSnapshot is answered; \
-                 and later saves must keep it"
+                "how a snapshot is saved (7): write it and the trimmed log in a single save, \
+                 before replying to InstallSnapshot. Later saves must keep the snapshot"
             }
             Cause::SnapshotRestored => {
                 "that a snapshot is saved with its last index and last term, and that a restart restores both (7)"
@@ -215,88 +220,93 @@ impl Cause {
                  conflicts. A late or repeated request must not truncate the log"
             }
             Cause::Stores => {
-                "what a follower does with the entries that it accepts (Figure 2, AppendEntries rules 3 and 4): it \
-                 replaces those that conflict, appends the new ones, and deletes nothing else, even if the request is \
-                 late"
+                "what a follower does with the entries that it accepts (Figure 2, AppendEntries \
+                 rules 3 and 4): replace conflicting entries, append new ones, and delete nothing \
+                 else, even if the request is late"
             }
             Cause::Previous => {
                 "the consistency check of AppendEntries (5.3): every request, even one without entries, is rejected \
                  unless the log has an entry at prevLogIndex with prevLogTerm"
             }
             Cause::Rejects => {
-                "what a follower compares with prevLogIndex and prevLogTerm (5.3, 7): the entry at that index; from 3D \
-                 on, that can be the last one in its snapshot; index 0 always matches"
+                "what a follower compares with prevLogIndex and prevLogTerm (5.3, 7): the entry at \
+                 that index, which from 3D on can be the last entry in its snapshot. Index 0 \
+                 always matches"
             }
             Cause::BeforeSnapshot => {
-                "what a follower does if prevLogIndex is before the end of its snapshot (7): those entries are \
-                 committed and match. It skips them and stores the rest at their own indexes, or tells the leader to \
-                 continue after the snapshot"
+                "what a follower does if prevLogIndex is before the end of its snapshot (7): \
+                 entries in the snapshot are committed, so they match. Skip them and store the \
+                 rest at their own indexes, or tell the leader to continue after the snapshot"
             }
             Cause::Conflicts => {
                 "what a follower says when it rejects AppendEntries, and how the leader sets nextIndex from that \
                  (5.3): the next prevLogIndex must be lower than the rejected one"
             }
             Cause::PrevTerm => {
-                "how a leader looks up prevLogTerm (5.3, 7): it is the term of the entry at prevLogIndex; from 3D \
-                 on, for the last entry in its snapshot, lastIncludedTerm"
+                "how a leader looks up prevLogTerm (5.3, 7): use the term of the entry at \
+                 prevLogIndex, or (from 3D on) lastIncludedTerm if that is the last entry in the \
+                 snapshot"
             }
             Cause::AppendOnly => {
-                "what changes a leader's log (5.3): only start(). It steps down before it handles a request of \
-                 another leader"
+                "what changes a leader's log (5.3): only start() may. A leader must step down \
+                 before it handles another leader's request"
             }
             Cause::OnlyStart => {
-                "what appends new entries (5.3): only start(), one for each command, and only if the server leads; it \
-                 checks that and reads its term under the same lock"
+                "what appends new entries (5.3): only start() may, one entry per command, and only \
+                 on the leader. Check leadership and read the term under the same lock"
             }
             Cause::Majority => {
-                "what counts as a copy of that entry (5.3): it needs a majority, and a reply acknowledges only the \
-                 entries up to the end of its own request, in its own term, whether the follower or the leader \
-                 computes that index"
+                "what counts as a copy of that entry (5.3): committing needs a majority. A reply \
+                 counts only in its own term, and only up to the last index of its request, \
+                 whether the follower or the leader computes that index"
             }
             Cause::OutdatedReply => {
-                "what a leader does with a reply (5.1): it ignores one to a request that it sent in an earlier term"
+                "what a leader does with a reply (5.1): it must ignore replies to requests that it \
+                 sent in an earlier term"
             }
             Cause::OwnTerm => {
                 "which entries a leader commits by counting replicas (5.4.2, Figure 8): only those of its own term"
             }
             Cause::FollowerCommits => {
-                "how a follower advances commitIndex (Figure 2, AppendEntries rule 5): only after the consistency \
-                 check, to the minimum of leaderCommit and the last index of that request, not of its own log; and it \
-                 applies nothing beyond it"
+                "how a follower advances commitIndex (Figure 2, AppendEntries rule 5): only after \
+                 the consistency check, to the minimum of leaderCommit and the request's last \
+                 index (not the log's). Apply nothing beyond commitIndex"
             }
             Cause::CommitGoesBack => {
-                "every place that sets commitIndex (Figure 2): it never decreases, although requests can arrive \
-                 late"
+                "every place that sets commitIndex (Figure 2): it must never decrease, even if a \
+                 request arrives late"
             }
             Cause::CommitAfterRestart => {
-                "what commitIndex is after a restart (Figure 2): 0, or from 3D on the end of the snapshot; a saved \
-                 entry need not be committed"
+                "what commitIndex is after a restart (Figure 2): 0, or (from 3D on) the snapshot's \
+                 last index. A saved entry is not necessarily committed"
             }
             Cause::LeaderCommits => {
                 "when a leader commits (5.3, 5.4.2): as soon as a majority of all servers, including itself, has an \
                  entry of its own term"
             }
             Cause::LearnsCommit => {
-                "what a follower does with leaderCommit (Figure 2): it advances commitIndex, even if the request has \
-                 no entries, and applies the committed entries"
+                "what a follower does with leaderCommit (Figure 2): it must advance commitIndex \
+                 and apply the committed entries, even if the request has no entries"
             }
             Cause::InitialIndexes => {
                 "what a new leader initializes (Figure 2): nextIndex to its last index plus 1, and matchIndex to 0, \
                  after every election"
             }
             Cause::FollowerIndexes => {
-                "how a leader updates matchIndex (5.3): from prevLogIndex and the number of entries in the accepted \
-                 request, and only if that request is of its current term"
+                "how a leader updates matchIndex (5.3): use prevLogIndex plus the number of \
+                 entries in the accepted request, and only if that request was sent in the current \
+                 term"
             }
             Cause::TakesSnapshot => {
-                "what snapshot() does (7): unless it has a later one, it keeps the index and the term of the last \
-                 included entry and all entries after it, and saves them with the snapshot; every later access to the \
-                 log subtracts that index"
+                "what snapshot() does (7): unless a later snapshot exists, keep the last included \
+                 index and term and all later entries, and save them with the snapshot. From then \
+                 on, every log access must subtract that index"
             }
             Cause::Installs => {
-                "what InstallSnapshot does (Figure 13): it ignores a snapshot that ends at or before commitIndex; \
-                 otherwise it keeps the entries after a matching one or discards the log, advances commitIndex and \
-                 lastApplied, saves, and delivers the snapshot"
+                "what InstallSnapshot does (Figure 13): ignore a snapshot that ends at or before \
+                 commitIndex. Otherwise, discard the log (except what follows an entry matching \
+                 the snapshot's last), advance commitIndex and lastApplied, save, and deliver the \
+                 snapshot"
             }
             Cause::SnapshotOrder => hints::SNAPSHOT_ORDER,
             Cause::SnapshotLabel => {
@@ -304,17 +314,19 @@ impl Cause {
                  last entry that they include"
             }
             Cause::Applies => {
-                "the task that applies entries (Figure 2, All Servers): there is only one, and it sends each index once \
-                 and in order; it reads lastApplied again after it has released the lock"
+                "the task that applies entries (Figure 2, All Servers): a single task must send \
+                 each index once and in order, and must reread lastApplied whenever it has \
+                 released the lock"
             }
             Cause::ElectionTimer => {
-                "the election timer (5.2): it runs on every server but the leader, also after an election without a \
-                 result or after stepping down; only a request from the current leader, granting a vote, or a new \
-                 election resets it"
+                "the election timer (5.2): it must run on every server except the leader, even \
+                 after a failed election or after stepping down. Reset it only on a request from \
+                 the current leader, on granting a vote, or on a new election"
             }
             Cause::HeedsLeader => hints::HEEDS_LEADER,
             Cause::HeedsVote => {
-                "what resets the election timer (Figure 2, Followers): granting a vote does as well"
+                "what resets the election timer (Figure 2, Followers): granting a vote must also \
+                 reset it"
             }
             Cause::RandomTimeouts => {
                 "how election timeouts are chosen (5.2): at random for each election, from an interval much longer \
@@ -326,57 +338,62 @@ impl Cause {
                  timeout, and whether or not other calls have returned"
             }
             Cause::HangingCall => {
-                "what a leader does while a call has not returned: a call to an absent server can hang for seconds, \
-                 so send again after a timeout, without waiting for the reply"
+                "what a leader does while a call has not returned: a call to an unreachable server \
+                 can hang for seconds, so resend after a timeout instead of waiting for the reply"
             }
             Cause::InParallel => {
-                "how a candidate asks for votes (5.2): all servers in parallel, each in a task of its own, without \
-                 holding the lock"
+                "how a candidate asks for votes (5.2): ask all servers in parallel, each in a \
+                 separate task, without holding the lock"
             }
             Cause::SendsImmediately => {
-                "what start() triggers (5.3): a new entry is sent immediately, not when a timer expires"
+                "what start() triggers (5.3): a new entry should be sent immediately, not when a \
+                 timer expires"
             }
             Cause::Locks => labrecord::LOCKS_HINT,
             Cause::Reads => {
-                "when a get reads its value (8): when its own log entry is applied, after all earlier entries, even \
-                 those that arrived together with it; not from a leader's state without the log, and not from an \
-                 earlier answer"
+                "when a get reads its value (8): when its own log entry is applied, after all \
+                 earlier entries, even those in the same batch. Do not bypass the log to read the \
+                 leader's state, or reuse an earlier answer"
             }
             Cause::ClientIds => {
-                "how a clerk identifies a request (8): by a random id of its own, and a number that increases with \
-                 each operation but stays the same in a retry"
+                "how a clerk identifies a request (8): by a random per-clerk id and a sequence \
+                 number that increases with each operation but stays the same on a retry"
             }
             Cause::SlowAcknowledgements => {
-                "what delays the acknowledgements of a majority, once an entry has been sent"
+                "why a majority is slow to acknowledge an entry after it has been sent"
             }
             Cause::AppliesImmediately => {
-                "what happens when a majority has acknowledged an entry (5.3): it is committed and applied \
-                 immediately, not when a polling loop wakes up the next time"
+                "what happens when a majority has acknowledged an entry (5.3): commit and apply it \
+                 immediately, not the next time a polling loop wakes up"
             }
             Cause::BecomesLeader => {
                 "when a candidate becomes leader (5.2): as soon as it has votes from a majority of all servers, \
                  without waiting for other replies"
             }
             Cause::KeepsSending => {
-                "what a leader does until it steps down, and then (5.2): it sends heartbeats, whether or not its \
-                 calls return; as a follower, it starts its election timer"
+                "what a leader does before and after it steps down (5.2): as leader, it must send \
+                 heartbeats whether or not its calls return; as a follower, it must start its \
+                 election timer"
             }
             Cause::SendsSnapshot => {
-                "when a leader sends its snapshot (7): when it has discarded the next entry that the follower needs, \
-                 and again if that call gets no reply. Or check what keeps nextIndex from falling that far, such as \
-                 a matchIndex that was raised without a reply"
+                "when a leader sends its snapshot (7): when it has discarded the next entry that \
+                 the follower needs, and again if that call gets no reply. Or check why nextIndex \
+                 does not drop that far, such as a matchIndex that was raised without a reply"
             }
             Cause::BacksUp => {
-                "how quickly a leader backs up after a rejection (5.3): by a whole term, not by one entry at a time; \
-                 and it retries immediately, without waiting for the next heartbeat"
+                "how quickly a leader backs up after a rejection (5.3): skip a whole term at a \
+                 time instead of one entry, and retry immediately instead of waiting for the next \
+                 heartbeat"
             }
             Cause::Advances => {
-                "what a leader does when a follower accepts entries (5.3): it raises matchIndex to their last index, \
-                 and nextIndex to the one after it; from 3D on, likewise for a snapshot (7)"
+                "what a leader does when a follower accepts entries (5.3): raise matchIndex to the \
+                 last accepted index, and nextIndex to matchIndex + 1. From 3D on, do the same for \
+                 a snapshot (7)"
             }
             Cause::WakesApplier => {
-                "what applies entries when commitIndex advances (Figure 2, All Servers): a notification sent before \
-                 its wait begins is lost, and a service that is blocked receives nothing"
+                "what applies entries when commitIndex advances (Figure 2, All Servers): a \
+                 notification is lost if it is sent before the task starts waiting, and a blocked \
+                 service receives nothing"
             }
         }
     }

@@ -39,9 +39,9 @@ pub(super) fn record(test: RealTest, seed: Seed, folder: &Path) -> Record {
     let record = Record { servers: test.servers, ..Record::new(&about(test), seed) };
     let failure = failure(test, seed, folder).unwrap_or_else(|error| {
         let failure = Failure::new(Verdict::Tester, "the run has no verdict")
-            .expected("`raftd test` runs to its end")
+            .expected("`raftd test` runs to completion")
             .observed(error.trim())
-            .hint("the load of the machine, and the limits of the sandbox");
+            .hint("the machine's load and the sandbox's limits");
         Some((failure.verdict, failure.report(format!("cargo test {}", record.test))))
     });
     let Some((verdict, report)) = failure else { return record };

@@ -57,7 +57,9 @@ impl RealTest {
             return graded::run(self).unwrap_or_else(|error| panic!("{error}"));
         }
         let runs = if labrun::variables::is_set("LAB_RUNS") { usize::MAX } else { 3 };
-        print(&format!("{test}: building raftd (minutes at first), then 15 s for each seed\n"));
+        print(&format!(
+            "{test}: building raftd (a first build takes minutes), then 15 s per seed\n"
+        ));
         for seed in settings.seeds_of(&test).take(runs) {
             let passes = if let Some(file) = &settings.records {
                 let record = graded::record(self, seed, &self.folder());
@@ -171,7 +173,7 @@ fn read_schedule(file: &Path) -> Result<Schedule, String> {
     let text = labrecord::read_text_within(file, MAX_MIB).map_err(|error| error.to_string())?;
     let schedule: Schedule = text.parse().map_err(|error: String| labrecord::excerpt(&error))?;
     if schedule.0.iter().any(|(at, _)| *at > HOUR_MILLIS) {
-        return Err("it lasts longer than the limit of an hour".to_owned());
+        return Err("the schedule exceeds the one-hour limit".to_owned());
     }
     Ok(schedule)
 }

@@ -35,7 +35,7 @@ pub(super) fn progress(
         } else {
             continue;
         };
-        let hint = "what a late reply does to nextIndex and matchIndex; or view() itself";
+        let hint = "how late replies change nextIndex and matchIndex, and that view() is correct";
         return Err(failure.servers([leader, follower]).hint(hint));
     }
     Ok(())

@@ -110,12 +110,12 @@ fn try_majority(
         .servers([server])
         .index(id.index)
         .expected(
-            "an entry is applied when a majority has stored it, so any majority that restarts from what \
-             it has saved still has it (Raft 5.3, 5.4.1, Figure 2)",
+            "an entry is applied only after a majority has saved it, so it survives when any \
+             majority restarts from disk (Raft 5.3, 5.4.1, Figure 2)",
         )
         .observed(format!(
-            "{server} applied {} as {id}, {}; {}, restarted from copies of their disks {}, elected \
-             a leader, which {instead}",
+            "{server} applied {} as {id}, {}; when {} were restarted from copies of their disks \
+             taken {}, they elected a leader that {instead}",
             show(command),
             at(when),
             list(&majority),

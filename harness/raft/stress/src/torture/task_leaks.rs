@@ -35,7 +35,7 @@ pub(super) fn expect_an_end(cluster: &Cluster) {
             let (now, shown) = (at(sim::elapsed()), some(&tasks));
             Failure::budget("tasks that never end")
                 .servers([server])
-                .expected(format!("a server with nothing to do has at most {AT_REST} tasks"))
+                .expected(format!("an idle server has at most {AT_REST} tasks"))
                 .observed(format!("{server} has {}, {now}: {shown}", tasks.len()))
                 .hint("what each task waits for, and what ends it")
                 .raise();

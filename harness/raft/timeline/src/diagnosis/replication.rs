@@ -73,7 +73,8 @@ impl<'a> Pair<'a> {
         let mut matched = accepted.filter_map(|call| call.request.prev());
         if let Some(other) = matched.find(|it| it.index == prev.index && it.term != prev.term) {
             let text = format!(
-                "{leader} sent {follower} prev {other}, which it accepted, and later prev {prev}, which it rejected"
+                "{leader} sent {follower} prev {other}, which was accepted, and later prev {prev}, \
+                 which was rejected"
             );
             return Some(Cause::PrevTerm.shown_by(Role::Leader, Act::Request, text));
         }
@@ -133,7 +134,8 @@ impl<'a> Pair<'a> {
             None => format!("the entries after {}", last.prev_index()?),
         };
         let text = format!(
-            "{leader} still sent {follower} {what} at {}, although it had a reply to that at {}",
+            "{leader} still sent {follower} {what} at {}, although it had already received a reply \
+             at {}",
             seconds(last.sent),
             seconds(first.answered?)
         );
@@ -206,7 +208,7 @@ fn not_committed(evidence: &Evidence, pairs: &[Pair]) -> Option<Diagnosis> {
         Role::Leader,
         Act::Commit,
         format!(
-            "{} had accepted {entry} by {}, which makes {} of {} servers with {leader}; but \
+            "{} had accepted {entry} by {}, which makes {} of {} servers counting {leader}, but \
              {leader} still sends leaderCommit {}",
             list(quorum.others.iter().copied()),
             seconds(quorum.at),

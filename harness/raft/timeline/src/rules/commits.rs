@@ -184,7 +184,7 @@ pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: Stri
         && let Some(term) = request.term()
     {
         let text =
-            format!("{text}; a success for its request of {term} has arrived since that term");
+            format!("{text}; a success reply to its request from {term} arrived in a later term");
         context.report(Rule::Stored, Act::Progress, text).index(index);
     } else {
         context.report(Rule::Stored, Act::Commit, text).index(index);

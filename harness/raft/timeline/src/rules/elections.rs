@@ -204,8 +204,8 @@ fn check_refused_vote(context: &mut Context, message: &Message) {
         return;
     }
     let text = format!(
-        "{server} refuses {other} its vote in {term}, although it has not voted, and {other}'s \
-         log, up to {theirs}, is at least as up-to-date as its own, up to {own}"
+        "{server} refuses {other} its vote in {term}, although it has not voted and {other}'s log \
+         (ending with {theirs}) is at least as up-to-date as its own (ending with {own})"
     );
     context.report(Rule::BetterLog, Act::Vote, text);
 }

@@ -65,8 +65,8 @@ impl Logs {
             format!("{server} holds {entry} after {prev}: terms decrease along its log")
         } else if elsewhere != prev.term {
             format!(
-                "{server} holds {entry} after an entry of {}, but on another server it follows \
-                 one of {elsewhere}",
+                "{server} holds {entry} after an entry of {}, but on another server the preceding \
+                 entry is from {elsewhere}",
                 prev.term
             )
         } else {
@@ -118,7 +118,7 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
         && context.history().unanswered.len() == 1
     {
         let text = format!(
-            "{server} rejects AppendEntries from {other} that follow {prev}, although it has that \
+            "{server} rejects AppendEntries from {other} with prev {prev}, although it has that \
              entry"
         );
         context
@@ -139,9 +139,8 @@ fn check_acceptance(context: &mut Context, message: &Message, prev: EntryId) {
     };
     if !memory.contains(prev) {
         let has = has(prev.index);
-        let text = format!(
-            "{server} accepts AppendEntries from {other} that follow {prev}, but has {has}"
-        );
+        let text =
+            format!("{server} accepts AppendEntries from {other} with prev {prev}, but has {has}");
         context
             .report(Rule::Consistency, Act::Append, text)
             .index(prev.index)
@@ -174,7 +173,8 @@ fn check_deletion(context: &mut Context, old: &State) {
     if leaders_state.entry(deleted.index) == Some(deleted) {
         let term = new.term();
         let text = format!(
-            "{server} deletes {deleted}, which {leader}, the leader of {term}, has as well"
+            "{server} deletes {deleted}, although {leader}, the leader of {term}, has the same \
+             entry"
         );
         context
             .report(Rule::Consistency, Act::Append, text)

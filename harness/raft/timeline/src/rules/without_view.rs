@@ -190,8 +190,8 @@ impl WithoutView {
             report_miscount(context, index, text);
         } else if first != entry && !memory.leads() && !is_confirmed {
             let text = format!(
-                "{server} applies {entry}, but no request has shown that its log matches its \
-                 leader's that far"
+                "{server} applies {entry}, but no request has shown that its log matches the \
+                 leader's up to that entry"
             );
             context.report(Rule::StateMachineSafety, Act::Commit, text).index(index);
         }
@@ -260,7 +260,7 @@ impl InferredServer {
             return;
         };
         let text = format!(
-            "started from its disk, {} says that its log ends with {last}, although {lost}",
+            "when restarted from its disk, {} says that its log ends with {last}, although {lost}",
             context.server
         );
         context.report(Rule::Persistence, act, text).index(lost.entry.index);
@@ -357,12 +357,12 @@ impl InferredServer {
             let votes = self.voters.get(&term).map_or(0, BTreeSet::len);
             if votes + 1 < majority(context.run) {
                 let votes = match votes {
-                    0 => "no other server's vote".to_owned(),
-                    _ => format!("the vote of at most {votes} of the other servers"),
+                    0 => "no votes from other servers".to_owned(),
+                    _ => format!("votes from at most {votes} of the other servers"),
                 };
                 let text = format!(
-                    "{server} sends a leader's request in {term}, when {votes} for that term has \
-                     reached it"
+                    "{server} sends a request as leader of {term}, but has received {votes} in \
+                     that term"
                 );
                 // A term that nobody has told it of is that of its own campaign.
                 let history = context.history();
@@ -478,7 +478,7 @@ impl InferredServer {
         let arrivals = calls.flat_map(|call| call.request.arrived.iter().chain(&call.copies));
         if arrivals.filter(|at| handled.contains(at)).count() == 1 {
             let text = format!(
-                "{server} accepts AppendEntries that follow {prev}, but has never accepted that \
+                "{server} accepts AppendEntries with prev {prev}, but has never accepted that \
                  entry"
             );
             context

@@ -208,14 +208,15 @@ impl Promise {
         let Victory { began_in, first } = *victory;
         let (expected, known, elected) = match self {
             Promise::Vote(term) if first.term == term => (
-                "a server votes for one candidate in a term, wherever it crashes (Raft 5.2, Figure 2)",
+                "a server votes for at most one candidate per term, no matter when it crashes \
+                 (Raft 5.2, Figure 2)",
                 format!("had voted for itself in {term}"),
                 format!("in {term}"),
             ),
             // With an entry of a later term, a shorter log would be more up-to-date.
             Promise::Snapshot(id) if began_in <= id.term && first.index <= id.index => (
-                "a server refuses a candidate whose log is behind its snapshot, wherever it crashes \
-                 (Raft 5.4.1, Figure 13)",
+                "a server rejects a candidate whose log is behind the server's snapshot, no matter \
+                 when it crashes (Raft 5.4.1, Figure 13)",
                 format!("had saved a snapshot up to {id}"),
                 format!("whose log ended at {}", first.index.prev()),
             ),
@@ -225,8 +226,8 @@ impl Promise {
             .servers([voter])
             .expected(expected)
             .observed(format!(
-                "{voter} {known}, and saved twice in one step {}. In a separate run, started from \
-                 the first of these saves, it voted for an earlier copy of {candidate} {elected}",
+                "{voter} {known}, and saved twice in one step {}. When restarted from the first \
+                 save in a separate run, it voted for an earlier copy of {candidate} {elected}",
                 at(saved.at)
             ))
             .hint("that the term, the vote, the log and the snapshot change in a single save")

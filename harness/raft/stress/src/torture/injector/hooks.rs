@@ -233,11 +233,11 @@ fn never_returned(server: ServerId, called: Duration) -> Failure {
     Failure::liveness("a call from the apply loop does not return")
         .servers([server])
         .expected(
-            "a service may call start() and get_state() before it receives the next message from the \
-             apply channel, so these never wait for the service (Raft API)",
+            "start() and get_state() never wait for the service, because it may call them before \
+             it receives the next message from the apply channel (Raft API)",
         )
         .observed(format!(
-            "the service of {server} called {}; {} it still waited",
+            "{server}'s service made a call {}, and was still waiting {}",
             at(called),
             at(sim::elapsed())
         ))
