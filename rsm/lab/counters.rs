@@ -132,8 +132,7 @@ impl Counters {
         let ledger = Arc::clone(&self.ledger);
         let op = ledger.lock().add(server);
         self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
-        let is_leader = || life.rsm.enter().raft().get_state().1;
-        let was_leader = sim::observe(is_leader);
+        let was_leader = self.observe_state(server).map(|(_, is_leader)| is_leader);
         let (running, ended) = channel::bounded(0);
         life.node.clone().spawn(move || {
             let result = life.rsm.enter().submit(Op { increment: op, ballast });
