@@ -33,7 +33,7 @@ learn: ## create your lab folder, update it, or add labs to it: make learn DIR=.
 	cargo test $@
 $(foreach lab,0 1 2 3 4 5 6 7 8 9,$(eval $(lab)%: ; cargo test $$@))
 
-test: #: run all tests in the workspace
+test: #: run the tests of every crate, except the ignored slow ones
 	cargo test --workspace
 
 e2e: #: run the end-to-end tests as a student, an instructor and an engineer (Linux): make e2e ONLY=student

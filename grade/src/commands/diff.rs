@@ -48,7 +48,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
     if old != new {
         return Ok(ExitCode::FAILURE);
     }
-    print("no differences\n");
+    print("the same grades\n");
     Ok(ExitCode::SUCCESS)
 }
 

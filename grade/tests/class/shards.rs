@@ -15,7 +15,7 @@ fn merged_shards_equal_the_grading_in_one_piece() {
     graded(&course.0, &["merge", "2", "1", "--out=merged"]);
     course.expect_same("whole", "merged");
     assert!(course.read("merged/wrong1/feedback/report.txt").starts_with("wrong1: 0 of 35"));
-    assert_eq!(graded(&course.0, &["diff", "whole", "merged"]), "no differences\n");
+    assert_eq!(graded(&course.0, &["diff", "whole", "merged"]), "the same grades\n");
 
     assert!(refused(&course.0, &["merge", "1", "1", "--out=twice"]).contains("in two shards"));
     let printed = ended(command(&course.0, &["merge", "1", "--out=half"]), 1);

@@ -72,7 +72,7 @@ pub enum Cause {
     },
     /// No rule was violated, but a coverage condition was not met: the situation under test never occurred.
     UnmetPremise,
-    /// The run reached the limit on the number of tasks.
+    /// The run reached the limit on the number of tasks, or a task's stack could not be allocated.
     TooManyTasks,
     /// A task did not yield to labrt before a wall-clock timeout.
     StuckTask,

@@ -61,7 +61,7 @@ impl Identity {
         match start {
             Start::AsBefore => {}
             Start::Plain => {
-                ensure!(!record.extended, "this data directory requires the Lab 6 extensions")
+                ensure!(!record.extended, "this data directory requires the Lab 6 extensions");
             }
             Start::Extended => record.extended = true,
             Start::Join => ensure!(record.joined, "`--join` requires an empty data directory"),

@@ -19,7 +19,7 @@ pub(crate) fn invented_config(controller: &str, config: &Config) -> Failure {
 
 pub(crate) fn old_config(controller: &str, got: ConfigNum, known: ConfigNum) -> Failure {
     Failure::safety("query returns an old configuration")
-        .expected("query never returns an older configuration than an earlier query did")
+        .expected("query never returns an older configuration than one returned before it began")
         .observed(format!(
             "{controller} got {got} {}, after another query had shown that {known} was published",
             at(sim::elapsed()),
