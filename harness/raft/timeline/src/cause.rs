@@ -305,7 +305,7 @@ impl Cause {
             Cause::Installs => {
                 "what InstallSnapshot does (Figure 13): ignore a snapshot that ends at or before \
                  commitIndex. Otherwise, discard the log (except what follows an entry matching \
-                 the snapshot's last), advance commitIndex and lastApplied, save, and deliver the \
+                 the snapshot's last entry), advance commitIndex and lastApplied, save, and deliver the \
                  snapshot"
             }
             Cause::SnapshotOrder => hints::SNAPSHOT_ORDER,
@@ -315,8 +315,8 @@ impl Cause {
             }
             Cause::Applies => {
                 "the task that applies entries (Figure 2, All Servers): a single task must send \
-                 each index once and in order, and must reread lastApplied whenever it has \
-                 released the lock"
+                 each index once and in order, and must reread lastApplied each time it \
+                 reacquires the lock"
             }
             Cause::ElectionTimer => {
                 "the election timer (5.2): it must run on every server except the leader, even \
@@ -353,7 +353,7 @@ impl Cause {
             Cause::Reads => {
                 "when a get reads its value (8): when its own log entry is applied, after all \
                  earlier entries, even those in the same batch. Do not bypass the log to read the \
-                 leader's state, or reuse an earlier answer"
+                 leader's state, and do not reuse an earlier answer"
             }
             Cause::ClientIds => {
                 "how a clerk identifies a request (8): by a random per-clerk id and a sequence \

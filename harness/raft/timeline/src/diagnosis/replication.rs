@@ -134,7 +134,7 @@ impl<'a> Pair<'a> {
             None => format!("the entries after {}", last.prev_index()?),
         };
         let text = format!(
-            "{leader} still sent {follower} {what} at {}, although it had already received a reply \
+            "{leader} still sent {follower} {what} at {}, although it had received a reply to that request \
              at {}",
             seconds(last.sent),
             seconds(first.answered?)

@@ -361,7 +361,7 @@ impl InferredServer {
                     _ => format!("votes from at most {votes} of the other servers"),
                 };
                 let text = format!(
-                    "{server} sends a request as leader of {term}, but has received {votes} in \
+                    "{server} sends a request as leader of {term}, but has received {votes} for \
                      that term"
                 );
                 // A term that nobody has told it of is that of its own campaign.
