@@ -6,10 +6,10 @@
             <failure message="2 of 4 seeds" type="missing">2 of 4 seeds passed
 
 the process ended during a run
-  expected   each run goes on until the tester has a verdict
+  expected   the process runs until the tester reaches a verdict
   observed   ]]&gt;&lt;/failure&gt; ```` \u{1} &lt;b&gt; | $X ::set-output
              =1+1
-  hint       check for code that ends or stalls the whole process: exit, abort, an endless recursion, or a panic in a
+  hint       check for code that ends or stalls the whole process: exit, abort, infinite recursion, or a panic in a
              destructor
   rerun      LAB_SEED=0x2 cargo test raft_3A::b -- --exact</failure>
         </testcase>
