@@ -143,7 +143,8 @@ fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
     let before = workspace::read(&handout).unwrap();
     let said = graded(&learner.raftlab, &["handout", "--no-build", "--labs=4"]);
     assert_eq!(workspace::read(&handout).unwrap(), before);
-    for words in ["Lab 6 stays", "do not publish", "`cargo clean`", "`grade run` grades Labs 4, 6"]
+    for words in
+        ["keeping Lab 6", "do not publish", "`cargo clean`", "`grade run` grades Labs 4, 6"]
     {
         assert!(said.contains(words), "{said}");
     }
@@ -179,7 +180,7 @@ fn a_crate_that_was_handed_out_to_be_written_is_supplied_beside_it() {
     let Learner { raftlab, .. } = &Learner::new("published");
     graded(raftlab, &["handout", "--no-build", "--labs=4"]);
     write(raftlab, "grade.toml", "labs = [4]\nsupplied = ['raft']\n");
-    assert!(graded(raftlab, &["handout", "--no-build"]).contains("Lab 3 stays"));
+    assert!(graded(raftlab, &["handout", "--no-build"]).contains("keeping Lab 3"));
     let tree = workspace::read(&raftlab.join("target/handout")).unwrap();
     assert_eq!(text(&tree["raft/src/lib.rs"]), FAILS);
     assert!(text(&tree["raft/supplied/lib.rs"]).ends_with(WORKS));

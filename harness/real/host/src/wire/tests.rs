@@ -89,7 +89,7 @@ fn a_call_to_a_silent_server_ends() {
 #[test]
 fn both_sides_enforce_the_size_limit() {
     let strict = |me| Member { max_message: 9, ..member(me) };
-    let refusal = "Join has more than 9 bytes: raise `max_message` on all servers";
+    let refusal = "Join exceeds the limit of 9 bytes: raise `max_message` on all servers";
     assert_eq!(join(strict(1), 0, listen(member(0))), refusal);
     assert_ne!(join(member(1), 0, listen(strict(0))), "ab");
 }
