@@ -222,7 +222,7 @@ pictures: #: update the timeline screenshots in the book and the README (needs n
 	cd harness/raft/timeline/browser && npm install --no-audit --no-fund --silent
 	cargo build -q -p timeline
 	mkdir -p target/pictures
-	for page in figure-8 old-entry vote-lost-in-a-crash stale-read; do \
+	for page in figure-8 vote-not-saved vote-lost-in-a-crash stale-read; do \
 	    target/debug/timeline harness/raft/timeline/browser/runs/$$page.json --html target/pictures/$$page.html; \
 	done
 	node harness/raft/timeline/browser/pictures.mjs target/pictures book/figures/reading
