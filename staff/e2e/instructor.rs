@@ -39,7 +39,8 @@ fn set_up(name: &str) -> Folder {
         + " cargo build --workspace --bin grade --target-dir target";
     Folder::workspace().ok(&format!("{build} && cp target/debug/grade '{}'", home.0.display()));
 
-    home.write("grade.toml", "seeds = 5\n");
+    // Without optimization, shrinking a failure on a busy machine can exceed the default limit.
+    home.write("grade.toml", "seeds = 5\nlimits.wall_seconds = 60\n");
     home.ok("rm -rf class graded && mkdir -p class/{correct,buggy}/raft");
     home.ok("for raft in class/*/raft; do cp -r staff/raft/src $raft; done");
     home.ok("patch -d class/buggy -p1 < staff/raft/mutants/wrong/R10-no-log-check.patch");
