@@ -56,7 +56,7 @@ fn labs_from_released_templates_still_work() {
         let lab = Counter::new(&home, Some(release));
         let staff = &lab.staff;
         let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
-        staff.ok("cargo test 7A").has("2 passed").has("fix this first").has("Grading");
+        staff.ok("cargo test 7A").has("2 passed").has("fix this first").has("graded score");
         staff.fails("cargo test 7A::no_such").has("no test matches `7A::no_such`");
         staff.fails("cargo test 7A -- --exact").has("remove --exact");
         staff.fails("cargo test 7A -- --skip 7A").has("filtered out");
