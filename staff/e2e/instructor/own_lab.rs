@@ -52,11 +52,11 @@ fn the_template_is_tested_and_handed_out() {
 #[ignore = "end to end"]
 fn labs_from_released_templates_still_work() {
     let home = course();
-    for release in ["f6287df6", "36622d98"] {
+    for (release, note) in [("f6287df6", "score may differ"), ("36622d98", "gives no points")] {
         let lab = Counter::new(&home, Some(release));
         let staff = &lab.staff;
         let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
-        staff.ok("cargo test 7A").has("2 passed").has("fix this first").has("graded score");
+        staff.ok("cargo test 7A").has("2 passed").has("fix this first").has(note);
         staff.fails("cargo test 7A::no_such").has("no test matches `7A::no_such`");
         staff.fails("cargo test 7A -- --exact").has("remove --exact");
         staff.fails("cargo test 7A -- --skip 7A").has("filtered out");
