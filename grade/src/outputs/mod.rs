@@ -3,6 +3,7 @@
 //! `results` is the folder that has them all. It writes through a `Ledger`, which leaves other people's files alone.
 //! The summary and the `page` show an `overview` of the gradebook, with the `details` of each grade.
 
+mod adopt;
 pub mod classroom50;
 pub mod csv;
 pub(crate) mod details;

@@ -1,0 +1,120 @@
+//! Recognizes the grader's own files in an output folder that has no checksums.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+
+use super::details::{AllDetails, Details};
+use super::overview::Overview;
+use super::results::{GRADE, class_files};
+use super::{FEEDBACK, Formats, csv, gradescope, stem};
+use crate::class::circumstances::Circumstances;
+use crate::class::grade::Grade;
+use crate::class::gradebook::{FINDINGS, Gradebook};
+use crate::class::reserved::{GRADEBOOK, SUMMARY};
+use crate::class::spreadsheet;
+use crate::files::ledger::Ledger;
+use crate::files::read_json;
+use crate::policy::Detail;
+
+/// Recognizes the files of a grading without stamps, which is from an earlier release or was copied without hidden
+/// files. A file is unedited if it can be made again from the gradebook and the grades.
+pub(super) fn adopt_class(
+    ledger: &Ledger,
+    book: &Gradebook,
+    circumstances: &Circumstances,
+) -> Result<()> {
+    let mut details = AllDetails::new();
+    // Earlier releases had no remarks in the summary.
+    let earlier_summary = Overview::new(book, circumstances, &details).in_full();
+    for row in book.rows.iter().filter(|row| row.marks.is_some()) {
+        let folder = ledger.folder().join(&row.submission);
+        if let Ok(grade) = read_json(&folder.join(GRADE)) {
+            details.insert(row.submission.clone(), Details::of(&grade, &folder));
+        }
+    }
+    // In their tables, findings of the scan did not call for staff.
+    let earlier_grades = csv::submissions_by(book, |marks| marks.needs_staff)?;
+    let mut standings = book.standings_in(circumstances);
+    for standing in &mut standings {
+        standing.notes.retain(|note| *note != FINDINGS);
+    }
+    let earlier_students = csv::students_of(book, &standings)?;
+
+    // Nor did they show ignored files to staff.
+    let without_ignored = |(name, own): (&String, &Details)| {
+        (
+            name.clone(),
+            Details { ignored: String::new(), ignored_code: String::new(), ..own.clone() },
+        )
+    };
+    let fewer: AllDetails = details.iter().map(without_ignored).collect();
+    let shorter = class_files(&Overview::new(book, circumstances, &fewer))?;
+
+    let files = class_files(&Overview::new(book, circumstances, &details))?;
+    for ((name, text), (_, shorter)) in files.into_iter().zip(shorter) {
+        match name {
+            GRADEBOOK => {}
+            SUMMARY => {
+                let [earlier, later] = [&earlier_summary, &shorter].map(|it| with_commas(it));
+                ledger.adopt(name, &[&earlier, &later, &shorter, &text])?;
+            }
+            // Earlier releases marked the tables that had an accent.
+            _ => {
+                let plain = text.trim_start_matches('\u{feff}');
+                let tables = [plain, &earlier_grades, &earlier_students];
+                let mut versions = tables.map(str::to_owned).to_vec();
+                versions.extend(tables.map(spreadsheet::with_mark));
+                versions.extend([shorter, text]);
+                ledger.adopt(name, &versions)?;
+            }
+        }
+    }
+    adopt_as_it_is(ledger, Path::new(GRADEBOOK))
+}
+
+/// Returns a summary as earlier releases wrote it, with commas between all names.
+fn with_commas(summary: &str) -> String {
+    let line =
+        |line: &str| if line.contains("): ") { line.replace("; ", ", ") } else { line.to_owned() };
+    summary.split_inclusive('\n').map(line).collect()
+}
+
+/// Like [`adopt_class`], for the folder of a submission. Replays cannot be made again, and are known by their names.
+pub(super) fn adopt_submission(
+    ledger: &Ledger,
+    folder: &Path,
+    grade: &Grade,
+    formats: &Formats,
+    preface: &str,
+) -> Result<()> {
+    // Earlier releases printed no advice, and the labels of empty fields. Blank fields still render like that.
+    let mut labelled = grade.clone();
+    let detailed = labelled.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
+    for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
+    {
+        for field in [&mut report.expected, &mut report.observed, &mut report.hint] {
+            field.push('\n');
+        }
+    }
+    // Before that, they showed findings of the scan only in Gradescope's data for staff.
+    let unremarked = Grade { findings: Vec::new(), ..labelled.clone() };
+    let listed = gradescope::listing(&unremarked, &grade.findings)?;
+    let released = formats.of(&unremarked, "")?.into_iter().zip(formats.of(&labelled, preface)?);
+    for (output, (earlier, later)) in formats.of(grade, preface)?.into_iter().zip(released) {
+        let versions = [&listed, &earlier.text, &later.text, &output.text];
+        ledger.adopt(folder.join(output.name), &versions)?;
+    }
+    for failed in grade.tests.iter().filter_map(|test| test.first_failure()) {
+        for ending in ["html", "replay", "txt"] {
+            let name = format!("{}.{ending}", stem(failed));
+            adopt_as_it_is(ledger, &folder.join(FEEDBACK).join(name))?;
+        }
+    }
+    adopt_as_it_is(ledger, &folder.join(GRADE))
+}
+
+fn adopt_as_it_is(ledger: &Ledger, name: &Path) -> Result<()> {
+    fs::read(ledger.folder().join(name)).map_or(Ok(()), |contents| ledger.adopt(name, &[contents]))
+}
