@@ -209,7 +209,7 @@ fn an_interrupted_grading_resumes() {
     assert_eq!(written["tests"][0]["score"].as_f64(), Some(half.tests[0].terms.points));
     assert_eq!(
         written["tests"][1]["output"],
-        "not finished: the grading ended before this test did"
+        "not finished: the grader stopped before completing it"
     );
 
     graded(&workspace, &arguments);

@@ -58,6 +58,15 @@ fn an_interrupted_grading_with_gradebook_version_2_resumes_and_gives_the_same_te
     resume_assignment("36622d98");
 }
 
+/// Copying a folder without its hidden files loses the checksums. The old wording must not be mistaken for an edit.
+#[test]
+fn a_released_grading_run_resumes_without_its_checksums() {
+    let course = scratch("stored-no-checksums");
+    unpack_into("36622d98", "grading", &course);
+    fs::remove_dir_all(course.join("out/.written-by-grade")).unwrap();
+    resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
+}
+
 fn resume_assignment(release: &str) {
     let course = unpack(release, "grading");
     let term = ["term", "--root=toy", "--out=term", "out"];

@@ -137,7 +137,7 @@ impl Grade {
     /// Returns the text that asks staff to read the findings of the scan, if there are any.
     pub(crate) fn request_for_review(&self) -> Option<String> {
         const SHOWN: usize = 10;
-        let mut text = "Needs staff, who are asked to read this code:".to_owned();
+        let mut text = "This code has been flagged for manual review:".to_owned();
         text.extend(self.findings.iter().take(SHOWN).map(|finding| format!("\n  {finding}")));
         if self.findings.len() > SHOWN {
             let _ = write!(text, "\n  and {} more", self.findings.len() - SHOWN);
@@ -161,7 +161,7 @@ impl Grade {
         if !self.passed_over.is_empty() {
             let others = self.passed_over.join(", ");
             notes.push(format!(
-                "Your sources were graded, and not these other versions of them: {others}"
+                "These other versions of your sources were found but not graded: {others}"
             ));
         }
         notes.extend(
@@ -186,7 +186,7 @@ impl Grade {
             }
             Some(problem) => format!("{}\n\n{}", problem.title(), problem.text()),
             None if !self.tests.iter().any(TestGrade::is_left) => String::new(),
-            None => "The grading ended before all tests were run.".to_owned(),
+            None => "The grader stopped before all tests had run.".to_owned(),
         }
     }
 
@@ -269,7 +269,7 @@ impl TestGrade {
             return why.clone();
         }
         if !self.graded {
-            return "not finished: the grading ended before this test did".to_owned();
+            return "not finished: the grader stopped before completing it".to_owned();
         }
         if self.forged.is_some() {
             // What it sent is for staff only, because the description can contain a seed.

@@ -8,6 +8,7 @@ use anyhow::Result;
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
 use super::results::{GRADE, class_files};
+use super::reworded::as_released;
 use super::{FEEDBACK, Formats, csv, gradescope, stem};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
@@ -58,7 +59,7 @@ pub(super) fn adopt_class(
             GRADEBOOK => {}
             SUMMARY => {
                 let [earlier, later] = [&earlier_summary, &shorter].map(|it| with_commas(it));
-                ledger.adopt(name, &[&earlier, &later, &shorter, &text])?;
+                adopt(ledger, name, &[&earlier, &later, &shorter, &text])?;
             }
             // Earlier releases marked the tables that had an accent.
             _ => {
@@ -67,7 +68,7 @@ pub(super) fn adopt_class(
                 let mut versions = tables.map(str::to_owned).to_vec();
                 versions.extend(tables.map(spreadsheet::with_mark));
                 versions.extend([shorter, text]);
-                ledger.adopt(name, &versions)?;
+                adopt(ledger, name, &versions)?;
             }
         }
     }
@@ -104,7 +105,7 @@ pub(super) fn adopt_submission(
     let released = formats.of(&unremarked, "")?.into_iter().zip(formats.of(&labelled, preface)?);
     for (output, (earlier, later)) in formats.of(grade, preface)?.into_iter().zip(released) {
         let versions = [&listed, &earlier.text, &later.text, &output.text];
-        ledger.adopt(folder.join(output.name), &versions)?;
+        adopt(ledger, folder.join(output.name), &versions)?;
     }
     for failed in grade.tests.iter().filter_map(|test| test.first_failure()) {
         for ending in ["html", "replay", "txt"] {
@@ -113,6 +114,13 @@ pub(super) fn adopt_submission(
         }
     }
     adopt_as_it_is(ledger, &folder.join(GRADE))
+}
+
+/// Accepts any of `versions`, in either wording, as the unedited file. The last version is the current one.
+fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
+    let current = versions.iter().map(AsRef::as_ref);
+    let all: Vec<_> = current.clone().map(as_released).chain(current.map(str::to_owned)).collect();
+    ledger.adopt(name, &all)
 }
 
 fn adopt_as_it_is(ledger: &Ledger, name: &Path) -> Result<()> {

@@ -16,6 +16,7 @@ mod points;
 pub mod prairielearn;
 pub mod report;
 pub(crate) mod results;
+mod reworded;
 mod summary;
 
 use std::fs::{self};

@@ -24,43 +24,55 @@ const UNFINISHED: &str = "unfinished";
 
 /// The concerns that may cost a student a correct score, the most urgent first, and what to do about them.
 const URGENT: [(&str, &str); 15] = [
-    (UNREADABLE, "Repack the submission, and repeat the command."),
-    (GRADER_FAILED, "Repeat the command. If it fails again, enter a score on your platform."),
-    (UNFINISHED, "Repeat the command to finish the grading."),
-    (NEEDS_TIME, "Add the time to --times, and repeat the command."),
+    (UNREADABLE, "Repack the submission and rerun the grader."),
+    (GRADER_FAILED, "Rerun the grader. If it fails again, enter a score on your platform."),
+    (UNFINISHED, "Rerun the grader to finish the remaining tests."),
+    (NEEDS_TIME, "Add the submission time to --times and rerun the grader."),
     (
         DISPUTED,
         "Check `due` and --time-zone. Give an extension as `extra_days` or `due` in the roster, or pass --trust-policy.",
     ),
-    (Kind::LaterCode.title(), "Complete that upload with the other sources, or remove it."),
-    (Kind::Draft.title(), "To accept it, empty that cell. For a zero, leave it out."),
+    (
+        Kind::LaterCode.title(),
+        "The latest upload is incomplete. Add the missing sources, or remove it.",
+    ),
+    (
+        Kind::Draft.title(),
+        "To accept the draft, clear its status cell. To give a zero, remove the submission.",
+    ),
     (Kind::Unmatched.title(), "Add the missing submission, or correct the row."),
     (
         Kind::UnknownGrade.title(),
         "Empty that cell to grade the student, or write EX to excuse them.",
     ),
-    (NO_SCORE, "Their other notes say why. Without any, their shard is missing or not finished."),
-    (FINDINGS, "Read the lines that the scan has found."),
-    (Kind::Deadline.title(), "Correct that cell, and repeat the command."),
-    ("not on the roster", "Add the student to the roster, or give a row this alias."),
+    (
+        NO_SCORE,
+        "See each student's other notes. If there are none, their shard is missing or unfinished.",
+    ),
+    (FINDINGS, "Review the lines that the source scan flagged."),
+    (Kind::Deadline.title(), "Correct the cell and rerun the grader."),
+    (
+        "not on the roster",
+        "Add the student to the roster, or add this name to their row as an alias.",
+    ),
     ("may be one of those not on the roster", "Match the submissions that are not on the roster."),
-    ("the last by name is not the best", "Say with --times which submission came last."),
+    ("the last by name is not the best", "Use --times to specify which submission is the latest."),
 ];
 
 /// The concerns that follow all others, such as a lab that does not compile.
 const MINOR: [(&str, &str); 13] = [
-    (TIMED_OUT, "If the machine was overloaded, delete these results and repeat the command."),
+    (TIMED_OUT, "If the machine was overloaded, delete these results and rerun the grader."),
     (PASSED_OVER, "Check that the right version was graded."),
     (IGNORED_CODE, "Check that the work does not depend on them."),
-    (Kind::Excused.title(), "They need no score, and are not in the files that go back."),
+    (Kind::Excused.title(), "They need no score, and are omitted from the platform import file."),
     (Kind::Grade.title(), "Importing a new score replaces it."),
     (Kind::Upload.title(), "Check that it is not part of the work."),
-    (Kind::Cell.title(), "Check that it does not bear on the grade."),
+    (Kind::Cell.title(), "Check that it does not affect the grade."),
     ("time unknown", "Add the time to --times. A submission without one is not late."),
     (EXTENDED, "Their late days count from their own deadline."),
-    (MARKED_LATE, "Nothing is deducted. For that, give the policy a deadline."),
-    ("before late days, see the term's table", "`grade term` deducts them."),
-    ("nothing handed in", "They have 0 points, and are not in the files that go back."),
+    (MARKED_LATE, "No penalty applies unless you set a deadline in grade.toml."),
+    ("before late days, see the term's table", "`grade term` applies the late penalties."),
+    ("nothing handed in", "They have 0 points, and are omitted from the platform import file."),
     (IGNORED, "Only the sources of the labs are graded."),
 ];
 

@@ -14,8 +14,8 @@ use crate::files::text::counted;
 use crate::policy::late::Late;
 
 const FILES: &str = "\
-Beside this report are timelines (.html) and shrunk runs (.replay) of some failures. To repeat a shrunk run, copy its
-file to your workspace: LAB_REPLAY=FILE cargo test TEST -- --exact";
+This folder also has timelines (.html) and replay files (.replay) for some failures. To reproduce a failure, copy its
+replay file to your workspace and run: LAB_REPLAY=FILE cargo test TEST -- --exact";
 
 pub fn text(grade: &Grade) -> Result<String> {
     with_preface(grade, "")
@@ -61,12 +61,12 @@ pub(super) fn preface(
     if unused.is_excused(&row.student) {
         paragraphs.push("You are excused, so these points do not count.".to_owned());
     } else if unused.is_in_doubt(&row.student) {
-        paragraphs.push("These points do not count yet: the staff must decide.".to_owned());
+        paragraphs.push("This score is on hold until the course staff review it.".to_owned());
     } else if let Some(late) = &book.late {
         paragraphs.extend(deduction(late, book.lateness(row, deadlines), score));
     }
     if !book.roster.is_empty() && !book.roster.contains_key(&row.student) {
-        paragraphs.push("This submission was not matched with a row of the roster.".to_owned());
+        paragraphs.push("This submission does not match any student on the roster.".to_owned());
     }
     let facts: Vec<String> = unused.of(&row.student).map(Fact::for_student).collect();
     if !facts.is_empty() {
@@ -80,12 +80,14 @@ fn deduction(late: &Late, lateness: Lateness, score: f64) -> Option<String> {
         Lateness::Days(0) | Lateness::Extended(0) | Lateness::Unknown => return None,
         Lateness::Days(days) | Lateness::Extended(days) => days,
         Lateness::NeedsTime | Lateness::Disputed => {
-            return Some("The staff have yet to settle whether late days cost points.".to_owned());
+            return Some(
+                "The course staff have not yet decided whether a late penalty applies.".to_owned(),
+            );
         }
     };
     let kept = score * late.share(days);
     let cost = if late.is_deferred() {
-        "These points are before any deduction, which your report for the term shows".to_owned()
+        "Any late penalty will appear in your term report".to_owned()
     } else if kept < score {
         format!(
             "That costs {} of these points, and leaves {}",
@@ -93,7 +95,7 @@ fn deduction(late: &Late, lateness: Lateness, score: f64) -> Option<String> {
             rounded(kept)
         )
     } else {
-        "That costs no points".to_owned()
+        "No late penalty applies".to_owned()
     };
     Some(format!("This submission is {} late. {cost}.", counted(days, "day")))
 }

@@ -28,7 +28,10 @@ impl Overview<'_> {
         }
         if !rates.is_empty() {
             let count = rates.len();
-            rates.insert(0, format!("pass rates of the {count} tests that some submission fails:"));
+            rates.insert(
+                0,
+                format!("pass rates of the {count} tests that at least one submission failed:"),
+            );
         }
         let mut concerns: Vec<&Concern> = self.concerns.iter().collect();
         concerns.sort_by_key(|concern| concern.title);

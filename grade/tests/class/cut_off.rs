@@ -190,5 +190,5 @@ fn limits_of_the_submission_and_of_the_grading_are_told_apart() {
     );
     let results: Value = outputs::read(&course.0.join("results.json")).unwrap();
     assert!((results["score"].as_f64().unwrap() - 15.0 / 35.0).abs() < 1e-9, "{results:#}");
-    assert_eq!(results["message"], "The grading ended before all tests were run.");
+    assert_eq!(results["message"], "The grader stopped before all tests had run.");
 }

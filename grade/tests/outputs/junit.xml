@@ -13,7 +13,7 @@ the process ended during a run
              destructor
   rerun      LAB_SEED=0x2 cargo test raft_3A::b -- --exact</failure>
         </testcase>
-        <system-err>Needs staff, who are asked to read this code:
+        <system-err>This code has been flagged for manual review:
   raft/src/lib.rs:3: static (shared by all servers of a cluster)</system-err>
     </testsuite>
     <testsuite name="3B" tests="2" skipped="0" failures="1" errors="1">
@@ -21,7 +21,7 @@ the process ended during a run
             <failure message="3 of 4 seeds" type="missing"></failure>
         </testcase>
         <testcase name="raft_3B::d" classname="lab" time="0.000">
-            <error message="0 of 4 seeds" type="missing">not finished: the grading ended before this test did</error>
+            <error message="0 of 4 seeds" type="missing">not finished: the grader stopped before completing it</error>
         </testcase>
     </testsuite>
     <testsuite name="4A" tests="1" skipped="0" failures="0" errors="1">

@@ -18,8 +18,8 @@ use crate::outputs::overview::{Overview, step};
 /// More parts than this have one column for each crate.
 const PARTS: usize = 12;
 
-const LEGEND: &str = "<p class=dim>A name opens the report. Submissions that do not count are indented. \
-<span class=part>Parts are before late days: <span class=some>some points lost</span>, \
+const LEGEND: &str = "<p class=dim>Click a name to open its report. Submissions that do not count are indented. \
+<span class=part>Part scores exclude late penalties: <span class=some>some points lost</span>, \
 <span class=little>more than half lost</span>.</span></p>\n";
 
 /// Tests whose points are added up.
