@@ -247,7 +247,7 @@ impl Configurations {
         let earlier = self.requests().rfind(|it| is_explained(server, old, new, &[&it.change]));
         let earlier = earlier.map_or(String::new(), |it| {
             let change = describe(&it.change);
-            format!(". In another term, {} had accepted to {change} {}", it.server, at(it.at))
+            format!(". In another term, {} had agreed to {change} {}", it.server, at(it.at))
         });
         Err(Failure::safety("a configuration has a change that nobody asked for")
             .expected(

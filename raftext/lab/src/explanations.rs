@@ -36,7 +36,7 @@ pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
         let Request { server, term, change, at: when, .. } = request;
         let leader =
             term.map_or(server.to_string(), |term| format!("{server}, the leader of {term},"));
-        let mut line = format!("{leader} accepted to {} {}", describe(change), at(*when));
+        let mut line = format!("{leader} agreed to {} {}", describe(change), at(*when));
         if term.is_some_and(|term| request.applied_term < term) {
             line += ", before any entry of its term was applied";
             hints.push(OWN_TERM_FIRST);

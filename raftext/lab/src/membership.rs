@@ -51,8 +51,9 @@ impl ExtCluster {
         let Some(step) = self.choices().command(Verb::Operation) else { return false };
         let is_accepted = self.request(server, change) == Some(Ok(()));
         // A refusal may have an effect as well, such as a no-op.
-        let outcome = if is_accepted { "" } else { ", and refuses" };
-        self.choices().given(step, || format!("{server} is to {}{outcome}", describe(change)));
+        let outcome = if is_accepted { "" } else { ", but refuses" };
+        self.choices()
+            .given(step, || format!("{server} is asked to {}{outcome}", describe(change)));
         is_accepted
     }
 
@@ -110,7 +111,7 @@ impl ExtCluster {
         let mut history = self.history();
         match answer {
             Ok(()) => {
-                tracing::info!(target: topic::TEST, "{server} is to {}", describe(change));
+                tracing::info!(target: topic::TEST, "{server} is asked to {}", describe(change));
                 if is_same_term {
                     history.configurations.accept_request(call, term);
                 }

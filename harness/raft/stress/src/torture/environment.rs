@@ -270,46 +270,55 @@ impl fmt::Display for Environment {
         let network = [
             Some(format!("messages take {}", millis(c.delay))),
             (c.extra_request_delay.max > Duration::ZERO)
-                .then(|| format!("requests {} more", millis(c.extra_request_delay))),
+                .then(|| format!("requests take an extra {}", millis(c.extra_request_delay))),
             (c.per_kilobyte > Duration::ZERO)
-                .then(|| format!("each 1,000 bytes {:?}", c.per_kilobyte)),
+                .then(|| format!("{:?} per 1,000 bytes", c.per_kilobyte)),
             share(self.slow_snapshots, "slow snapshots"),
             share(c.request_loss, "requests lost"),
             share(c.reply_loss, "replies lost"),
-            share(c.duplicate, &format!("requests again after {}:", millis(c.duplicate_delay))),
-            share(c.late_request, &format!("requests late by {}:", millis(c.late_request_delay))),
-            share(c.late_reply, &format!("replies held for {}:", millis(c.late_reply_delay))),
+            share(
+                c.duplicate,
+                &format!("requests duplicated after {}:", millis(c.duplicate_delay)),
+            ),
+            share(
+                c.late_request,
+                &format!("requests delayed by {}:", millis(c.late_request_delay)),
+            ),
+            share(c.late_reply, &format!("replies delayed by {}:", millis(c.late_reply_delay))),
         ];
         let crashes = [
             often(Situation::CrashesAnyTime, "any time"),
             leader(Situation::CrashesAnyTime, "the leader", self.crash_leader),
             chance(Situation::CrashesAtSave, "after a save"),
-            share(self.crash_between_saves, "between two saves, at first"),
+            share(self.crash_between_saves, "between two saves, initially"),
             chance(Situation::CrashesAtSend, "after a send"),
             chance(Situation::CrashesAtReply, "when a reply arrives"),
             chance(Situation::CrashesAtVote, "when the first reply in a term arrives"),
             chance(Situation::CrashesAtApply, "before a command is applied"),
             chance(Situation::CrashesAtInstall, "before a snapshot is installed"),
             chance(Situation::CrashesAtFirstApply, "after a first apply"),
-            chance(Situation::CrashesInSave, "in a slow save"),
-            chance(Situation::LeadersCrashAtInstall, "the leader at a follower's install"),
+            chance(Situation::CrashesInSave, "during a slow save"),
+            chance(
+                Situation::LeadersCrashAtInstall,
+                "the leader when a follower installs a snapshot",
+            ),
         ];
         let links = [
-            often(Situation::Partitions, "two parts"),
-            leader(Situation::Partitions, "the leader in the smaller", self.isolate_leader),
-            often(Situation::OneWay, "one way only"),
+            often(Situation::Partitions, "partitions"),
+            leader(Situation::Partitions, "leader in the minority", self.isolate_leader),
+            often(Situation::OneWay, "one-way links"),
             often(Situation::Flaps, "flapping"),
             chance(Situation::LeadersCutOffAtApply, "cut off after a first apply"),
         ];
         let clocks = self.clocks.iter().map(|rate| format!("{rate:.2}")).collect::<Vec<_>>();
         let servers = [
-            often(Situation::Pauses, "are paused"),
+            often(Situation::Pauses, "pauses"),
             often(Situation::Stalls, "services stall"),
-            share(self.stopping_gaps, "tasks stop at a gap between locks"),
+            share(self.stopping_gaps, "tasks pause between critical sections"),
             chance(Situation::SlowSaves, "slow saves"),
             chance(Situation::SlowDisk, "saves wait for the disk"),
             chance(Situation::CallsBack, "services call back"),
-            self.slow_applies.then(|| format!("services need {SLOW_APPLY:?} for an entry")),
+            self.slow_applies.then(|| format!("services take {SLOW_APPLY:?} per entry")),
             (!self.clocks_are_right()).then(|| format!("clocks run at {}", clocks.join(" "))),
             self.max_raft_state.map(|limit| format!("Raft state within {limit} bytes")),
             self.snapshots.as_ref().map(|every| format!("snapshots after {every:?} entries")),

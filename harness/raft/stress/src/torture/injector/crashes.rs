@@ -46,7 +46,7 @@ fn announce(server: ServerId, met: Situation) {
         Situation::CrashesAtFirstApply => "right after it is the first to apply an entry",
         _ => return,
     };
-    tracing::info!(target: topic::FAULT, "{server} is to crash {moment}");
+    tracing::info!(target: topic::FAULT, "{server} will crash {moment}");
 }
 
 impl Shared {
