@@ -3,7 +3,7 @@
 RUNS ?= 100
 PARTS := {{parts}}
 CRATES := {{crates}}
-FIRST_BUILD = $(if $(wildcard target/debug/grade),,echo "Building the lab tools (first run only, up to a minute)" && )
+FIRST_BUILD = $(if $(wildcard target/debug/grade),,echo "Building the lab tools (first run only, a minute or two)" && )
 GRADE = @$(FIRST_BUILD)cargo run -p grade --
 .DEFAULT_GOAL := help
 

@@ -31,7 +31,7 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     let packages = Packages::of(&workspace::read(folder)?)?;
     let tests = labs.binaries().into_iter().flat_map(|lab| ["-p", &packages.0[&lab.tests].name]);
     let warnings: Vec<&str> = tests.chain(["--all-targets", "--", "-D", "warnings"]).collect();
-    let linting = phase("linting the skeleton (about half a minute the first time)", None);
+    let linting = phase("linting the skeleton (a minute or two the first time)", None);
     cargo::run(folder, &["fmt", "--all", "--check"], &[])?;
     cargo::run(folder, &[&["clippy"], &skeleton[..], &warnings].concat(), &env)?;
     cargo::run(folder, &[&["doc"], &skeleton[..]].concat(), &env)?;

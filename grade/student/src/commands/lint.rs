@@ -16,7 +16,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let labs = Labs::of_course(&build.root)?;
     let crates: Vec<&str> = labs.written().into_iter().flat_map(|name| ["-p", name]).collect();
 
-    eprintln!("checking your code (up to a minute the first time)");
+    eprintln!("checking your code (a minute or two the first time)");
     // All three run, so that a matter of format hides nothing that graders would reject.
     let mut is_clean = true;
     for (tool, options) in [("fmt", "--check"), ("clippy", "-Dwarnings")] {
