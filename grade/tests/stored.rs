@@ -67,6 +67,18 @@ fn a_released_grading_run_resumes_without_its_checksums() {
     resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
 }
 
+#[test]
+fn new_wording_does_not_make_an_annotated_report_outdated() {
+    let course = scratch("stored-annotated");
+    unpack_into("36622d98", "grading", &course);
+    let report = course.join("out/bob/feedback/report.txt");
+    let annotated = fs::read_to_string(&report).unwrap() + "Please come to office hours.\n";
+    assert!(annotated.contains("Beside this report"), "{annotated}");
+    fs::write(&report, &annotated).unwrap();
+    resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
+    assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
+}
+
 fn resume_assignment(release: &str) {
     let course = unpack(release, "grading");
     let term = ["term", "--root=toy", "--out=term", "out"];

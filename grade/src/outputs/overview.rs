@@ -68,11 +68,14 @@ const MINOR: [(&str, &str); 13] = [
     (Kind::Grade.title(), "Importing a new score replaces it."),
     (Kind::Upload.title(), "Check that it is not part of the work."),
     (Kind::Cell.title(), "Check that it does not affect the grade."),
-    ("time unknown", "Add the time to --times. A submission without one is not late."),
+    ("time unknown", "Add the time to --times. Until then, this run applies no late penalty."),
     (EXTENDED, "Their late days count from their own deadline."),
     (MARKED_LATE, "No penalty applies unless you set a deadline in grade.toml."),
     ("before late days, see the term's table", "`grade term` applies the late penalties."),
-    ("nothing handed in", "They have 0 points, and are omitted from the platform import file."),
+    (
+        "nothing handed in",
+        "Unless their score is withheld, they get 0 points, and are omitted from the platform import file.",
+    ),
     (IGNORED, "Only the sources of the labs are graded."),
 ];
 

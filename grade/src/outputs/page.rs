@@ -34,9 +34,9 @@ pub(super) fn page(overview: &Overview) -> Result<String, fmt::Error> {
     let parts: Vec<&str> = overview.book.parts().iter().map(|(part, _)| *part).collect();
     let title = match parts[..] {
         [first, _, _, _, _, _, .., last] => {
-            format!("Grading of {} parts, {first} to {last}", parts.len())
+            format!("Grades for {} parts, {first} to {last}", parts.len())
         }
-        _ => format!("Grading of {}", parts.join(", ")),
+        _ => format!("Grades for {}", parts.join(", ")),
     };
     let mut page = Page { overview, html: head(&title, include_str!("page.css")) };
     page.navigation()?;
@@ -70,10 +70,11 @@ impl<'a> Page<'a> {
         let scores: Vec<f64> = self.scored().map(|(_, score)| score).collect();
         let most = rounded(book.max_score());
         let unscored = standings.iter().filter(|standing| standing.score.is_none()).count();
-        let mut figures = vec![
-            ("", standings.len().to_string(), "students".to_owned()),
-            ("", book.rows.len().to_string(), "submissions".to_owned()),
-        ];
+        let total = |count: usize, noun: &str| {
+            ("", count.to_string(), noun.to_owned() + if count == 1 { "" } else { "s" })
+        };
+        let mut figures =
+            vec![total(standings.len(), "student"), total(book.rows.len(), "submission")];
         if let Some((mean, median)) = averages(&scores) {
             figures.push(("", median.to_string(), format!("median, of {most}")));
             figures.push(("", mean.to_string(), format!("mean, of {most}")));

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use super::adopt::{adopt_class, adopt_submission};
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
+use super::reworded::as_released;
 use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
@@ -88,7 +89,7 @@ impl Results {
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         for Output { name, also, text } in formats.of(grade, &self.preface(grade))? {
             also.iter().try_for_each(|file| replace_text(file, &text))?;
-            self.ledger.write(Path::new(&grade.submission).join(name), text)?;
+            write(&self.ledger, &Path::new(&grade.submission).join(name), &text)?;
         }
         Ok(())
     }
@@ -191,9 +192,13 @@ pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, S
     Ok(files)
 }
 
+fn write(ledger: &Ledger, name: &Path, text: &str) -> Result<()> {
+    ledger.write_reworded(name, text.as_bytes(), || as_released(text))
+}
+
 fn write_class(ledger: &Ledger, overview: &Overview) -> Result<()> {
     let files = class_files(overview)?;
-    files.iter().try_for_each(|(name, text)| ledger.write(name, text))?;
+    files.iter().try_for_each(|(name, text)| write(ledger, Path::new(name), text))?;
     // An earlier run, with another roster, may have left old scores.
     let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);
     sheet::FILES.into_iter().filter(is_stale).try_for_each(|sheet| ledger.remove(sheet))

@@ -1,7 +1,7 @@
 //! The earlier wording of the output files.
 //!
-//! `adopt` recognizes an unedited file by rendering it again. When you reword a sentence in an output file, add it here, or
-//! the files that earlier releases wrote will look edited.
+//! The grader decides whether a file is edited or outdated by rendering it again. When you reword a sentence in an output
+//! file, add it here, or the files that earlier releases wrote will no longer match.
 
 /// Pairs of released and current wording.
 const REWORDED: &[(&str, &str)] = &[
@@ -98,6 +98,12 @@ const REWORDED: &[(&str, &str)] = &[
     ),
     ("A name opens the report.", "Click a name to open its report."),
     ("Parts are before late days:", "Part scores exclude late penalties:"),
+    ("A submission without one is not late.", "Until then, this run applies no late penalty."),
+    ("They have 0 points, and", "Unless their score is withheld, they get 0 points, and"),
+    ("it is damaged, or not an archive", "the file is damaged, or not an archive"),
+    (">Grading of ", ">Grades for "),
+    ("</b> students</div>", "</b> student</div>"),
+    ("</b> submissions</div>", "</b> submission</div>"),
 ];
 
 /// Converts the contents of an output file to the wording of release 36622d98 and earlier.

@@ -43,7 +43,7 @@ pub struct Submission {
 
 /// The error for something that can be read, but has no sources of the labs.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot find {wanted}")]
+#[error("there is no {wanted} in it")]
 pub(crate) struct NoWorkspace {
     /// `true` if it has other Rust files, which may be the work in a wrong place.
     pub(crate) has_rust: bool,

@@ -141,7 +141,7 @@ fn archives_in_archives_are_opened_but_not_the_skeleton() {
     let report = pack(&files([("word/document.xml", "")])).unwrap();
     let skeleton =
         with(with(Files::new(), "report.docx", report), "grade/pristine.tar.gz", packed(OLD));
-    assert_eq!(error(read(&skeleton)), "cannot find raft/src/lib.rs");
+    assert_eq!(error(read(&skeleton)), "there is no raft/src/lib.rs in it");
     assert_eq!(lib(&read(&with(skeleton, "upload", twice.finish().unwrap())).unwrap()), NEW);
 
     let deep = (0..5).fold(packed(NEW), |inner, _| pack(&with(Files::new(), "a", inner)).unwrap());
@@ -194,5 +194,5 @@ fn links_are_not_followed() {
     assert_eq!(error(Submission::read(&eve)), "raft/src/stolen.rs is not a regular file");
     fs::remove_dir_all(eve.join("raft")).unwrap();
     symlink(ada.join("raft"), eve.join("raft")).unwrap();
-    assert_eq!(error(Submission::read(&eve)), "cannot find raft/src/lib.rs");
+    assert_eq!(error(Submission::read(&eve)), "there is no raft/src/lib.rs in it");
 }

@@ -91,14 +91,28 @@ impl Ledger {
 
     /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
-        let (name, contents) = (name.as_ref(), contents.as_ref());
+        self.write_reworded(name.as_ref(), contents.as_ref(), || &contents)
+    }
+
+    /// Like [`write`](Self::write), but an edited file is also up to date if it was written as `earlier`, which returns the
+    /// same contents in an earlier release's wording.
+    #[doc(hidden)]
+    pub fn write_reworded<T: AsRef<[u8]>>(
+        &self,
+        name: &Path,
+        contents: &[u8],
+        earlier: impl FnOnce() -> T,
+    ) -> Result<()> {
         let new = checksum(contents);
         let old = match self.find(name)? {
             Found::Nothing => None,
             Found::Ours(old) => Some(old),
             Found::Theirs(Some(same)) if same == new => None,
             Found::Theirs(_) => {
-                let is_current = self.stamped(name).last() == Some(&new);
+                let is_current = self
+                    .stamped(name)
+                    .pop()
+                    .is_some_and(|last| last == new || last == checksum(earlier().as_ref()));
                 let kept = if is_current { Kept::Current } else { Kept::Outdated };
                 self.kept.lock().insert(name.to_owned(), kept);
                 return Ok(());
