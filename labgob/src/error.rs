@@ -12,7 +12,7 @@ pub enum DecodeError {
         missing: usize,
     },
     /// The input has extra bytes after the value.
-    #[error("{left} trailing bytes after the value")]
+    #[error("{left} bytes are left over")]
     TrailingBytes {
         /// The number of bytes left.
         left: usize,
@@ -23,16 +23,16 @@ pub enum DecodeError {
     /// Structs, options, variants or sequences are nested more than 64 levels deep.
     ///
     /// A list of nodes linked by `Option<Box<Node>>` uses two levels per node; use a `Vec` instead.
-    #[error("values are nested more than {} levels deep", MAX_DEPTH)]
+    #[error("values nest deeper than {} levels", MAX_DEPTH)]
     TooDeep,
     /// The input has more than 1,024 elements with an empty encoding, such as the elements of a `Vec<()>`.
-    #[error("more than {} elements have an empty encoding", MAX_EMPTY_ELEMENTS)]
+    #[error("more than {} elements that take no bytes", MAX_EMPTY_ELEMENTS)]
     TooManyEmptyElements,
     /// The type needs a self-describing format.
     ///
     /// The problem is the type's definition, not the input: serde's `untagged`, `flatten` and `tag` attributes need
     /// a format that includes field names.
-    #[error("the type needs a self-describing format: check for serde's untagged, flatten or tag")]
+    #[error("the type needs a self-describing format (serde's untagged, flatten or tag?)")]
     NotSelfDescribing,
 }
 

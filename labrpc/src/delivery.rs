@@ -223,7 +223,7 @@ impl Message {
             return self.answer(Answer::Refused(refusal));
         }
         let Route { caller, server, .. } = &*self.route;
-        let message = format!("{caller} called {} on {server}, but {refusal}", self.method);
+        let message = format!("{caller} called {} of {server}, but {refusal}", self.method);
         blame::panic_at(self.called_at, &message);
     }
 

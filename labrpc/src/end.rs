@@ -129,7 +129,7 @@ impl Link {
             Some(Answer::Reply(bytes)) => match labgob::from_bytes(&bytes) {
                 Ok(reply) => return Ok(reply),
                 Err(error) => {
-                    format!("cannot decode the reply as {}: {error}", type_name::<R::Reply>())
+                    format!("cannot read the reply as a {}: {error}", type_name::<R::Reply>())
                 }
             },
             Some(Answer::Refused(refusal)) => refusal,
@@ -188,7 +188,7 @@ impl Link {
     #[track_caller]
     fn panic_with(&self, method: &str, request: &str, refusal: &str) -> ! {
         let Route { caller, server, .. } = &*self.route;
-        panic!("{caller} called {method} on {server} with a {request}, but {refusal}");
+        panic!("{caller} called {method} of {server} with a {request}, but {refusal}");
     }
 }
 

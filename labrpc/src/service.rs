@@ -40,7 +40,7 @@ pub(crate) struct Method {
 }
 
 /// Decodes a request, runs its handler, and encodes the reply. If the flag is set, adds the reply as text. An
-/// error completes "S1 called M on S2 with an R, but ...".
+/// error completes "S1 called M of S2 with an R, but ...".
 pub(crate) type Handler = dyn Fn(&[u8], bool) -> Result<Body, String> + Send + Sync;
 
 impl Service {
@@ -63,7 +63,7 @@ impl Service {
         let handle = Guarded::of_caller(move |bytes: &[u8], with_content: bool| {
             let request = labgob::from_bytes::<R>(bytes).map_err(|error| {
                 let expected = type_name::<R>();
-                format!("the server's handler takes a {expected} and decoding failed: {error}")
+                format!("the server's handler takes a {expected} and cannot read it: {error}")
             })?;
             let reply = handler(request);
             let content = with_content.then(|| content::show(&reply));

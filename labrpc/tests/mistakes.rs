@@ -93,19 +93,19 @@ fn a_call_that_can_never_be_answered_says_why() {
     assert_fails(
         &Unknown,
         unchanged,
-        "C0 called Junk.Unknown on S0 with a mistakes::Unknown, but the server has handlers \
+        "C0 called Junk.Unknown of S0 with a mistakes::Unknown, but the server has handlers \
          only for Junk.Name, Junk.Length, Junk.Sleep",
     );
     assert_fails(
         &WrongName { text: Some("hello".to_owned()) },
         unchanged,
-        "C0 called Junk.Name on S0 with a mistakes::WrongName, but the server's handler takes a \
-         mistakes::common::Name and decoding failed: 6 trailing bytes after the value",
+        "C0 called Junk.Name of S0 with a mistakes::WrongName, but the server's handler takes a \
+         mistakes::common::Name and cannot read it: 6 bytes are left over",
     );
     assert_fails(
         &WrongLength("hello".to_owned()),
         unchanged,
-        "C0 called Junk.Length on S0 with a mistakes::WrongLength, but cannot decode the reply as \
+        "C0 called Junk.Length of S0 with a mistakes::WrongLength, but cannot read the reply as a \
          core::option::Option<[u64; 4]>: expected 0 or 1 for an option, got 5",
     );
     let serve_nothing = |pair: &Pair| pair.network.serve(&pair.server, Service::new());
@@ -119,9 +119,9 @@ fn a_call_that_can_never_be_answered_says_why() {
         let late = Conditions { late_request: 1.0, late_request_delay, ..Conditions::reliable() };
         pair.network.set_conditions(late);
     };
-    let message = "C0 called Junk.Unknown on S0, but the server has handlers only for Junk.Name";
+    let message = "C0 called Junk.Unknown of S0, but the server has handlers only for Junk.Name";
     assert_fails(&Unknown, delay_requests, message);
-    let message = "C0 called Junk.Name on S0, but the server's handler takes a";
+    let message = "C0 called Junk.Name of S0, but the server's handler takes a";
     assert_fails(&WrongName { text: Some(String::new()) }, delay_requests, message);
 }
 

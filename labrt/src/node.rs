@@ -199,7 +199,7 @@ impl Node {
     pub fn set_clock_rate(&self, rate: f64) {
         assert!(
             rate > 0.0 && rate.is_finite(),
-            "invalid clock rate {rate}: expected a positive, finite number"
+            "the rate of a clock must be positive and finite, not {rate}"
         );
         let real = || real::node(self.id).set_clock_rate(real::now(), rate);
         act(real, |kernel| kernel.set_clock_rate(self.id, rate));
@@ -226,7 +226,7 @@ pub fn exit() -> ! {
     tracing::info!(target: "process", "exits");
     node.kill();
     task::yield_now();
-    panic!("cannot exit from a destructor");
+    panic!("a destructor cannot exit");
 }
 
 /// Returns `true` if the running task works for a node of a simulation that has been killed, as its destructors do.

@@ -131,7 +131,7 @@ pub(crate) fn try_park(
     });
     let Some(slot) = parked else {
         check_killed()?;
-        panic!("an event must not block, but this event tried to wait for {what}");
+        panic!("an event must not block: this one waits for {what}");
     };
     if backend::suspend() == Signal::Kill {
         check_killed()?;

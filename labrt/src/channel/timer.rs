@@ -137,7 +137,7 @@ impl fmt::Debug for Timer {
 
 #[track_caller]
 pub(super) fn assert_is_period(period: Duration) {
-    assert!(!period.is_zero(), "timer period must be greater than zero");
+    assert!(!period.is_zero(), "the period of a ticker must not be zero");
 }
 
 /// A source of messages that become available at given times.

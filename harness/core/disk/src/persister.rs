@@ -121,7 +121,7 @@ impl Persister {
         };
         // A server that has crashed still counts the saves that had no effect.
         let is_valid = replaced <= size || is_closed;
-        assert!(is_valid, "cannot replace {replaced} bytes of a {size}-byte Raft state");
+        assert!(is_valid, "cannot replace {replaced} bytes of a Raft state of {size}");
         self.write(Write::Appended { replaced, head, tail });
         self.finish_save(|saved| {
             let state = Arc::make_mut(&mut saved.raft_state);
