@@ -58,7 +58,7 @@ impl Upload {
         let expect_no_other_work = |bytes: &[u8], how: &str, at: usize| match self.read(bytes) {
             Ok(read) => assert!(is_the_work(&read), "{case}, {how} at {at}: {read:?}"),
             // Beside an intact archive, this one would be skipped as a report is.
-            Err(error) => assert!(!error.contains("cannot find"), "{case}, {how} at {at}: {error}"),
+            Err(error) => assert!(!error.contains("there is no"), "{case}, {how} at {at}: {error}"),
         };
         for at in 0..whole.len() {
             expect_no_other_work(&whole[..at], "cut", at);
