@@ -91,6 +91,8 @@ impl Comparison {
         options.copy(sources)?.build_each(mutants, |mutant, tests| {
             let tests = tests
                 .with_context(|| mutant.id())?
+                // Worker processes would each get the whole CPU limit, and their time would be lost when killed.
+                .with("NO_SUPERVISOR", 1)
                 .with("LAB_SEARCH", u64::MAX)
                 .with("LAB_TRACE", "never");
             let mut cells = vec![mutant.id()];
