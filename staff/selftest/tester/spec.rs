@@ -84,6 +84,15 @@ fn the_report_of_another_failure_names_the_refused_step() {
     assert!(line.is_some_and(|line| line.contains(NEAREST)), "{printed}");
 }
 
+/// These runs pause tasks in the middle of an election, so some states are never observed.
+#[test]
+fn the_reference_conforms_during_election_races() {
+    let mut command = GRADED.command();
+    command.args(["raft_3A::generated_runs", "--exact"]);
+    let output = command.envs([("LAB_SPEC", "yes"), ("LAB_RUNS", "1")]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
 #[test]
 fn a_test_that_passes_says_what_was_not_checked() {
     for (view, warnings) in [("yes", 0), ("no", 1)] {

@@ -16,13 +16,13 @@ impl Server<'_> {
     /// Only `UpdateTerm` and `Timeout` change `currentTerm`.
     pub(crate) fn change_term(&self, new: &State) -> Permitted {
         let (old, term) = (self.seen.term, new.term);
-        let is_known = |term| term == old || self.heard.contains(&term);
         let enabled = if term < old {
             Err(NewerTerm)
         } else if new.role == Role::Follower && new.vote != Some(self.me) {
-            HeardTerm.requires(is_known(term))
+            HeardTerm.requires(term == old || self.heard.contains(&term))
         } else {
-            NextTerm.requires(is_known(term) || is_known(term - 1))
+            // Any number of timeouts: an election goes unobserved while the tasks that send its requests are paused.
+            Ok(())
         };
         step(enabled, format_args!("goes from T{old} to T{term}"))
     }
