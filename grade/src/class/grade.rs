@@ -1,7 +1,6 @@
 //! A submission's grade, from which all its output files are generated.
 //!
-//! The wording of the text rendered here must stay stable. When a grading run has no stamps,
-//! `outputs::results` detects edited files by rendering them again and comparing the contents.
+//! If you reword the text rendered here, add the change to `outputs/reworded.rs`.
 
 pub(crate) mod at_home;
 mod remarks;

@@ -91,7 +91,7 @@ fn a_group_gets_an_extension_and_each_member_sees_the_deduction() {
     course.write("roster.csv", "student,group\nAl,Herons\n../Bo,Herons");
     course.write("times.csv", "submission,time\nHerons_12,2026-11-12T12:00:00Z");
     course.run("--out=out --assignment=lab --roster=roster.csv --times=times.csv", 0);
-    course.expect_in("out/Herons_12/feedback/report.txt", "3 days late. These points are before");
+    course.expect_in("out/Herons_12/feedback/report.txt", "3 days late. Any late penalty will");
 
     let term = ["term", "out", "--root=toy", "--out=term", "--exceptions=hand.toml"];
     course.write("hand.toml", "students.herons.extra_days.lab = 1\nstudents.Al.extra_days.lab = 3");
