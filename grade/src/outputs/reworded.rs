@@ -101,16 +101,6 @@ const REWORDED: &[(&str, &str)] = &[
     ("A submission without one is not late.", "Until then, this run applies no late penalty."),
     ("They have 0 points, and", "Unless their score is withheld, they get 0 points, and"),
     ("it is damaged, or not an archive", "the file is damaged, or not an archive"),
-    (
-        "hash order differ between machines, and a thread is noticed",
-        "hash order vary between machines, and a thread is detected",
-    ),
-    ("`cargo lint` finds them on any system", "Run `cargo lint` to find where your code uses them"),
-    ("may pass: the limit is real time", "may pass: the timeout is in real time"),
-    (
-        "the time, memory and output of the process, and a recursion needs",
-        "the process's time, memory and output, and recursion uses",
-    ),
     (">Grading of ", ">Grades for "),
     ("</b> students</div>", "</b> student</div>"),
     ("</b> submissions</div>", "</b> submission</div>"),
