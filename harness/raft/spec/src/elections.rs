@@ -16,15 +16,24 @@ impl Server<'_> {
     /// Only `UpdateTerm` and `Timeout` change `currentTerm`.
     pub(crate) fn change_term(&self, new: &State) -> Permitted {
         let (old, term) = (self.seen.term, new.term);
+        let is_known = |term| term == old || self.heard.contains(&term);
         let enabled = if term < old {
             Err(NewerTerm)
         } else if new.role == Role::Follower && new.vote != Some(self.me) {
-            HeardTerm.requires(term == old || self.heard.contains(&term))
+            HeardTerm.requires(is_known(term))
         } else {
-            // Any number of timeouts: an election goes unobserved while the tasks that send its requests are paused.
-            Ok(())
+            NextTerm.requires(is_known(term) || is_known(term - 1) || self.had_paused_task)
         };
         step(enabled, format_args!("goes from T{old} to T{term}"))
+    }
+
+    /// Records an election that shows on the disk, since the view may not be observed before the next one.
+    pub(crate) fn note_saved_election(&mut self, disk: &State) {
+        let before = disk.term.saturating_sub(1);
+        if disk.vote == Some(self.me) && (before == self.seen.term || self.heard.contains(&before))
+        {
+            self.heard.insert(disk.term);
+        }
     }
 
     /// Within a term, only `HandleRequestVoteRequest` changes `votedFor`.

@@ -26,6 +26,8 @@ pub(crate) struct Server<'a> {
     pub(crate) servers: usize,
     /// `true` if the run has pre-votes.
     pub(crate) pre_votes: bool,
+    /// `true` if this run pauses one of its tasks. An election goes unobserved if its requests are held up that way.
+    pub(crate) had_paused_task: bool,
     /// `currentTerm`, `state`, `votedFor`, `log` and `commitIndex`, as last observed.
     pub(crate) seen: State,
     /// The last observation in each earlier term since the server started.

@@ -130,6 +130,7 @@ fn each_conjunct_refuses_a_step() {
         (NewerTerm, "end", r#"2 view "term":1"#),
         (NewerTerm, "end", r#"2 disk "term":1"#),
         (HeardTerm, "end", r#"0 view "term":3"#),
+        (NextTerm, "end", r#"0 view "term":4,"role":"candidate""#),
         (NextTerm, "end", r#"0 view "role":"candidate""#),
         (OwnLastEntry, "voted", r#"1 RequestVote 0 "term":2,"last_index":2,"last_term":1"#),
         (VoteTerm, "end", r#"0 view "vote":2"#),
@@ -174,7 +175,7 @@ fn extensions_are_permitted() {
             r#"0 view "log":[2,[1]]; 0 AppendEntries 1 "term":1,"prev_index":3,"prev_term":1; 0 restart"#,
         ),
         ("heartbeat", r#"0 view "vote":1"#),
-        ("end", r#"0 view "term":4,"role":"candidate""#),
+        ("end", r#"0 disk "term":3,"vote":0; 0 view "term":4,"vote":0,"role":"candidate""#),
         ("heartbeat", &format!(r#"{probe}; 0 view "log":[1,[]]"#)),
     ] {
         assert_eq!(after(comment, lines), None, "{lines}");

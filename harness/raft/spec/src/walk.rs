@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use timeline::Run;
 use timeline::fields::Fields;
 use timeline::model::{Change, EventKind, Extension, Micros, Role};
 use timeline::replay::{Replay, State};
+use timeline::{Run, StoppedTask};
 
 use crate::messages::{self, Kind, Message};
 use crate::server::{Permitted, Server};
@@ -112,7 +112,13 @@ impl<'a> Walk<'a> {
             .any(|event| matches!(&event.what, EventKind::Saved { disk, .. } if *disk != nothing));
         let server = |me| {
             let (disk, answered) = (saves.then(State::default), vec![0; servers]);
-            Server { me, servers, pre_votes, answered, disk, ..Server::default() }
+            let had_paused_task = run.events.iter().any(|event| match &event.what {
+                EventKind::Fault(fault) => {
+                    StoppedTask::parse(fault).is_some_and(|task| task.server.0 == me)
+                }
+                _ => false,
+            });
+            Server { me, servers, pre_votes, had_paused_task, answered, disk, ..Server::default() }
         };
         Walk {
             run,
@@ -216,6 +222,9 @@ impl<'a> Walk<'a> {
             // What a dying server saves does not reach its next life.
             (EventKind::Saved { .. }, Life::Down) => server.disk = None,
             (EventKind::Saved { .. }, _) if self.saves => {
+                if let Some(disk) = &recorded.disk {
+                    server.note_saved_election(disk);
+                }
                 // A disk is read by starting a server from it. One that has campaigned no longer shows the disk.
                 server.save(recorded.disk.clone().filter(|disk| disk.role == Role::Follower))?;
                 if server.disk.is_none() {

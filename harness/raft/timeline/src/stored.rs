@@ -135,7 +135,8 @@ pub struct StoppedTask {
 impl StoppedTask {
     const PREFIX: &str = "stop a task of ";
 
-    pub(crate) fn parse(fault: &str) -> Option<StoppedTask> {
+    #[doc(hidden)]
+    pub fn parse(fault: &str) -> Option<StoppedTask> {
         let (name, place) = fault.strip_prefix(Self::PREFIX)?.split_once(", ")?;
         Some(StoppedTask { server: ServerId(server(name, usize::MAX)?), place: place.to_owned() })
     }
