@@ -7,8 +7,8 @@ use anyhow::Result;
 
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
+use super::released::as_released;
 use super::results::{GRADE, class_files};
-use super::reworded::as_released;
 use super::{FEEDBACK, Formats, csv, gradescope, stem};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;

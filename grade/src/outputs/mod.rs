@@ -14,9 +14,9 @@ pub(crate) mod overview;
 mod page;
 mod points;
 pub mod prairielearn;
+mod released;
 pub mod report;
 pub(crate) mod results;
-mod reworded;
 mod summary;
 
 use std::fs::{self};

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use super::adopt::{adopt_class, adopt_submission};
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::reworded::as_released;
+use super::released::as_released;
 use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
