@@ -6,7 +6,7 @@ mod common;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use common::{LONG, MS, at_most, for_many_seeds, join_all, on_both_engines, spawn_all};
+use common::{LONG, MS, at_most, for_many_seeds, join_all, on_both_engines, really, spawn_all};
 use labrt::channel::{
     self, RecvTimeoutError, Sender, TryRecvError, after, bounded, never, select, tick, unbounded,
 };
@@ -219,5 +219,23 @@ fn a_message_is_not_lost_with_a_receiver_that_never_ran() {
             received == Ok(7) || received == Err(RecvTimeoutError::Disconnected),
             "{received:?}"
         );
+    });
+}
+
+/// A rendezvous needs one side to wait, so two selects that never wait must not meet, however their threads overlap.
+#[test]
+fn two_non_blocking_selects_never_meet() {
+    really(|| {
+        let (sender, receiver) = bounded(0);
+        let poll = move || {
+            for _ in 0..50_000 {
+                select! {
+                    send(sender, ()) -> _ => panic!("sent without a waiting receiver"),
+                    recv(receiver) -> _ => panic!("received without a waiting sender"),
+                    default => {}
+                }
+            }
+        };
+        join_all(vec![thread::spawn(poll.clone()), thread::spawn(poll)]);
     });
 }

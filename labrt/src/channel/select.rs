@@ -164,8 +164,7 @@ impl<'a> Select<'a> {
     pub fn try_select(&mut self) -> Result<SelectedOperation<'_>, TrySelectError> {
         task::preemption_point();
         if mode() == Mode::Real {
-            let now = Some(Instant::now());
-            return self.select_real(now).ok_or(TrySelectError);
+            return self.take_real_tick().or_else(|| self.poll_real()).ok_or(TrySelectError);
         }
         self.ready().ok_or(TrySelectError)
     }
@@ -237,26 +236,14 @@ impl<'a> Select<'a> {
             let due = self.arms.iter().filter_map(|arm| arm.due()).chain(deadline).min();
             let mut added = Vec::new();
             let chosen = real::select(&self.kills, due, |select| {
-                for (index, arm) in self.arms.iter().enumerate() {
-                    match arm.real() {
-                        Some(RealEnd::Sending(end)) => select.send(end),
-                        Some(RealEnd::Receiving(end)) => select.recv(end),
-                        None => continue,
-                    };
-                    added.push(index);
-                }
+                added = self.add_real(select);
                 if let Some(alarm) = &self.alarm {
                     select.recv(&alarm.rung);
                 }
             });
             if let Some(chosen) = chosen {
                 if let Some(&index) = added.get(chosen.index()) {
-                    return Some(SelectedOperation {
-                        index,
-                        real: Some(chosen),
-                        begun: None,
-                        tick: None,
-                    });
+                    return Some(SelectedOperation::real(index, chosen));
                 }
                 let alarm = self.alarm.as_ref().expect("the only other operation");
                 let _rung = chosen.recv(&alarm.rung);
@@ -266,6 +253,33 @@ impl<'a> Select<'a> {
                 return self.take_real_tick();
             }
         }
+    }
+
+    /// Selects a real channel that is ready now. A select with an expired deadline is not enough: it registers as a
+    /// waiter for a moment, so it could meet another non-blocking operation on a channel of capacity 0.
+    fn poll_real(&self) -> Option<SelectedOperation<'_>> {
+        if std::thread::panicking() {
+            return None;
+        }
+        real::checkpoint();
+        let mut select = crossbeam_channel::Select::new();
+        let added = self.add_real(&mut select);
+        let chosen = select.try_select().ok()?;
+        Some(SelectedOperation::real(added[chosen.index()], chosen))
+    }
+
+    /// Adds the operations on real channels to `select`, and returns their indices in this list.
+    fn add_real<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> Vec<usize> {
+        let mut added = Vec::new();
+        for (index, arm) in self.arms.iter().enumerate() {
+            match arm.real() {
+                Some(RealEnd::Sending(end)) => select.send(end),
+                Some(RealEnd::Receiving(end)) => select.recv(end),
+                None => continue,
+            };
+            added.push(index);
+        }
+        added
     }
 
     /// Selects a timer that is due on the real engine, and takes its tick. If that were left to the completion,
@@ -394,7 +408,11 @@ impl fmt::Debug for Begun<'_> {
     }
 }
 
-impl SelectedOperation<'_> {
+impl<'s> SelectedOperation<'s> {
+    fn real(index: usize, chosen: crossbeam_channel::SelectedOperation<'s>) -> Self {
+        SelectedOperation { index, real: Some(chosen), begun: None, tick: None }
+    }
+
     /// Returns the index that [`Select::recv`] or [`Select::send`] assigned to this operation.
     pub fn index(&self) -> usize {
         self.index
