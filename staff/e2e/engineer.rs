@@ -63,23 +63,36 @@ fn a_slow_reader_changes_no_verdict() {
 
 #[test]
 #[ignore = "end to end"]
-fn a_failing_run_is_printed_once() {
+fn a_failing_test_runs_its_setup_once() {
     let project = project();
-    let report = project.fails("cargo test prints_and_fails");
+    let report = project.fails("rm -f setups && cargo test counts_setups");
+    report.has("shrunk").has("timeline").has("LAB_ISOLATE=yes");
+    assert_eq!(project.read("setups"), "x");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn an_isolated_failing_run_is_printed_once() {
+    let project = project();
+    let report = project.fails("LAB_ISOLATE=yes cargo test prints_and_fails");
     assert_eq!(report.has("shrunk").count("a run begins"), 1);
     assert!(project.read(&report.field("timeline")).contains("</html>"));
-    assert_eq!(project.fails(&report.field("replay")).count("a run begins"), 1);
+    let replay = format!("LAB_ISOLATE=yes {}", report.field("replay"));
+    assert_eq!(project.fails(&replay).count("a run begins"), 1);
 }
 
 #[test]
 #[ignore = "end to end"]
 fn a_failing_test_still_cleans_up() {
-    project().fails("cargo test cleans_up").has("shrunk");
+    project().fails("LAB_ISOLATE=yes cargo test cleans_up").has("shrunk");
     project().ok("ls").lacks("scratch-");
 }
 
 #[test]
 #[ignore = "end to end"]
 fn a_test_whose_setup_cannot_run_twice_is_still_explained() {
-    project().fails("rm -f once && cargo test sets_up_once").has("shrunk").has("timeline");
+    project()
+        .fails("rm -f once && LAB_ISOLATE=yes cargo test sets_up_once")
+        .has("shrunk")
+        .has("timeline");
 }

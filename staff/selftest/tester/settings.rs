@@ -90,8 +90,8 @@ fn an_unknown_name_is_named() {
         error,
         "invalid LAB_MACHINES `7`: unknown variable; unset it, or use one of \
          LAB_BACKEND, LAB_CHECK, LAB_CLOCK, \
-         LAB_CORPUS, LAB_DEVIATIONS, LAB_GUIDE, LAB_HUNT, LAB_LOG, LAB_LOG_FILE, LAB_RECORDS, \
-         LAB_REPLAY, LAB_RUNS, LAB_SCHEDULE, LAB_SEARCH, \
+         LAB_CORPUS, LAB_DEVIATIONS, LAB_GUIDE, LAB_HUNT, LAB_ISOLATE, LAB_LOG, LAB_LOG_FILE, \
+         LAB_RECORDS, LAB_REPLAY, LAB_RUNS, LAB_SCHEDULE, LAB_SEARCH, \
          LAB_SEED, LAB_SHRINK, LAB_SPEC, LAB_STOP, LAB_SUPERVISOR, LAB_TESTS, LAB_TRACE, LAB_VIEW, \
          LAB_WHEN"
     );

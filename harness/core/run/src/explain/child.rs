@@ -1,7 +1,8 @@
 //! Explains a failure in a child process when the test runs under libtest.
 //!
 //! An explanation repeats its run dozens of times. libtest collects everything that those runs print, and a test cannot
-//! turn that off, so the output of the failing run would be buried.
+//! turn that off, so the output of the failing run is buried. A child process hides it, but has to run the test
+//! function again, including setup that may have side effects. The user therefore opts in with `LAB_ISOLATE=yes`.
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -16,11 +17,12 @@ use labsupervisor::{terminal, worker};
 
 use crate::output::artefacts;
 use crate::run::name;
+use crate::settings::variables::Values;
 
 /// How long the child may take before and after its scenario. It may be waiting for something that this process holds.
 const SETUP: Duration = Duration::from_secs(10);
 
-/// Returns the explained record, or `None` if no child can reproduce the failure. The caller then explains it itself.
+/// Returns the explained record, or `None` if the caller must explain the failure in this process.
 pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
     let binary = env::current_exe().ok()?;
     let is_libtest = !worker::is_exclusive()
@@ -28,6 +30,10 @@ pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
         && artefacts::profile_of(&binary).is_some()
         && !binary.with_file_name("").ends_with("examples");
     if !is_libtest || env::var_os(NO_SUPERVISOR).is_some() {
+        return None;
+    }
+    if Values::from_env().get("LAB_ISOLATE") != Some("yes") {
+        eprintln!("---- rerunning to analyse the failure (LAB_ISOLATE=yes hides this output)");
         return None;
     }
 

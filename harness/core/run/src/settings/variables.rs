@@ -50,6 +50,7 @@ pub const VARIABLES: &[Variable] = &[
     text("LAB_DEVIATIONS", "the maximum number of forced choices"),
     word("LAB_GUIDE", &["both", "coverage", "lineage", "none"]),
     text("LAB_HUNT", "a number of seconds"),
+    word("LAB_ISOLATE", &["yes", "no"]),
     text("LAB_LOG", "topics, servers, or both, as in `vote,fault@S1,@S2`; or `all`"),
     text("LAB_LOG_FILE", "a file"),
     text("LAB_RECORDS", "a file"),
