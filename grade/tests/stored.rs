@@ -79,6 +79,32 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
     assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
 }
 
+/// Bob's report lists routine files and has failures in the old layout. Cyd's quotes a reworded archive error.
+#[test]
+fn annotated_reports_are_outdated_only_when_their_results_change() {
+    let course = unpack("36622d98", "reports");
+    let files = ["bob/feedback/report.txt", "cyd/feedback/report.txt", "summary.txt"]
+        .map(|name| course.join("out").join(name));
+    let read = || files.each_ref().map(|file| fs::read_to_string(file).unwrap());
+    let annotated = read().map(|text| text + "Please come to office hours.\n");
+    for (file, text) in files.iter().zip(&annotated) {
+        fs::write(file, text).unwrap();
+    }
+    let expect_exit = |code| {
+        // The second run starts from the migrated folder.
+        for _ in 0..2 {
+            let run =
+                ["run", "--root=toy", "--out=out", "--build=build", "class/bob", "class/cyd.7z"];
+            let output = command(&course, &run).output().unwrap();
+            assert_eq!(output.status.code(), Some(code), "{}", text(&output.stderr));
+            assert_eq!(read(), annotated);
+        }
+    };
+    expect_exit(1); // Cyd has no score
+    fs::write(course.join("class/bob/more-notes.md"), "new").unwrap();
+    expect_exit(2);
+}
+
 fn resume_assignment(release: &str) {
     let course = unpack(release, "grading");
     let term = ["term", "--root=toy", "--out=term", "out"];

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::released::as_released;
+use super::released::{as_released, with_released_layout};
 use super::results::{GRADE, class_files};
 use super::{FEEDBACK, Formats, csv, gradescope, stem};
 use crate::class::circumstances::Circumstances;
@@ -17,7 +17,6 @@ use crate::class::reserved::{GRADEBOOK, SUMMARY};
 use crate::class::spreadsheet;
 use crate::files::ledger::Ledger;
 use crate::files::read_json;
-use crate::policy::Detail;
 
 /// Recognizes the files of a grading without stamps, which is from an earlier release or was copied without hidden
 /// files. A file is unedited if it can be made again from the gradebook and the grades.
@@ -90,16 +89,8 @@ pub(super) fn adopt_submission(
     formats: &Formats,
     preface: &str,
 ) -> Result<()> {
-    // Earlier releases printed no advice, and the labels of empty fields. Blank fields still render like that.
-    let mut labelled = grade.clone();
-    let detailed = labelled.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
-    for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
-    {
-        for field in [&mut report.expected, &mut report.observed, &mut report.hint] {
-            field.push('\n');
-        }
-    }
-    // Before that, they showed findings of the scan only in Gradescope's data for staff.
+    let labelled = with_released_layout(grade);
+    // Older releases showed findings of the scan only in Gradescope's data for staff.
     let unremarked = Grade { findings: Vec::new(), ..labelled.clone() };
     let listed = gradescope::listing(&unremarked, &grade.findings)?;
     let released = formats.of(&unremarked, "")?.into_iter().zip(formats.of(&labelled, preface)?);

@@ -74,7 +74,7 @@ const MINOR: [(&str, &str); 13] = [
     ("before late days, see the term's table", "`grade term` applies the late penalties."),
     (
         "nothing handed in",
-        "Unless their score is withheld, they get 0 points, and are omitted from the platform import file.",
+        "They get 0 points unless their score is withheld. They are omitted from the platform import file.",
     ),
     (IGNORED, "Only the sources of the labs are graded."),
 ];

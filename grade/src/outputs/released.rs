@@ -1,7 +1,11 @@
-//! The earlier wording of the output files.
+//! Reconstructs the output files of release 36622d98, so that its output folders can be migrated.
 //!
-//! The grader decides whether a file is edited or outdated by rendering it again. When you reword a sentence in an output
-//! file, add it here, or the files that earlier releases wrote will no longer match.
+//! A folder records only the checksum of each file, not the results that the file shows. The only way to tell whether an
+//! edited file is up to date is therefore to render it again as it was written. When you change the wording or layout of
+//! an output file, undo the change here. A mismatch loses nothing: the file is kept, and reported as outdated.
+
+use crate::class::grade::Grade;
+use crate::policy::Detail;
 
 /// Pairs of released and current wording.
 const REWORDED: &[(&str, &str)] = &[
@@ -38,7 +42,7 @@ const REWORDED: &[(&str, &str)] = &[
         "Use --times to specify which submission is the latest.",
     ),
     ("delete these results and repeat the command.", "delete these results and rerun the grader."),
-    ("and are not in the files that go back.", "and are omitted from the platform import file."),
+    ("are not in the files that go back.", "are omitted from the platform import file."),
     ("Check that it does not bear on the grade.", "Check that it does not affect the grade."),
     (
         "Nothing is deducted. For that, give the policy a deadline.",
@@ -99,12 +103,39 @@ const REWORDED: &[(&str, &str)] = &[
     ("A name opens the report.", "Click a name to open its report."),
     ("Parts are before late days:", "Part scores exclude late penalties:"),
     ("A submission without one is not late.", "Until then, this run applies no late penalty."),
-    ("They have 0 points, and", "Unless their score is withheld, they get 0 points, and"),
+    ("They have 0 points, and", "They get 0 points unless their score is withheld. They"),
     ("it is damaged, or not an archive", "the file is damaged, or not an archive"),
+    ("it has more than", "the archive has more than"),
+    ("the checksum of a frame is wrong", "frame checksum mismatch"),
+    ("the size of a frame is wrong", "frame size mismatch"),
+    ("it unpacks to more than", "the archive unpacks to more than"),
+    ("it is larger than 4 GiB", "the archive is larger than 4 GiB"),
+    ("RAR archives are not read", "RAR archives are not supported"),
+    ("compressed in an unusual way", "compressed with an unsupported method"),
+    ("it has several versions", "the submission contains several versions"),
+    (
+        "there are more than 64 MiB of sources and inner archives",
+        "sources and nested archives exceed 64 MiB",
+    ),
+    ("it is inside too many archives", "archives are nested too deeply"),
     (">Grading of ", ">Grades for "),
     ("</b> students</div>", "</b> student</div>"),
     ("</b> submissions</div>", "</b> submission</div>"),
 ];
+
+/// Returns a grade whose failures render as they used to: without advice, and with the labels of empty fields.
+pub(super) fn with_released_layout(grade: &Grade) -> Grade {
+    let mut grade = grade.clone();
+    let detailed = grade.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
+    for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
+    {
+        // A blank field, unlike an empty one, keeps its label.
+        for field in [&mut report.expected, &mut report.observed, &mut report.hint] {
+            field.push('\n');
+        }
+    }
+    grade
+}
 
 /// Converts the contents of an output file to the wording of release 36622d98 and earlier.
 pub(super) fn as_released(text: &str) -> String {

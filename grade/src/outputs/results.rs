@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use super::adopt::{adopt_class, adopt_submission};
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::released::as_released;
+use super::released::{as_released, with_released_layout};
 use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
@@ -89,9 +89,24 @@ impl Results {
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         for Output { name, also, text } in formats.of(grade, &self.preface(grade))? {
             also.iter().try_for_each(|file| replace_text(file, &text))?;
-            write(&self.ledger, &Path::new(&grade.submission).join(name), &text)?;
+            let file = Path::new(&grade.submission).join(name);
+            self.ledger
+                .write_migrating(&file, text.as_bytes(), || self.released(grade, formats, name))?;
         }
         Ok(())
+    }
+
+    /// Renders the output file `name` of a grade as release 36622d98 did.
+    fn released(&self, grade: &Grade, formats: &Formats, name: &str) -> Option<String> {
+        let mut grade = with_released_layout(grade);
+        let stored: Grade =
+            read_json(&self.ledger.folder().join(&grade.submission).join(GRADE)).ok()?;
+        // That release also listed routine files, such as `.DS_Store`, as ignored.
+        if grade.ignored.keys().all(|path| stored.ignored.contains_key(path)) {
+            grade.ignored = stored.ignored;
+        }
+        let outputs = formats.of(&grade, &self.preface(&grade)).ok()?;
+        outputs.iter().find(|output| output.name == name).map(|output| as_released(&output.text))
     }
 
     /// Writes a grade in every format. Its own is the last, because a grading resumes from it.
@@ -192,13 +207,11 @@ pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, S
     Ok(files)
 }
 
-fn write(ledger: &Ledger, name: &Path, text: &str) -> Result<()> {
-    ledger.write_reworded(name, text.as_bytes(), || as_released(text))
-}
-
 fn write_class(ledger: &Ledger, overview: &Overview) -> Result<()> {
     let files = class_files(overview)?;
-    files.iter().try_for_each(|(name, text)| write(ledger, Path::new(name), text))?;
+    for (name, text) in &files {
+        ledger.write_migrating(Path::new(name), text.as_bytes(), || Some(as_released(text)))?;
+    }
     // An earlier run, with another roster, may have left old scores.
     let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);
     sheet::FILES.into_iter().filter(is_stale).try_for_each(|sheet| ledger.remove(sheet))

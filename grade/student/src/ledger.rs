@@ -91,17 +91,17 @@ impl Ledger {
 
     /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
-        self.write_reworded(name.as_ref(), contents.as_ref(), || &contents)
+        self.write_migrating(name.as_ref(), contents.as_ref(), || None)
     }
 
     /// Like [`write`](Self::write), but an edited file is also up to date if it was written as `earlier`, which returns the
-    /// same contents in an earlier release's wording.
+    /// same results as an earlier release rendered them. Its stamp is then updated, so that it stays up to date.
     #[doc(hidden)]
-    pub fn write_reworded<T: AsRef<[u8]>>(
+    pub fn write_migrating(
         &self,
         name: &Path,
         contents: &[u8],
-        earlier: impl FnOnce() -> T,
+        earlier: impl FnOnce() -> Option<String>,
     ) -> Result<()> {
         let new = checksum(contents);
         let old = match self.find(name)? {
@@ -109,10 +109,15 @@ impl Ledger {
             Found::Ours(old) => Some(old),
             Found::Theirs(Some(same)) if same == new => None,
             Found::Theirs(_) => {
-                let is_current = self
-                    .stamped(name)
-                    .pop()
-                    .is_some_and(|last| last == new || last == checksum(earlier().as_ref()));
+                let stamped = self.stamped(name);
+                let mut is_current = stamped.last() == Some(&new);
+                if !is_current
+                    && let Some(earlier) = earlier()
+                    && stamped.last() == Some(&checksum(earlier.as_bytes()))
+                {
+                    self.stamp(name, stamped.into_iter().chain([new]))?;
+                    is_current = true;
+                }
                 let kept = if is_current { Kept::Current } else { Kept::Outdated };
                 self.kept.lock().insert(name.to_owned(), kept);
                 return Ok(());

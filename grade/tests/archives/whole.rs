@@ -100,7 +100,7 @@ fn every_frame_is_read_and_verified() {
         let [first, second] = in_two_frames(format);
         let whole = [&first[..], &second].concat();
         upload.damage_everywhere(&whole, format);
-        upload.expect_error(&first, "unexpected end of file", format);
+        upload.expect_error(&first, "its end is missing", format);
         upload.expect_work(&[&first[..], &[0; 7], &second, &[0; 9001]].concat(), format);
         upload.expect_error(&[&whole[..], b"more"].concat(), "damaged", format);
 

@@ -31,17 +31,16 @@ fn lines(record: &RunRecord) -> String {
 fn why_it_may_pass(record: &RunRecord) -> Option<&'static str> {
     match record.verdict {
         Verdict::Nondeterministic => Some(
-            "this seed may pass: std's threads, clock and hash order vary between machines, and a \
-             thread is detected only if it calls labrt before the run ends. Run `cargo lint` to \
-             find where your code uses them",
+            "this seed may pass: std's threads, clock and hash order differ between machines, and a thread is noticed \
+             only if it calls labrt before the run ends. `cargo lint` finds them on any system",
         ),
         Verdict::Stuck if record.report.as_ref()?.title == labrecord::TOO_MUCH_MEMORY => None,
         Verdict::Stuck if record.cause == Some(Cause::StuckTask) => {
-            Some("this seed may pass: the timeout is in real time, and your machine may be faster")
+            Some("this seed may pass: the limit is real time, and your machine may be faster")
         }
         Verdict::Missing => Some(
-            "this seed may pass: only the grader limits the process's time, memory and output, and \
-             recursion uses more stack on some systems than on others",
+            "this seed may pass: only the grader limits the time, memory and output of the process, and a recursion \
+             needs more stack on some systems than on others",
         ),
         _ => None,
     }
@@ -76,7 +75,7 @@ mod tests {
         assert_eq!(lines(Verdict::Safety, None), command);
         // A loop that polls is found by counting.
         assert_eq!(lines(Verdict::Stuck, None), command);
-        assert!(lines(Verdict::Stuck, Some(Cause::StuckTask)).contains("in real time"));
+        assert!(lines(Verdict::Stuck, Some(Cause::StuckTask)).contains("the limit is real time"));
         assert!(lines(Verdict::Missing, None).contains("at home    this seed may pass: only"));
     }
 }

@@ -94,7 +94,7 @@ fn walk_one(
         allowed.set(MAX_HEADERS);
     }
     // Without the block of zeros, a tar that was cut off between two files would seem complete.
-    ensure!(since_last_file() >= BLOCK as u64, "{DAMAGED}: unexpected end of file");
+    ensure!(since_last_file() >= BLOCK as u64, "{DAMAGED}: its end is missing");
     Ok(())
 }
 
