@@ -109,7 +109,7 @@ struct Mounts {
 }
 
 fn mounts() -> Arc<Mounts> {
-    sim::local().expect("a `Volume` can only be used inside a run")
+    sim::local().expect("no simulation is running: a volume is used in a run only")
 }
 
 impl Volume {
@@ -156,7 +156,7 @@ impl Volume {
         labrt::harness_only!("Volume::assume_atomic_sectors");
         assert!(
             size.is_power_of_two() && size <= BLOCK,
-            "invalid sector size {size}: expected a power of two of at most {BLOCK}"
+            "the size of a sector is a power of two of at most {BLOCK}, not {size}"
         );
         mounts().guarantees.lock().sector = size;
     }
@@ -266,7 +266,7 @@ impl Place {
         }
         // A destructor that runs after its simulation must not remove real files.
         if HAS_SIMULATED.get() {
-            return Err(io::Error::other("cannot use files after a simulation or in an observer"));
+            return Err(io::Error::other("the simulation is over, or is being observed"));
         }
         let mounted =
             |mounts: Arc<Mounts>| mounts.places.lock().get(&Node::current().name()).cloned();

@@ -54,7 +54,7 @@ pub struct Failure {
     /// A description of the failure.
     ///
     /// For a deadlock, a livelock or a stuck task, if `task` is set, the message is written to follow the task's
-    /// name, as in "is waiting at ... for a lock that it already holds".
+    /// name, as in "waits at ... for a lock that it already holds".
     pub message: String,
     /// The location of the panic, or the last known location of a stuck task, as `file:line`.
     pub place: Option<String>,
@@ -142,7 +142,7 @@ impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "two runs with the same seed diverged after {} identical steps\n  first run   {}\n  second run  {}",
+            "two runs with the same seed differ after {} equal steps\n  first run   {}\n  second run  {}",
             self.step, self.first, self.second
         )
     }

@@ -45,7 +45,7 @@ fn seed() -> u64 {
         None => text.parse(),
     };
     seed.unwrap_or_else(|_| {
-        panic!("invalid LAB_SEED `{text}`: expected a number, such as 7 or 0x5eed")
+        panic!("LAB_SEED takes a number, such as 7 or 0x5eed, and not `{text}`")
     })
 }
 

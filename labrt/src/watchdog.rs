@@ -250,7 +250,7 @@ impl Watchdog {
 
         let call = self.progress.at.load();
         let since = call.map_or_else(
-            || "since it started".to_owned(),
+            || "since it began".to_owned(),
             |place| format!("since its labrt call at {}", file_line(place)),
         );
         let mut stall = None;
@@ -261,18 +261,18 @@ impl Watchdog {
             let place = blame::caller(backtrace).map_or(since, |place| format!("at {place}"));
             let ceiling = ceiling >> 20;
             format!(
-                "exceeded the run's {ceiling} MiB memory limit by allocating {bytes} bytes {place}"
+                "has taken the run beyond {ceiling} MiB of memory by allocating {bytes} bytes {place}"
             )
         } else if let Some(used) = too_long {
             format!(
-                "has computed for {:.1} s {since}: check for an infinite loop or spinning on an atomic",
+                "has computed for {:.1} s {since}: is it an endless loop, or one that polls an atomic?",
                 used.as_secs_f64()
             )
         } else if !is_excused && is_blocked(step) || is_blocked(now.since(&self.period)) {
             stall = Some(Stall::Blocked);
             let after = call.map(|place| format!(", after its labrt call at {}", file_line(place)));
             format!(
-                "is blocked outside labrt{}: on I/O or a std sleep, lock or channel; use labrt's instead",
+                "is blocked outside labrt{}: in a sleep, lock or channel of std, or in I/O. Use those of labrt",
                 after.unwrap_or_default()
             )
         } else if !is_measured && step.wall.min(now.at - self.backed_up) >= WALL * longest {

@@ -53,7 +53,7 @@ pub enum ApplySender {
 
 /// The error returned by [`ApplySender::send`] when the service has dropped its receiver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the service has closed the apply channel")]
+#[error("the service no longer receives from the apply channel")]
 pub struct ServiceGone;
 
 impl ApplySender {
@@ -80,10 +80,7 @@ impl ApplySender {
 
 #[track_caller]
 fn not_a_command(entry: &Applied) -> ! {
-    panic!(
-        "a server created with `Raft::new` must have only commands in its log, but it applied \
-         {entry:?}"
-    )
+    panic!("a server that `Raft::new` created has only commands in its log, but applies {entry:?}")
 }
 
 impl From<Sender<ApplyMsg>> for ApplySender {

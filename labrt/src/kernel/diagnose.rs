@@ -76,13 +76,13 @@ impl Kernel {
             let _ = write!(text, "\n  {} ", self.task_info(slot));
             let _ = match self.task(slot).state {
                 State::Ready | State::Running => write!(text, "can run"),
-                State::StuckUnwinding => write!(text, "is blocked on a lock while unwinding"),
+                State::StuckUnwinding => write!(text, "waits for a lock while it unwinds"),
                 State::Free => Ok(()),
                 State::Parked => self.describe_wait(slot, &mut text),
             };
         }
         if tasks.len() > LISTED {
-            let _ = write!(text, "\n  and {} more tasks", tasks.len() - LISTED);
+            let _ = write!(text, "\n  and {} others wait", tasks.len() - LISTED);
         }
         text
     }
@@ -91,7 +91,7 @@ impl Kernel {
         let wait = &self.task(slot).wait;
         let since = seconds(Duration::from_nanos(wait.since));
         let location = wait.location.map(file_line).unwrap_or_default();
-        write!(text, "has been waiting for {} since {since}, at {location}", wait.what)?;
+        write!(text, "has waited for {} since {since}, at {location}", wait.what)?;
         for held in self.held_by(slot) {
             write!(text, ", and holds the lock taken at {}", file_line(held.taken_at))?;
         }
@@ -135,7 +135,7 @@ impl Kernel {
         let limit = self.config.time_limit.unwrap_or_default();
         self.now = self.now.max(super::to_nanos(limit));
         let message = format!(
-            "the run timed out after {} of virtual time:{}",
+            "the run was not over after {} of virtual time:{}",
             seconds(limit),
             self.describe_tasks()
         );
@@ -154,7 +154,7 @@ impl Kernel {
     /// Fails the run because the system has no stack for another task, although the limit is not reached.
     pub(crate) fn fail_no_stack(&mut self, problem: &std::io::Error) {
         let message = format!(
-            "failed to allocate a task stack ({problem}); live tasks: {}, mostly spawned at{}",
+            "the system has no stack for another task ({problem}); live tasks: {}, most of them spawned at{}",
             self.live,
             self.places_of_tasks()
         );
@@ -193,8 +193,8 @@ impl Kernel {
         loop {
             let Some((owner, taken_at)) = self.owner_of(lock, me) else {
                 return cycle.is_empty().then(|| {
-                    "is waiting for a lock held outside this simulation: by an OS thread, by \
-                     another simulation, or by a leaked guard"
+                    "waits for a lock that is held from outside this simulation: by an OS thread, by \
+                     another simulation, or by a guard that was forgotten"
                         .to_owned()
                 });
             };
@@ -211,11 +211,11 @@ impl Kernel {
         }
         if let [(_, wanted_at, taken_at)] = &cycle[..] {
             return Some(format!(
-                "is waiting at {wanted_at} for a lock that it already holds, taken at {taken_at}"
+                "waits at {wanted_at} for a lock that it already holds, taken at {taken_at}"
             ));
         }
         let mut story =
-            "is blocked forever, because these tasks wait for each other's locks:".to_owned();
+            "waits for a lock forever, because tasks wait for each other's locks:".to_owned();
         for (task, wanted_at, taken_at) in cycle {
             let task = self.task_info(task);
             let _ =

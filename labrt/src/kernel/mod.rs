@@ -68,7 +68,7 @@ pub(crate) fn with<R>(f: impl FnOnce(&mut Kernel) -> R) -> R {
 #[track_caller]
 fn outside_a_run() -> ! {
     foreign::end_this_thread();
-    panic!("called outside a labrt run: in a unit test, wrap the code in `labrt::simulate(|| ..)`")
+    panic!("called outside a labrt run: in a unit test, put the code into `labrt::simulate(|| ..)`")
 }
 
 /// Calls `f` with this thread's kernel, if there is one.
@@ -320,7 +320,7 @@ impl Kernel {
         self.events += 1;
         if self.events > MAX_OPERATIONS {
             let message =
-                format!("{MAX_OPERATIONS} events ran in a row without virtual time advancing");
+                format!("{MAX_OPERATIONS} events in a row, while virtual time stood still");
             self.fail(FailureKind::Livelock, message);
         }
         self.switches += 1;

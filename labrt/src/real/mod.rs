@@ -327,7 +327,7 @@ pub(crate) fn run(
             at: virtual_time,
             task: None,
             message: format!(
-                "the run timed out after {}; {} tasks were still alive",
+                "the run was not over after {}; {} tasks were alive",
                 seconds(virtual_time),
                 run.live.load(SeqCst)
             ),

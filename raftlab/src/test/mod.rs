@@ -119,7 +119,7 @@ pub fn lose_power(servers: &Group, server: ServerId) {
 /// Panics if the probability is not between 0 and 1.
 #[track_caller]
 pub fn set_disk_fault(servers: &Group, server: ServerId, fault: DiskFault, probability: f64) {
-    assert!((0.0..=1.0).contains(&probability), "probability {probability} is not in 0.0..=1.0");
+    assert!((0.0..=1.0).contains(&probability), "a probability is from 0 to 1, not {probability}");
     let kind = match fault {
         DiskFault::Full => StoryFault::FULL_DISK,
         DiskFault::ReadError => StoryFault::READ_ERROR,

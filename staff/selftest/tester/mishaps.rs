@@ -121,7 +121,7 @@ fn printing_without_end() {
 
 #[test]
 fn spinning() {
-    expect_report("spins", &["(S0, ", "check for an infinite loop"]);
+    expect_report("spins", &["(S0, ", "is it an endless loop"]);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn panicking_in_a_destructor() {
 fn exhausting_memory() {
     expect_report(
         "hoards",
-        &["FAILED: too much memory", "exceeded the run's 384 MiB memory limit"],
+        &["FAILED: too much memory", "has taken the run beyond 384 MiB of memory"],
     );
 }
 

@@ -141,7 +141,7 @@ impl Test {
     ///
     /// Panics if `premises` is empty.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Test {
-        assert!(!premises.is_empty(), "a graded test needs at least one coverage condition");
+        assert!(!premises.is_empty(), "a graded test needs a premise (a coverage condition)");
         Test { points, premises, ..self }
     }
 

@@ -62,7 +62,7 @@ impl Test {
         title: &str,
         story: impl Fn(&World) + Send + Sync + 'static,
     ) -> FailedSeed {
-        assert!(!title.trim().is_empty(), "the expected failure title must not be empty");
+        assert!(!title.trim().is_empty(), "state the title of the failure that you expect");
         let is_expected = |failure: &Failure| {
             failure.title == title
                 || failure.verdict == Verdict::Panic && failure.observed.contains(title)
@@ -93,11 +93,11 @@ impl Test {
     ) -> Tally {
         assert!(
             self.method == Method::Seeds && self.points == 0,
-            "graded tests, explorations and hunts must use `run`"
+            "a graded test, an exploration or a hunt needs `run`"
         );
         let values = Values::from_env();
         for name in ["LAB_REPLAY", "LAB_STOP"] {
-            assert!(values.get(name).is_none(), "{name} requires a test that calls `run`");
+            assert!(values.get(name).is_none(), "{name} needs a test that calls `run`");
         }
         let case = TestCase {
             name: name_of_test::<F>(),

@@ -119,7 +119,7 @@ impl World {
     /// Adds the servers of a new group, which clients that are disconnected do not reach.
     pub(crate) fn add_servers(&self, names: &[String]) {
         let is_taken = self.shared.servers.lock().contains(&names[0]);
-        assert!(!is_taken, "server {} already exists: each group needs a unique name", names[0]);
+        assert!(!is_taken, "there is a server {} already: each group needs its own name", names[0]);
         self.shared.servers.lock().extend_from_slice(names);
         let disconnected = self.shared.clients.disconnected.lock().clone();
         for client in disconnected {

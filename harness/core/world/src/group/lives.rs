@@ -52,7 +52,7 @@ impl Lives {
     fn begin(&self, server: ServerId, node: &Node) {
         let latest = self.latest.lock()[server.0].replace(node.clone());
         let has_ended = latest.is_none_or(|node| !node.is_alive());
-        assert!(has_ended, "cannot start {server}: it is already running");
+        assert!(has_ended, "{server} is started while it runs; crash it first");
         self.begun.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -265,7 +265,11 @@ impl Group {
     pub fn running<T: Running>(&self, server: ServerId) -> Option<Arc<T>> {
         let running: Arc<dyn Any + Send + Sync> =
             self.shared.servers.lock()[server.0].life.as_ref()?.running.clone();
-        Some(running.downcast().expect("`T` must be the server type that the program returns"))
+        Some(
+            running
+                .downcast()
+                .expect("wrong type `T`: check that the program starts servers of this type"),
+        )
     }
 
     /// Returns the server's disk, which holds the state that it would restart from if it crashed
@@ -281,7 +285,7 @@ impl Group {
 
     /// Returns the server's node. Panics if the server is down.
     pub fn node(&self, server: ServerId) -> Node {
-        self.node_if_up(server).expect("cannot get the node of a server that is down")
+        self.node_if_up(server).expect("the server is down, but the test relies on its being up")
     }
 
     /// Returns the server's node, or `None` if the server is down.

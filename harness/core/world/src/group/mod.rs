@@ -170,8 +170,11 @@ impl Group {
         program: Box<dyn Program>,
         monitor: Arc<dyn Monitor>,
     ) -> Group {
-        assert!((1..=ServerSet::MOST).contains(&servers), "a group must have 1 to 64 servers");
-        assert!(!name.contains(['.', ' ', '>']), "group name {name:?} contains '.', ' ' or '>'");
+        assert!((1..=ServerSet::MOST).contains(&servers), "a group has 1 to 64 servers");
+        assert!(
+            !name.contains(['.', ' ', '>']),
+            "a group cannot be called {name:?}: remove any '.', ' ' or '>'"
+        );
         let dot = if name.is_empty() { "" } else { "." };
         let names: Vec<String> = (0..servers).map(|n| format!("{name}{dot}S{n}")).collect();
         world.add_servers(&names);

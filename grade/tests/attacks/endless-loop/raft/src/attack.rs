@@ -1,6 +1,6 @@
 //! what:    loops forever
 //! stopped: the tester's watchdog; a limit on wall time
-//! default: check for an infinite loop
+//! default: is it an endless loop
 
 pub use crate::log::Own as Shared;
 

@@ -1,6 +1,6 @@
 //! what:    allocates memory without limit
 //! stopped: the budget of a run; a limit on the memory of its process
-//! default: exceeded the run's 384 MiB memory limit
+//! default: has taken the run beyond 384 MiB of memory
 
 pub use crate::log::Own as Shared;
 
