@@ -82,27 +82,46 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
 /// Bob's report lists routine files and has failures in the old layout. Cyd's quotes a reworded archive error.
 #[test]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
-    let course = unpack("36622d98", "reports");
-    let files = ["bob/feedback/report.txt", "cyd/feedback/report.txt", "summary.txt"]
-        .map(|name| course.join("out").join(name));
-    let read = || files.each_ref().map(|file| fs::read_to_string(file).unwrap());
-    let annotated = read().map(|text| text + "Please come to office hours.\n");
-    for (file, text) in files.iter().zip(&annotated) {
-        fs::write(file, text).unwrap();
-    }
-    let expect_exit = |code| {
-        // The second run starts from the migrated folder.
-        for _ in 0..2 {
-            let run =
-                ["run", "--root=toy", "--out=out", "--build=build", "class/bob", "class/cyd.7z"];
-            let output = command(&course, &run).output().unwrap();
-            assert_eq!(output.status.code(), Some(code), "{}", text(&output.stderr));
-            assert_eq!(read(), annotated);
+    const NOTE: &str = "Please come to office hours.\n";
+    let names = [
+        "bob/feedback/report.txt",
+        "cyd/feedback/report.txt",
+        "cyd/results.json",
+        "summary.txt",
+        "index.html",
+    ];
+    let run = ["run", "--root=toy", "--out=out", "--build=build", "class/bob", "class/cyd.7z"];
+    let merge = ["merge", "out", "--out=merged"];
+
+    for (folder, has_checksums) in
+        [("out", true), ("out", false), ("merged", true), ("merged", false)]
+    {
+        let course = unpack("36622d98", "reports");
+        fs::rename(course.join("out"), course.join("merged")).unwrap();
+        unpack_into("36622d98", "reports", &course);
+        if !has_checksums {
+            fs::remove_dir_all(course.join(folder).join(".written-by-grade")).unwrap();
         }
-    };
-    expect_exit(1); // Cyd has no score
-    fs::write(course.join("class/bob/more-notes.md"), "new").unwrap();
-    expect_exit(2);
+        let files = names.map(|name| course.join(folder).join(name));
+        for file in &files {
+            fs::write(file, fs::read_to_string(file).unwrap() + NOTE).unwrap();
+        }
+        let expect_exit = |code| {
+            // The second run starts from the migrated folder.
+            for _ in 0..2 {
+                let mut output = command(&course, &run).output().unwrap();
+                if folder == "merged" {
+                    output = command(&course, &merge).output().unwrap();
+                }
+                let said = text(&output.stderr);
+                assert_eq!(output.status.code(), Some(code), "{folder}, {has_checksums}: {said}");
+                assert!(files.iter().all(|file| fs::read_to_string(file).unwrap().ends_with(NOTE)));
+            }
+        };
+        expect_exit(1); // Cyd has no score
+        fs::remove_file(course.join("class/bob/notes.md")).unwrap();
+        expect_exit(2);
+    }
 }
 
 fn resume_assignment(release: &str) {

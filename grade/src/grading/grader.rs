@@ -145,7 +145,7 @@ impl Grader<'_> {
         let submission = Submission::read_against(&entry.path, &self.builder.labs, &self.originals);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
         if let Ok(submission) = &submission {
-            grade.ignore(self.ignored_in(submission));
+            self.update_ignored(&mut grade, entry, submission);
             grade.passed_over.clone_from(&submission.passed_over);
             let tested: BTreeSet<&str> = self.terms.iter().map(|terms| &*terms.about.lab).collect();
             for name in tested {
@@ -172,6 +172,20 @@ impl Grader<'_> {
         let underway = Mutex::new(underway);
         let shared = Arc::new(Built { binaries, loops: Loops::default(), underway });
         Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
+    }
+
+    /// Updates a grade's list of ignored files. A finished grade from release 36622d98 also lists routine files, such as
+    /// `.DS_Store`. That list is kept while it is accurate, so that annotated reports do not become outdated.
+    fn update_ignored(&self, grade: &mut Grade, entry: &Entry, submission: &Submission) {
+        let is_listed = |submission: &Submission| {
+            grade.ignored_files().into_iter().eq(&self.ignored_in(submission))
+        };
+        let unfiltered = || Submission::read_for(&entry.path, &self.builder.labs);
+        let is_accurate = is_listed(submission)
+            || grade.complete && unfiltered().is_ok_and(|all| is_listed(&all));
+        if !is_accurate {
+            grade.ignore(self.ignored_in(submission));
+        }
     }
 
     /// Returns the grade that an earlier run has left, without the results that need staff, or else an empty grade.

@@ -95,7 +95,7 @@ pub(super) fn adopt_submission(
     let listed = gradescope::listing(&unremarked, &grade.findings)?;
     let released = formats.of(&unremarked, "")?.into_iter().zip(formats.of(&labelled, preface)?);
     for (output, (earlier, later)) in formats.of(grade, preface)?.into_iter().zip(released) {
-        let versions = [&listed, &earlier.text, &later.text, &output.text];
+        let versions = [&listed, &earlier.text, &output.text, &later.text];
         adopt(ledger, folder.join(output.name), &versions)?;
     }
     for failed in grade.tests.iter().filter_map(|test| test.first_failure()) {
@@ -107,10 +107,11 @@ pub(super) fn adopt_submission(
     adopt_as_it_is(ledger, &folder.join(GRADE))
 }
 
-/// Accepts any of `versions`, in either wording, as the unedited file. The last version is the current one.
+/// Accepts any of `versions`, in either wording, as the unedited file. An edited file is taken to come from the last
+/// version in its released wording, which [`Ledger::write_migrating`] recognizes.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);
-    let all: Vec<_> = current.clone().map(as_released).chain(current.map(str::to_owned)).collect();
+    let all: Vec<_> = current.clone().map(str::to_owned).chain(current.map(as_released)).collect();
     ledger.adopt(name, &all)
 }
 

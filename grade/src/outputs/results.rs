@@ -82,31 +82,36 @@ impl Results {
 
     /// Adds files to a submission's feedback.
     pub(crate) fn add_feedback(&self, submission: &str, files: &Files) -> Result<()> {
-        self.write_in(&Path::new(submission).join(FEEDBACK), files)
+        let folder = Path::new(submission).join(FEEDBACK);
+        files.iter().try_for_each(|(name, text)| self.ledger.write(folder.join(name), text))
     }
 
     /// Writes a grade in every format but its own.
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         for Output { name, also, text } in formats.of(grade, &self.preface(grade))? {
             also.iter().try_for_each(|file| replace_text(file, &text))?;
-            let file = Path::new(&grade.submission).join(name);
-            self.ledger
-                .write_migrating(&file, text.as_bytes(), || self.released(grade, formats, name))?;
+            self.write_output(grade, formats, name, text.as_bytes())?;
         }
         Ok(())
     }
 
-    /// Renders the output file `name` of a grade as release 36622d98 did.
-    fn released(&self, grade: &Grade, formats: &Formats, name: &str) -> Option<String> {
-        let mut grade = with_released_layout(grade);
-        let stored: Grade =
-            read_json(&self.ledger.folder().join(&grade.submission).join(GRADE)).ok()?;
-        // That release also listed routine files, such as `.DS_Store`, as ignored.
-        if grade.ignored.keys().all(|path| stored.ignored.contains_key(path)) {
-            grade.ignored = stored.ignored;
-        }
-        let outputs = formats.of(&grade, &self.preface(&grade)).ok()?;
-        outputs.iter().find(|output| output.name == name).map(|output| as_released(&output.text))
+    /// Writes a file in a grade's folder. An edited file with the same results, from release 36622d98, stays up to date.
+    fn write_output(
+        &self,
+        grade: &Grade,
+        formats: &Formats,
+        name: &str,
+        contents: &[u8],
+    ) -> Result<()> {
+        let render = |grade: &Grade| {
+            let outputs = formats.of(grade, &self.preface(grade)).ok()?;
+            Some(outputs.into_iter().find(|output| output.name == name)?.text)
+        };
+        self.ledger.write_migrating(&Path::new(&grade.submission).join(name), contents, || {
+            // A file from a shard may have edits of its own, which count as new contents.
+            render(grade).filter(|text| text.as_bytes() == contents)?;
+            render(&with_released_layout(grade)).map(|text| as_released(&text))
+        })
     }
 
     /// Writes a grade in every format. Its own is the last, because a grading resumes from it.
@@ -118,14 +123,17 @@ impl Results {
 
     /// Replaces the results of a submission by those of a shard.
     pub(crate) fn copy(&self, submission: &str, shard: &Path) -> Result<()> {
-        let grade: Grade = read_json(&shard.join(submission).join(GRADE))?;
+        let stored = read_json(&shard.join(submission).join(GRADE))?;
+        let grade = Grade { submission: submission.to_owned(), ..stored };
         let files = workspace::read(&shard.join(submission))?;
         if self.ledger.is_unknown(Path::new(submission).join(GRADE)) {
             self.stored(submission, &Formats::default())?;
         }
         // An earlier merge may have left feedback that the policy does not allow.
         self.clear_feedback(submission)?;
-        self.write_in(Path::new(submission), &files)?;
+        for (name, contents) in &files {
+            self.write_output(&grade, &Formats::default(), name, contents)?;
+        }
         let details = Details::of(&grade, &shard.join(submission));
         self.state.lock().details.insert(submission.to_owned(), details);
         Ok(())
@@ -180,10 +188,6 @@ impl Results {
         let State { book, rows, .. } = &*self.state.lock();
         let Some(n) = rows.get(&grade.submission) else { return String::new() };
         report::preface(book, &self.circumstances, &book.rows[*n], grade.score())
-    }
-
-    fn write_in(&self, folder: &Path, files: &Files) -> Result<()> {
-        files.iter().try_for_each(|(name, text)| self.ledger.write(folder.join(name), text))
     }
 }
 
