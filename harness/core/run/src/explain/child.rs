@@ -33,7 +33,10 @@ pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
         return None;
     }
     if Values::from_env().get("LAB_ISOLATE") != Some("yes") {
-        eprintln!("---- rerunning to analyse the failure (LAB_ISOLATE=yes hides this output)");
+        eprintln!(
+            "---- rerunning to analyse the failure\n     \
+             set LAB_ISOLATE=yes to hide the reruns and add `log` messages to the report"
+        );
         return None;
     }
 
