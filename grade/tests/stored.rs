@@ -118,6 +118,10 @@ fn annotated_reports_are_outdated_only_when_their_results_change() {
                 assert!(files.iter().all(|file| fs::read_to_string(file).unwrap().ends_with(NOTE)));
             }
         };
+        if folder == "merged" {
+            // The shard still has the released wording.
+            assert_eq!(command(&course, &merge).output().unwrap().status.code(), Some(1));
+        }
         expect_exit(1); // Cyd has no score
         fs::remove_file(course.join("class/bob/notes.md")).unwrap();
         expect_exit(2);

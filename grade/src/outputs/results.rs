@@ -107,7 +107,7 @@ impl Results {
             let outputs = formats.of(grade, &self.preface(grade)).ok()?;
             Some(outputs.into_iter().find(|output| output.name == name)?.text)
         };
-        self.ledger.write_migrating(&Path::new(&grade.submission).join(name), contents, || {
+        self.ledger.write_reworded(&Path::new(&grade.submission).join(name), contents, || {
             // A file from a shard may have edits of its own, which count as new contents.
             render(grade).filter(|text| text.as_bytes() == contents)?;
             render(&with_released_layout(grade)).map(|text| as_released(&text))
@@ -214,7 +214,7 @@ pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, S
 fn write_class(ledger: &Ledger, overview: &Overview) -> Result<()> {
     let files = class_files(overview)?;
     for (name, text) in &files {
-        ledger.write_migrating(Path::new(name), text.as_bytes(), || Some(as_released(text)))?;
+        ledger.write_reworded(Path::new(name), text.as_bytes(), || Some(as_released(text)))?;
     }
     // An earlier run, with another roster, may have left old scores.
     let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);

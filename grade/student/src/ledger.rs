@@ -91,13 +91,13 @@ impl Ledger {
 
     /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
-        self.write_migrating(name.as_ref(), contents.as_ref(), || None)
+        self.write_reworded(name.as_ref(), contents.as_ref(), || None)
     }
 
     /// Like [`write`](Self::write), but an edited file is also up to date if it was written as `earlier`, which returns the
-    /// same results as an earlier release rendered them. Its stamp is then updated, so that it stays up to date.
+    /// same results as an earlier release rendered them.
     #[doc(hidden)]
-    pub fn write_migrating(
+    pub fn write_reworded(
         &self,
         name: &Path,
         contents: &[u8],
@@ -109,15 +109,9 @@ impl Ledger {
             Found::Ours(old) => Some(old),
             Found::Theirs(Some(same)) if same == new => None,
             Found::Theirs(_) => {
-                let stamped = self.stamped(name);
-                let mut is_current = stamped.last() == Some(&new);
-                if !is_current
-                    && let Some(earlier) = earlier()
-                    && stamped.last() == Some(&checksum(earlier.as_bytes()))
-                {
-                    self.stamp(name, stamped.into_iter().chain([new]))?;
-                    is_current = true;
-                }
+                let is_current = self.stamped(name).pop().is_some_and(|last| {
+                    last == new || earlier().is_some_and(|text| last == checksum(text.as_bytes()))
+                });
                 let kept = if is_current { Kept::Current } else { Kept::Outdated };
                 self.kept.lock().insert(name.to_owned(), kept);
                 return Ok(());
