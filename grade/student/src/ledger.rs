@@ -94,8 +94,8 @@ impl Ledger {
         self.write_reworded(name.as_ref(), contents.as_ref(), || None)
     }
 
-    /// Like [`write`](Self::write), but an edited file is also up to date if it was written as `earlier`, which returns the
-    /// same results as an earlier release rendered them.
+    /// Like [`write`](Self::write), but tolerates a change of wording. `earlier` returns `contents` as an earlier release
+    /// would have rendered them. An edited file that started from that text is still up to date.
     #[doc(hidden)]
     pub fn write_reworded(
         &self,
