@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use common::{command, graded, read_grade, root, scratch, text, toy};
+use common::{command, graded, read_grade, releases_with, root, scratch, text, toy};
 use grade::labs::Labs;
 use grade::policy::Policy;
 use grade::{scan, workspace};
@@ -33,29 +33,17 @@ fn rows(file: &Path) -> Vec<BTreeMap<String, String>> {
 }
 
 #[test]
-fn an_interrupted_grading_resumes_and_keeps_what_was_finished() {
-    resume(&unpack("fc4ec35", "grading"), &[]);
-}
-
-#[test]
-fn an_interrupted_grading_of_several_labs_resumes() {
-    resume(&unpack("9ef42a1c", "grading"), &[]);
-}
-
-#[test]
-fn an_interrupted_grading_of_an_assignment_resumes_and_gives_the_same_term() {
-    resume_assignment("4ecb6ec5");
-}
-
-#[test]
-fn an_interrupted_grading_of_version_2_resumes_and_gives_the_same_term() {
-    resume_assignment("f6287df6");
-}
-
-/// Its roster has groups, and excuses Bob.
-#[test]
-fn an_interrupted_grading_with_gradebook_version_2_resumes_and_gives_the_same_term() {
-    resume_assignment("36622d98");
+fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
+    for release in releases_with("grading.tar.gz") {
+        eprintln!("release {release}");
+        let course = unpack(&release, "grading");
+        if ["fc4ec35", "9ef42a1c"].contains(&&*release) {
+            // These releases had no assignments.
+            resume(&course, &[]);
+        } else {
+            resume_assignment(&course);
+        }
+    }
 }
 
 /// Copying a folder without its hidden files loses the checksums. The old wording must not be mistaken for an edit.
@@ -79,9 +67,17 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
     assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
 }
 
-/// Bob's report lists routine files and has failures in the old layout. Cyd's quotes a reworded archive error.
+/// In release 36622d98, Bob's report lists routine files and has failures in the old layout, and Cyd's quotes a
+/// reworded archive error.
 #[test]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
+    for release in releases_with("reports.tar.gz") {
+        eprintln!("release {release}");
+        annotate_reports(&release);
+    }
+}
+
+fn annotate_reports(release: &str) {
     const NOTE: &str = "Please come to office hours.\n";
     let names = [
         "bob/feedback/report.txt",
@@ -96,9 +92,9 @@ fn annotated_reports_are_outdated_only_when_their_results_change() {
     for (folder, has_checksums) in
         [("out", true), ("out", false), ("merged", true), ("merged", false)]
     {
-        let course = unpack("36622d98", "reports");
+        let course = unpack(release, "reports");
         fs::rename(course.join("out"), course.join("merged")).unwrap();
-        unpack_into("36622d98", "reports", &course);
+        unpack_into(release, "reports", &course);
         if !has_checksums {
             fs::remove_dir_all(course.join(folder).join(".written-by-grade")).unwrap();
         }
@@ -128,18 +124,17 @@ fn annotated_reports_are_outdated_only_when_their_results_change() {
     }
 }
 
-fn resume_assignment(release: &str) {
-    let course = unpack(release, "grading");
+fn resume_assignment(course: &Path) {
     let term = ["term", "--root=toy", "--out=term", "out"];
     let table = course.join("term/term.csv");
 
     // The stored table is of the finished grading. It is replaced only if the stored stamps are understood.
-    let output = command(&course, &term).output().unwrap();
+    let output = command(course, &term).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert_eq!(rows(&table)[4]["labs_score"], "");
 
-    resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
-    graded(&course, &term);
+    resume(course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
+    graded(course, &term);
     expect_rows(&table, &course.join("expected/term.csv"));
 }
 
@@ -290,8 +285,8 @@ fn a_regrade_counts_late_days_as_the_first_grading_did() {
 #[test]
 fn the_released_solutions_pass_the_scan() {
     let labs = Labs::read(root()).unwrap();
-    for release in ["fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6", "36622d98"] {
-        let files = workspace::read(&unpack(release, "solution")).unwrap();
+    for release in releases_with("solution.tar.gz") {
+        let files = workspace::read(&unpack(&release, "solution")).unwrap();
         assert!(files.contains_key("raft/src/lib.rs") && files.contains_key("kvraft/src/lib.rs"));
         assert_eq!(scan::scan_for(&files, &labs), [], "{release}");
     }
@@ -299,16 +294,12 @@ fn the_released_solutions_pass_the_scan() {
 
 #[test]
 fn the_released_manifests_and_policy_are_read() {
-    for (release, expected) in [
-        ("9ef42a1c", "2 3 4 4CD 5 6"),
-        ("4ecb6ec5", "1 2 3 4 4CD 5 6"),
-        ("f6287df6", "1 2 3 4 4CD 5 6"),
-        ("36622d98", "1 2 3 4 4CD 5 6"),
-    ] {
-        let workspace = unpack(release, "manifests");
+    for release in releases_with("manifests.tar.gz") {
+        let expected = if release == "9ef42a1c" { "2 3 4 4CD 5 6" } else { "1 2 3 4 4CD 5 6" };
+        let workspace = unpack(&release, "manifests");
         Policy::read(&workspace.join("grade.toml")).unwrap();
         let labs = Labs::read(&workspace).unwrap();
         let names: Vec<&str> = labs.all().iter().map(|lab| &*lab.name).collect();
-        assert_eq!(names.join(" "), expected);
+        assert_eq!(names.join(" "), expected, "{release}");
     }
 }

@@ -1,6 +1,7 @@
 //! Released replay files with disk faults still reproduce their failures. See `staff/stored`.
 
 use std::io::{self, Read as _, Write as _};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -96,24 +97,31 @@ fn torn_truncation() {
 
 #[test]
 fn a_released_replay_file_repeats_every_fault_of_a_disk() -> io::Result<()> {
-    expect_failure("every_fault_of_a_disk", "f6287df6/disks/faults.replay", FAILURE)?;
-    expect_failure("every_fault_of_a_disk", "36622d98/disks/faults.replay", FAILURE)
+    expect_failures("every_fault_of_a_disk", "faults.replay", FAILURE)
 }
 
 #[test]
 fn a_released_replay_file_reproduces_a_torn_truncation() -> io::Result<()> {
-    expect_failure("torn_truncation", "36622d98/disks/torn-size.replay", TORN)
+    expect_failures("torn_truncation", "torn-size.replay", TORN)
 }
 
-fn expect_failure(test: &str, replay: &str, failure: &str) -> io::Result<()> {
-    let file = format!("{}/../staff/stored/{replay}", env!("CARGO_MANIFEST_DIR"));
+/// Runs the replay file with this name from each release that has one.
+fn expect_failures(test: &str, name: &str, failure: &str) -> io::Result<()> {
+    let releases = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"))?;
+    let files = releases.flatten().map(|release| release.path().join("disks").join(name));
+    let files: Vec<_> = files.filter(|file| file.exists()).collect();
+    assert!(!files.is_empty(), "no release has {name}");
+    files.iter().try_for_each(|file| expect_failure(test, file, failure))
+}
+
+fn expect_failure(test: &str, file: &Path, failure: &str) -> io::Result<()> {
     let output = Command::new(std::env::current_exe()?)
         .args([test, "--exact", "--ignored"])
         .env("LAB_REPLAY", file)
         .output()?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(!output.status.success() && printed.contains(failure), "{printed}");
-    assert!(!printed.contains("no longer matches"), "{printed}");
+    assert!(!output.status.success() && printed.contains(failure), "{}: {printed}", file.display());
+    assert!(!printed.contains("no longer matches"), "{}: {printed}", file.display());
     Ok(())
 }

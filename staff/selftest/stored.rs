@@ -18,8 +18,6 @@ use timeline::why::Story;
 
 use crate::child::WORKSPACE;
 
-const RELEASES: [&str; 6] = ["c3c1b43", "fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6", "36622d98"];
-
 /// The releases whose recorded runs have version 1, and are all of Labs 3 and 4.
 const FIRST_RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];
 
@@ -46,6 +44,17 @@ fn command(test: &str) -> Command {
 
 fn folder(release: &str) -> PathBuf {
     Path::new(WORKSPACE).join("staff/stored").join(release)
+}
+
+/// Returns the names of the folders that are named after a commit.
+fn releases() -> Vec<String> {
+    let names = files(&folder(""), "")
+        .into_iter()
+        .map(|path| path.file_name().unwrap().display().to_string());
+    let releases: Vec<_> =
+        names.filter(|name| name.chars().all(|c| c.is_ascii_hexdigit())).collect();
+    assert!(releases.len() > FIRST_RELEASES.len());
+    releases
 }
 
 /// Returns the files with this ending, of which there must be some.
@@ -94,7 +103,7 @@ fn expect_whole(stored: &Value, read: &Value, path: &str) {
 
 #[test]
 fn records_keep_every_value() {
-    for release in RELEASES {
+    for release in &releases() {
         for line in fs::read_to_string(folder(release).join("records.jsonl")).unwrap().lines() {
             let mut stored: Value = serde_json::from_str(line).unwrap();
             let read = match stored.get("version") {
@@ -114,8 +123,8 @@ fn records_keep_every_value() {
 
 #[test]
 fn recorded_runs_keep_every_value_and_are_explained() {
-    for release in RELEASES {
-        let (runs, is_first) = (scratch(release), FIRST_RELEASES.contains(&release));
+    for release in &releases() {
+        let (runs, is_first) = (scratch(release), FIRST_RELEASES.contains(&&**release));
         let mut tar = Command::new("tar");
         tar.arg("-xzf").arg(folder(release).join("runs.tar.gz")).current_dir(&runs);
         assert!(tar.status().unwrap().success());
@@ -166,7 +175,7 @@ fn a_pause_in_a_run_of_the_first_release_becomes_an_event() {
 
 #[test]
 fn histories_keep_every_event_and_their_verdict() {
-    for release in RELEASES {
+    for release in &releases() {
         let text = labrecord::read_text(&folder(release).join("history.txt")).unwrap();
         let history = format::parse(&text).unwrap();
         assert!(format::write(&history).lines().skip(1).eq(text.lines().skip(1)), "{release}");
@@ -184,7 +193,7 @@ fn replay_files_keep_every_line_and_are_run() {
             .map(|line| line.replace("hardships", "conditions"))
             .collect()
     };
-    for file in RELEASES.iter().flat_map(|release| files(&folder(release), ".replay")) {
+    for file in releases().iter().flat_map(|release| files(&folder(release), ".replay")) {
         let text = fs::read_to_string(&file).unwrap();
         let replay: Replay = text.parse().unwrap();
         assert_eq!(lines(&replay.to_string()), lines(&text));
@@ -201,7 +210,7 @@ fn replay_files_keep_every_line_and_are_run() {
 
 #[test]
 fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
-    for release in RELEASES {
+    for release in &releases() {
         for test in fs::read_to_string(folder(release).join("tests.txt")).unwrap().lines() {
             let replay: Replay = format!("version 1\ntest {test}\nseed 1").parse().unwrap();
             assert!(TESTS.contains_key(&replay.test), "add {test} to replay/renamed.rs");
@@ -212,7 +221,9 @@ fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
 #[test]
 fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
     let corpora = scratch("corpora");
-    for stored in RELEASES[1..].iter().flat_map(|release| files(&folder(release), ".corpus")) {
+    // The first release had no hunts.
+    let releases = releases().into_iter().filter(|release| release != FIRST_RELEASES[0]);
+    for stored in releases.flat_map(|release| files(&folder(&release), ".corpus")) {
         let file = corpora.join(stored.file_name().unwrap());
         fs::copy(&stored, &file).unwrap();
         let test = stored.file_stem().unwrap().to_string_lossy().replace('.', "::");

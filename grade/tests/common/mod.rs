@@ -13,6 +13,15 @@ pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
+/// Returns the releases in `staff/stored` that have this fixture.
+pub(crate) fn releases_with(fixture: &str) -> Vec<String> {
+    let folders = std::fs::read_dir(root().join("staff/stored")).unwrap().map(Result::unwrap);
+    let releases = folders.filter(|folder| folder.path().join(fixture).exists());
+    let names: Vec<_> = releases.map(|folder| folder.file_name().into_string().unwrap()).collect();
+    assert!(!names.is_empty(), "no release has {fixture}");
+    names
+}
+
 /// Creates an empty folder with this name.
 pub(crate) fn scratch(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);

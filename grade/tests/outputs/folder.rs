@@ -6,7 +6,7 @@ use std::process::Command;
 
 use grade::workspace;
 
-use crate::common::{command, graded, refused, root, scratch, sources, text, toy};
+use crate::common::{command, graded, refused, releases_with, root, scratch, sources, text, toy};
 
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -99,7 +99,7 @@ fn the_list_has_a_byte_order_mark_only_on_request() {
 /// A merge into a copy of the grading needs no build, and writes the same files as a resumed grading.
 #[test]
 fn edits_are_told_from_what_earlier_releases_wrote() {
-    for release in ["fc4ec35", "9ef42a1c", "4ecb6ec5", "f6287df6", "36622d98"] {
+    for release in releases_with("grading.tar.gz") {
         let folder = scratch(&format!("folder-{release}"));
         let archive = root().join(format!("staff/stored/{release}/grading.tar.gz"));
         let mut unpack = Command::new("sh");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use crate::common::{clone, command, graded, refused, root, text, toy};
+use crate::common::{clone, command, graded, refused, releases_with, root, text, toy};
 use grade::{archive, workspace};
 
 const FAILS: &str = "pub const WORKS: bool = false;\n";
@@ -240,18 +240,11 @@ fn no_hook_runs() {
 }
 
 #[test]
-fn a_released_folder_with_the_grader_updates_with_nothing_lost() {
-    update_folder_of("4ecb6ec5");
-}
-
-#[test]
-fn a_released_folder_without_the_grader_updates_with_nothing_lost() {
-    update_folder_of("f6287df6");
-}
-
-#[test]
-fn a_released_folder_with_labmain_updates_with_nothing_lost() {
-    update_folder_of("36622d98");
+fn a_released_folder_updates_with_nothing_lost() {
+    for release in releases_with("learner.tar.gz") {
+        eprintln!("release {release}");
+        update_folder_of(&release);
+    }
 }
 
 fn update_folder_of(release: &str) {

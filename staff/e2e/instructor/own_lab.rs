@@ -52,7 +52,11 @@ fn the_template_is_tested_and_handed_out() {
 #[ignore = "end to end"]
 fn labs_from_released_templates_still_work() {
     let home = course();
-    for (release, note) in [("f6287df6", "score may differ"), ("36622d98", "gives no points")] {
+    let templates =
+        home.ok(&format!("cd '{}' && ls */template.tar.gz", repository("staff/stored")));
+    for (release, _) in templates.0.lines().filter_map(|path| path.split_once('/')) {
+        // The first template does not use labmain.
+        let note = if release == "f6287df6" { "score may differ" } else { "gives no points" };
         let lab = Counter::new(&home, Some(release));
         let staff = &lab.staff;
         let forbidden = staff.append("counter/src/lib.rs", "static mut _SHARED: u8 = 0;");
