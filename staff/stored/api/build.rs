@@ -1,5 +1,6 @@
 //! Unpacks the uses of each released API, and leaves out those of fc4ec35 that `exceptions.txt` lists.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
@@ -8,27 +9,45 @@ use std::{env, fs};
 const EXCEPTIONS: &str = "exceptions.txt";
 
 fn main() {
-    println!("cargo::rerun-if-changed={EXCEPTIONS}");
-    let exceptions = fs::read_to_string(EXCEPTIONS).expect("the exceptions cannot be read");
-    assert!(exceptions.lines().count() <= 9, "no further break of a released API is excused");
-    unpack("fc4ec35", &exceptions);
-    unpack("9ef42a1c", "");
-    unpack("4ecb6ec5", "");
-    unpack("f6287df6", "");
-    unpack("36622d98", "");
+    let workspace = option_env!("RAFTLAB_WORKSPACE").unwrap_or("../../..");
+    let stored = format!("{workspace}/staff/stored");
+    println!("cargo::rerun-if-changed={stored}");
+
+    // Releases share most of their lines. Each is compiled once, after a list of the releases that have it.
+    let mut releases_by_use = BTreeMap::<String, Vec<String>>::new();
+    for folder in fs::read_dir(stored).expect("staff/stored cannot be read").flatten() {
+        let (release, packed) = (folder.file_name(), folder.path().join("api.rs.gz"));
+        if !packed.exists() {
+            continue;
+        }
+        let mut uses = unpack(&packed);
+        if release == "fc4ec35" {
+            remove_exceptions(&mut uses);
+        }
+        for line in uses {
+            releases_by_use.entry(line).or_default().push(release.display().to_string());
+        }
+    }
+
+    let lines = releases_by_use
+        .iter()
+        .map(|(line, releases)| format!("/* {} */ {line}", releases.join(" ")));
+    let folder = env::var_os("OUT_DIR").expect("cargo sets OUT_DIR");
+    fs::write(Path::new(&folder).join("uses.rs"), lines.collect::<Vec<_>>().join("\n"))
+        .expect("OUT_DIR is not writable");
 }
 
-/// Writes `RELEASE.rs`. Each line is one use, after its name: `/* NAME */ CODE`.
-fn unpack(release: &str, exceptions: &str) {
-    let workspace = option_env!("RAFTLAB_WORKSPACE").unwrap_or("../../..");
-    let packed = format!("{workspace}/staff/stored/{release}/api.rs.gz");
-    println!("cargo::rerun-if-changed={packed}");
-
-    let gzip = Command::new("gzip").args(["-dc", &packed]).output().expect("gzip cannot be run");
+/// Each line is one use, after its name: `/* NAME */ CODE`.
+fn unpack(packed: &Path) -> Vec<String> {
+    let gzip = Command::new("gzip").arg("-dc").arg(packed).output().expect("gzip cannot be run");
     assert!(gzip.status.success(), "{}", String::from_utf8_lossy(&gzip.stderr));
     let source = String::from_utf8(gzip.stdout).expect("the uses are not UTF-8");
-    let mut uses: Vec<&str> = source.lines().collect();
+    source.lines().map(str::to_owned).collect()
+}
 
+fn remove_exceptions(uses: &mut Vec<String>) {
+    let exceptions = fs::read_to_string(EXCEPTIONS).expect("the exceptions cannot be read");
+    assert!(exceptions.lines().count() <= 9, "no further break of a released API is excused");
     for exception in exceptions.lines() {
         let Some((name, _reason)) = exception.split_once(" # ") else {
             panic!("{EXCEPTIONS}: `{exception}` is not of the form `NAME # REASON`");
@@ -38,8 +57,4 @@ fn unpack(release: &str, exceptions: &str) {
         uses.retain(|line| !line.starts_with(&label));
         assert!(uses.len() < count, "{EXCEPTIONS}: no use is named `{name}`");
     }
-
-    let folder = env::var_os("OUT_DIR").expect("cargo sets OUT_DIR");
-    let file = Path::new(&folder).join(format!("{release}.rs"));
-    fs::write(file, uses.join("\n")).expect("OUT_DIR is not writable");
 }
