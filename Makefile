@@ -13,6 +13,7 @@ SECRET :=
 ASSIGNMENT :=
 SHARD :=
 GRADED :=
+COMMIT :=
 
 list = grep -hE '^[0-9A-Za-z-]+: $(1) ' Makefile | awk -F ': $(1) ' '{ printf "%-19s%s\n", $$1, $$2 }'
 COMMON := \#\#
@@ -43,6 +44,8 @@ e2e: #: run the end-to-end tests as a student, an instructor and an engineer (Li
 lint: #: run rustfmt, clippy and rustdoc, treating warnings as errors
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --all-features -- -D warnings
+	cargo fmt --manifest-path staff/stored/api-uses/Cargo.toml --check
+	cargo clippy --manifest-path staff/stored/api-uses/Cargo.toml --target-dir target/api-uses --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps
 	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --lib # also the internal crates
 
@@ -144,6 +147,9 @@ third-party: #: run the tests on third-party Rafts: make third-party NAMES=tikv 
 
 released-solution: #: run the graded tests on the solutions from earlier releases
 	.ci/other-solutions
+
+record-release: #: record the compatibility fixtures of a release in staff/stored (Linux; needs jq): make record-release COMMIT=1782c429
+	staff/stored/record "$(COMMIT)"
 
 packages: #: package the crates, then install and test grade and raftd from the packages and from git (several minutes)
 	.ci/packages --install

@@ -35,6 +35,7 @@ jobs:
           - make book-test
           - make other-systems
           - make dead-faults
+          - make record-release COMMIT=HEAD
           - .ci/gradescope
     steps:
       - uses: actions/checkout@v6

@@ -238,3 +238,32 @@ fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
         assert!(changed.count() <= 2, "{after}");
     }
 }
+
+/// The repository has a single empty commit, so recording it fails at the first step.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_refused_or_failed_recording_changes_nothing() {
+    let repository = scratch("recording");
+    let stored = repository.join("staff/stored");
+    fs::create_dir_all(&stored).unwrap();
+    fs::copy(folder("record"), stored.join("record")).unwrap();
+    let shell = |script: &str| {
+        Command::new("sh").args(["-ec", script]).current_dir(&repository).output().unwrap()
+    };
+    let commit =
+        "git init; git -c user.name=a -c user.email=a@example.org commit --allow-empty -m a";
+    assert!(shell(commit).status.success());
+    let expect_error = |argument: &str, message: &str| {
+        let before = files(&stored, "");
+        let output = shell(&format!("bash staff/stored/record {argument}"));
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && said.contains(message), "{said}");
+        assert_eq!(files(&stored, ""), before);
+    };
+
+    expect_error("''", "name one commit");
+    expect_error("nonsense", "`nonsense` is not a commit");
+    expect_error("HEAD", "could not record");
+    assert!(shell("mkdir staff/stored/$(git rev-parse --short=7 HEAD)").status.success());
+    expect_error("HEAD", "already exists");
+}
