@@ -6,6 +6,7 @@ use std::time::Duration;
 use labrt::node::Node;
 
 use crate::end::Link;
+pub use crate::late::LateAction;
 use crate::{ClientEnd, Network, NoReply, Outgoing, Service, calls::Answer, delivery::Body};
 
 /// A way to reach one server, such as TCP.
@@ -73,5 +74,16 @@ pub fn hasten(
     network: &Network,
     mut delay_of: impl FnMut(&Outgoing<'_>) -> Option<Duration>,
 ) -> u64 {
-    network.shared.late.hasten(&mut delay_of)
+    act_on_late(network, |_, message| {
+        delay_of(message).map_or(LateAction::Wait, LateAction::Deliver)
+    })
+}
+
+/// Like [`hasten`], but can also drop a message. `action_for` gets the number of the message's call, which a request
+/// shares with its reply. Returns the number of messages that it has delivered.
+pub fn act_on_late(
+    network: &Network,
+    mut action_for: impl FnMut(u64, &Outgoing<'_>) -> LateAction,
+) -> u64 {
+    network.shared.late.act(&mut action_for)
 }

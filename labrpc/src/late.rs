@@ -1,4 +1,4 @@
-//! Messages that are late, which a test may let arrive sooner: at a moment at which they matter.
+//! Late messages. A test can deliver or drop one early, at the moment when it matters.
 
 use std::{
     sync::{Arc, Weak},
@@ -8,7 +8,21 @@ use std::{
 use labrt::{event, sim};
 use parking_lot::Mutex;
 
-use crate::{MessageKind, Outgoing, delivery::Message};
+use crate::{MessageKind, NetEventKind, Outgoing, calls::Answer, delivery::Message};
+
+/// What a test does with a late message that is still in flight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LateAction {
+    /// Leaves it in flight.
+    Wait,
+    /// Delivers it after this delay.
+    Deliver(Duration),
+    /// Drops it. The caller gets `NoReply` immediately.
+    Lose,
+    /// Leaves a request in flight, but gives its caller `NoReply`, as a timeout would. Has no effect on a reply.
+    Abandon,
+}
 
 /// The late messages of a network, the oldest first. Their events own them, because they own the network.
 #[derive(Default)]
@@ -23,27 +37,33 @@ struct Late {
 }
 
 impl LateMessages {
-    /// See [`hasten`](crate::harness::hasten). It is not generic, because its callers' crates are not optimized.
-    pub(crate) fn hasten(
-        &self,
-        delay_of: &mut dyn FnMut(&Outgoing<'_>) -> Option<Duration>,
-    ) -> u64 {
+    /// See [`act_on_late`](crate::harness::act_on_late). Not generic, because its callers' crates are not optimized.
+    pub(crate) fn act(&self, action_for: &mut dyn FnMut(u64, &Outgoing<'_>) -> LateAction) -> u64 {
         // The event of a hastened message still owns its empty place, which need not be visited again.
         let is_waiting = |late: Arc<Late>| late.message.lock().is_some();
         self.0.lock().retain(|late| late.upgrade().is_some_and(is_waiting));
         let all: Vec<Arc<Late>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
-        let (now, mut hastened) = (sim::elapsed(), 0);
+        let (now, mut delivered) = (sim::elapsed(), 0);
         for late in all.iter().filter(|late| late.earliest < now) {
             let (kind, mut place) = (late.kind, late.message.lock());
-            let delay = place.as_ref().and_then(|message| delay_of(&message.outgoing(kind)));
-            if let Some(delay) = delay
-                && let Some(message) = place.take()
-            {
-                event::after(delay, move || message.deliver(kind));
-                hastened += 1;
+            let Some(mut message) = place.take() else { continue };
+            match action_for(message.number, &message.outgoing(kind)) {
+                LateAction::Deliver(delay) => {
+                    event::after(delay, move || message.deliver(kind));
+                    delivered += 1;
+                }
+                LateAction::Lose => event::after(Duration::ZERO, move || message.lose(kind)),
+                LateAction::Abandon if kind == MessageKind::Request => {
+                    if message.call.is_some() {
+                        message.clone().answer_later(Duration::ZERO, Answer::NoReply);
+                        message.call = None;
+                    }
+                    *place = Some(message);
+                }
+                LateAction::Wait | LateAction::Abandon => *place = Some(message),
             }
         }
-        hastened
+        delivered
     }
 
     fn add(&self, late: &Arc<Late>) {
@@ -82,5 +102,17 @@ impl Message {
             MessageKind::Request => self.deliver_request(),
             MessageKind::Reply => self.deliver_reply(),
         }
+    }
+
+    fn lose(&self, kind: MessageKind) {
+        let mut state = self.network.state.lock();
+        let (count, event) = match kind {
+            MessageKind::Request => (&mut state.stats.requests_lost, NetEventKind::RequestLost),
+            MessageKind::Reply => (&mut state.stats.replies_lost, NetEventKind::ReplyLost),
+        };
+        *count += 1;
+        drop(state);
+        self.show(event);
+        self.answer(Answer::NoReply);
     }
 }

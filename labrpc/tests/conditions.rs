@@ -199,6 +199,30 @@ fn a_late_request_that_is_awaited_gets_its_reply() {
 }
 
 #[test]
+fn a_late_message_can_be_lost_or_abandoned() {
+    use harness::LateAction::{Abandon, Deliver, Lose};
+    let deliver = Deliver(millis(1));
+    for (actions, handled) in [([Lose, deliver], 0), ([deliver, Lose], 1), ([Abandon, deliver], 1)]
+    {
+        common::on_seeds(3, move || {
+            let pair = pair();
+            let late = Conditions { late_reply: 1.0, ..Conditions::reliable() };
+            pair.network.set_conditions(late.with_late_requests(1.0));
+            harness::await_late_requests(&pair.network, 1.0);
+            let call = pair.call_in_background(&Name(1));
+            for action in actions {
+                time::sleep(millis(5));
+                harness::act_on_late(&pair.network, |_, _| action);
+            }
+            let (reply, took) = call.wait();
+            assert!(reply.is_err() && took < millis(11), "{reply:?} after {took:?}");
+            time::sleep(millis(11_000));
+            assert_eq!((pair.junk.named().len(), pair.seen(ReplyDelivered)), (handled, 0));
+        });
+    }
+}
+
+#[test]
 fn a_hastened_message_arrives_early_and_once() {
     common::on_seeds(3, || {
         let pair = pair();
