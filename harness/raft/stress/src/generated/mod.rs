@@ -28,6 +28,7 @@ mod other_service;
 mod scenes;
 mod setting;
 mod stage;
+mod stepped;
 
 use std::fmt::Display;
 

@@ -7,9 +7,9 @@ use labtester::Failure;
 use labtester::text::{at, span};
 use raftapi::ServerId;
 
-use super::network::SteppedNetwork;
 use super::race::next;
 use crate::generated::clocks::hurry;
+use crate::generated::stepped::network::SteppedNetwork;
 
 /// A correct candidate's timer may expire just as the heartbeat arrives, but not this many times in a row.
 const REPEATS: usize = 5;

@@ -3,9 +3,7 @@
 //! They see only `get_state` and who sends a message to whom. A design that does not follow a script loses nothing, since a
 //! [`race`] expects no outcome. It relies on the checker, and on the recovery that ends every generated run.
 
-mod breakpoints;
 mod defeat;
-mod network;
 mod race;
 
 use std::fmt;
@@ -15,6 +13,7 @@ use labrt::rand::Rng;
 use labtester::Cluster;
 
 use self::race::{Activity, Interference};
+use super::stepped::network::SteppedNetwork;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scenario {
@@ -63,7 +62,7 @@ impl Scenario {
     }
 
     pub(super) fn run(self, cluster: &Cluster, dice: &mut Rng) {
-        let network = network::SteppedNetwork::new(cluster);
+        let network = SteppedNetwork::new(cluster);
         let servers = cluster.shuffled(dice);
         match self {
             Scenario::Race { activity, interference, .. } => {

@@ -13,10 +13,10 @@ use labrt::sim;
 use labtester::topic;
 use raftapi::{ServerId, Term};
 
-use super::breakpoints::{Breakpoint, Tracer};
-use super::network::{HOPS, SteppedNetwork};
 use crate::generated::clocks::{LONGEST_JUMP, hurry, jump};
 use crate::generated::links::MOMENT;
+use crate::generated::stepped::breakpoints::{Breakpoint, Tracer};
+use crate::generated::stepped::network::{HOPS, SteppedNetwork};
 
 /// Keeps a run within its time limit, however many tasks a design has.
 const MAX_BREAKPOINTS: usize = 100;

@@ -10,19 +10,19 @@ use crate::generated::clocks::hurry;
 use crate::generated::links::{HELD, MOMENT, hasten, links};
 
 /// The hops of an election and its first heartbeat: pre-votes, votes and heartbeats, each with a reply.
-pub(super) const HOPS: usize = 6;
+pub(in crate::generated) const HOPS: usize = 6;
 
 /// Time for a server to handle a message, unless it polls.
 const HANDLING: Duration = Duration::from_micros(500);
 
 /// A network that holds back every message until the scenario delivers it.
-pub(super) struct SteppedNetwork<'a> {
-    pub(super) cluster: &'a Cluster,
+pub(in crate::generated) struct SteppedNetwork<'a> {
+    pub(in crate::generated) cluster: &'a Cluster,
     held: LinkConditions,
 }
 
 impl<'a> SteppedNetwork<'a> {
-    pub(super) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
+    pub(in crate::generated) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
         SteppedNetwork {
             cluster,
             held: cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD),
@@ -30,18 +30,18 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Restores the links, and delivers the remaining messages.
-    pub(super) fn finish(self) {
+    pub(in crate::generated) fn finish(self) {
         drop(self.held);
         hasten(self.cluster, |_, _, _| true);
     }
 
     /// Returns a server's term. This may block while one of its tasks is paused.
-    pub(super) fn term(&self, server: ServerId) -> Term {
+    pub(in crate::generated) fn term(&self, server: ServerId) -> Term {
         self.cluster.look(server).unwrap_or_default().0
     }
 
     /// Delivers the pending requests from `caller` to `peers`, and their pending replies. Returns `false` if there are none.
-    pub(super) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
+    pub(in crate::generated) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
         let answers_are_calls = self.cluster.answers_are_calls();
         let deliver = || {
             let delivered = hasten(self.cluster, |kind, from, to| {
@@ -63,7 +63,7 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Delivers hops until `is_done` returns `true` or nothing is pending.
-    pub(super) fn exchange_until(
+    pub(in crate::generated) fn exchange_until(
         &self,
         caller: ServerId,
         peers: &[ServerId],
@@ -76,12 +76,17 @@ impl<'a> SteppedNetwork<'a> {
         }
     }
 
-    pub(super) fn exchange(&self, caller: ServerId, peers: &[ServerId]) {
+    pub(in crate::generated) fn exchange(&self, caller: ServerId, peers: &[ServerId]) {
         self.exchange_until(caller, peers, || false);
     }
 
     /// Expires a server's election timer until it reaches `term`. Its vote requests stay pending, but pre-votes reach `voters`.
-    pub(super) fn nominate(&self, candidate: ServerId, term: Term, voters: &[ServerId]) {
+    pub(in crate::generated) fn nominate(
+        &self,
+        candidate: ServerId,
+        term: Term,
+        voters: &[ServerId],
+    ) {
         // No scenario leaves a server further behind.
         for _ in 0..4 {
             let Some((before, false)) = self.cluster.look(candidate) else { return };
@@ -94,13 +99,18 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Lets a server ask for votes in `term`. If it wins, its heartbeats stay pending.
-    pub(super) fn campaign(&self, candidate: ServerId, term: Term, voters: &[ServerId]) {
+    pub(in crate::generated) fn campaign(
+        &self,
+        candidate: ServerId,
+        term: Term,
+        voters: &[ServerId],
+    ) {
         self.nominate(candidate, term, voters);
         self.exchange_until(candidate, voters, || self.cluster.leads(candidate));
     }
 
     /// Tries to make a server the leader of all others, with no message pending. Returns its term.
-    pub(super) fn install_leader(&self, leader: ServerId) -> Term {
+    pub(in crate::generated) fn install_leader(&self, leader: ServerId) -> Term {
         let others = self.cluster.all_but(&[leader]);
         self.drop_pending();
         // The first attempts may only tell it about a newer term.
@@ -115,7 +125,7 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Loses all pending messages.
-    pub(super) fn drop_pending(&self) {
+    pub(in crate::generated) fn drop_pending(&self) {
         if hasten(self.cluster, |_, _, _| true) > 0 {
             self.cluster.partition(|server| server.0);
             self.cluster.sleep(HANDLING);

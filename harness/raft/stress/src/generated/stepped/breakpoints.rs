@@ -18,7 +18,7 @@ const VISITS: usize = 3;
 
 /// A pause point that can be recognized when the exchange is repeated. Tasks that do the same for different peers share it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Breakpoint {
+pub(in crate::generated) struct Breakpoint {
     /// The number of hops that have been delivered to the server.
     hop: usize,
     visit: usize,
@@ -27,7 +27,7 @@ pub(super) struct Breakpoint {
 }
 
 /// Watches the tasks of one server, and pauses those that reach the target.
-pub(super) struct Tracer {
+pub(in crate::generated) struct Tracer {
     trace: Arc<Mutex<Trace>>,
     /// The paused tasks resume when this is dropped.
     gate: Arc<Mutex<Option<Sender<()>>>>,
@@ -59,7 +59,11 @@ impl Trace {
 }
 
 impl Tracer {
-    pub(super) fn start(cluster: &Cluster, server: ServerId, target: Option<Breakpoint>) -> Tracer {
+    pub(in crate::generated) fn start(
+        cluster: &Cluster,
+        server: ServerId,
+        target: Option<Breakpoint>,
+    ) -> Tracer {
         let (resume, resumed) = channel::bounded(1);
         let gate = Arc::new(Mutex::new(Some(resume)));
         let tracer = Tracer { trace: Arc::default(), gate: Arc::clone(&gate) };
@@ -80,18 +84,18 @@ impl Tracer {
         tracer
     }
 
-    pub(super) fn next_hop(&self) {
+    pub(in crate::generated) fn next_hop(&self) {
         let mut trace = self.trace.lock();
         trace.hop += 1;
         trace.visits.clear();
     }
 
-    pub(super) fn has_paused(&self) -> bool {
+    pub(in crate::generated) fn has_paused(&self) -> bool {
         self.trace.lock().has_paused
     }
 
     /// Pauses no more tasks, and adds new breakpoints to `known`.
-    pub(super) fn stop_watching(&self, known: &mut Vec<Breakpoint>) {
+    pub(in crate::generated) fn stop_watching(&self, known: &mut Vec<Breakpoint>) {
         sim::remove_pause_hook();
         for breakpoint in &self.trace.lock().reached {
             if !known.contains(breakpoint) {
@@ -100,7 +104,7 @@ impl Tracer {
         }
     }
 
-    pub(super) fn resume(self) {
+    pub(in crate::generated) fn resume(self) {
         drop(self.gate.lock().take());
     }
 }

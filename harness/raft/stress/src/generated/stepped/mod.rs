@@ -1,0 +1,4 @@
+//! Tools for scenes that deliver every message themselves.
+
+pub(super) mod breakpoints;
+pub(super) mod network;
