@@ -65,22 +65,62 @@ pub fn view_of(system: System, me: ServerId, servers: usize, disk: Disk) -> Opti
     view
 }
 
+/// Longer than the election timeout of any server that passes 3A.
+const LONGEST_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Time for an election, even among servers that handle messages only every few milliseconds.
+const ELECTION: Duration = Duration::from_millis(40);
+
+/// Expires the election timer of a server in a separate run, and waits for the election.
+pub fn campaign(node: &Node, network: &Network) {
+    const REACTION: Duration = Duration::from_micros(50);
+    // Some servers read their disk in a separate task.
+    time::sleep(Duration::from_millis(1));
+    let (sent, mut left) = (network.stats().requests, LONGEST_TIMEOUT);
+    while !left.is_zero() && network.stats().requests == sent {
+        left = left.saturating_sub(node.skip_wait(left) + REACTION);
+        time::sleep(REACTION);
+    }
+    time::sleep(ELECTION);
+}
+
 /// The commands that a restarted server has applied.
 pub(crate) type Commands = BTreeMap<LogIndex, (Term, Vec<u8>)>;
+
+/// What restarted servers have done in a separate run.
+#[non_exhaustive]
+pub struct Takeover {
+    /// The server that committed the probe.
+    pub leader: ServerId,
+    /// The term in which it did.
+    pub term: Term,
+    /// Everything that it has applied.
+    pub applied: Commands,
+}
 
 /// How long restarted servers may take to agree on a command.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Starts servers from copies of their disks, as a part of a cluster of `servers`, and waits until they agree on
-/// `probe`. Returns everything that one of them has applied by then; `None` if they do not agree in time.
-///
-/// Must run in a separate simulation.
+/// Like [`take_over`], but returns only the applied commands.
 pub fn agree(
     system: System,
     disks: Vec<(ServerId, Disk)>,
     servers: usize,
     probe: &[u8],
 ) -> Option<Commands> {
+    take_over(system, disks, servers, probe).map(|takeover| takeover.applied)
+}
+
+/// Starts servers from copies of their disks, as a part of a cluster of `servers`, and waits until a leader has
+/// committed `probe`. The first server is the first to campaign. Returns `None` if they do not agree in time.
+///
+/// Must run in a separate simulation.
+pub fn take_over(
+    system: System,
+    disks: Vec<(ServerId, Disk)>,
+    servers: usize,
+    probe: &[u8],
+) -> Option<Takeover> {
     let network = Network::new();
     let start = |(me, disk)| {
         let (node, raft, messages) = start(system, &network, me, servers, disk)?;
@@ -94,19 +134,33 @@ pub fn agree(
             }
         }));
         network.serve(&node, raft.service());
-        Some((node, raft, applied))
+        Some((me, node, raft, applied))
     };
     let started: Vec<_> = disks.into_iter().map(start).collect::<Option<_>>()?;
+    let (_, node, raft, _) = started.first()?;
+    // The first election may only tell it of a newer term.
+    for _ in 0..2 {
+        if !node.run(|| raft.get_state().1).ok()? {
+            campaign(node, &network);
+        }
+    }
+
     let deadline = Instant::now() + PATIENCE;
     while Instant::now() < deadline {
-        for (node, raft, _) in &started {
-            let _ = node.run(|| raft.start(probe.to_vec()));
+        let mut accepted = Vec::new();
+        for (me, node, raft, applied) in &started {
+            if let Ok(Ok(id)) = node.run(|| raft.start(probe.to_vec())) {
+                accepted.push((*me, id, applied));
+            }
         }
-        time::sleep(Duration::from_millis(100));
-        for (_, _, applied) in &started {
-            let applied = applied.lock();
-            if applied.values().any(|(_, command)| command == probe) {
-                return Some(applied.clone());
+        // Long enough for a leader that sends only with its heartbeats, but the usual one is much quicker.
+        for wait in [ELECTION / 2, 10 * ELECTION] {
+            time::sleep(wait);
+            for &(leader, id, applied) in &accepted {
+                let applied = applied.lock();
+                if applied.get(&id.index).is_some_and(|it| it.0 == id.term && it.1 == probe) {
+                    return Some(Takeover { leader, term: id.term, applied: applied.clone() });
+                }
             }
         }
     }

@@ -27,9 +27,6 @@ const LARGEST: usize = 8000;
 /// The most separate runs for one run. Some correct designs save twice in most steps.
 const TRIALS: usize = 12;
 
-/// Longer than the election timeout of any server that passes 3A.
-const LONGEST_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// What a server's disk held before one of its saves.
 #[derive(Clone)]
 struct Saved {
@@ -189,13 +186,8 @@ fn campaign(cluster: &Cluster, candidate: &Saved, voter: &Saved) -> Option<Victo
         // Some servers read their disk in a separate task.
         time::sleep(Duration::from_millis(1));
         let (node, raft, _) = &started[0];
-        let term = || node.run(|| raft.get_state().0).ok();
-        let (began_in, mut left) = (term()?, LONGEST_TIMEOUT);
-        while !left.is_zero() && term()? == began_in {
-            left = left.saturating_sub(node.skip_wait(left) + ONE_STEP);
-            time::sleep(ONE_STEP);
-        }
-        time::sleep(Duration::from_millis(40));
+        let began_in = node.run(|| raft.get_state().0).ok()?;
+        disk::campaign(node, &network);
         let first = node.run(|| raft.start(vec![0])).ok()?.ok()?;
         // A leader that only resumes the term on its disk has asked nobody for a vote.
         (first.term > began_in).then_some(Victory { began_in, first })

@@ -1,0 +1,39 @@
+//! Commands that can be recognized inside messages and saved state, whatever format a solution has chosen.
+//!
+//! This only guides a scenario: which message to hold back, or which crash to try. No verdict depends on it, so a
+//! solution that compresses its commands loses nothing.
+
+use labgob::Bytes;
+
+/// Returns the command with this mark, such as `<17>`.
+pub fn command(mark: usize) -> Bytes {
+    Bytes::from(format!("<{mark}>").into_bytes())
+}
+
+/// Returns the marks of the commands in these bytes, in order.
+pub fn find(bytes: &[u8]) -> Vec<usize> {
+    let mark = |rest: &[u8]| {
+        let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        rest.get(digits).filter(|end| **end == b'>')?;
+        str::from_utf8(&rest[..digits]).ok()?.parse().ok()
+    };
+    bytes.split(|byte| *byte == b'<').skip(1).filter_map(mark).collect()
+}
+
+/// Returns `true` if `part` is not empty, and occurs in `bytes`.
+pub fn contains(bytes: &[u8], part: &[u8]) -> bool {
+    !part.is_empty() && bytes.windows(part.len()).any(|window| window == part)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_are_found_among_other_bytes() {
+        let encoded = labgob::to_bytes(&(60_u8, command(7), "3> <x> <> <4", command(120)));
+        assert_eq!(find(&encoded), [7, 120]);
+        assert!(contains(&encoded, &command(7)) && !contains(&encoded, &command(12)));
+        assert!(!contains(&encoded, &[]));
+    }
+}
