@@ -11,7 +11,7 @@ use labrpc::{Conditions, DelayRange, NetEventKind};
 use labrt::time::Duration;
 use labrt::{channel, thread};
 use labrunner::Lab;
-use labstress::generated::{self, Part};
+use labstress::generated::{self, Part, RULES_TESTED};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, TWO_LEADERS_COMMIT};
@@ -387,8 +387,9 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
 /// command, and each of them can lead (Raft 5.3, 5.4).
 #[test]
 fn generated_runs() {
-    let lab = lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED]);
-    generated::setup(lab, Part::Log, 40).run(|cluster| {
+    let lab =
+        lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED, RULES_TESTED]);
+    generated::setup(lab, Part::Log, 14).run(|cluster| {
         cluster.insist_on(demands::APPLIED_TERM);
         cluster.insist_on(demands::APPLIED_ONCE);
         generated::raft(cluster, Part::Log);

@@ -14,7 +14,7 @@ use crate::endings::OUTAGE_SURVIVED;
 #[test]
 fn a_vote_survives_a_crash() {
     let lab = lab_3c("crashes right after a vote").worth(1, &[OUTAGE_SURVIVED, LEADER_REPLACED]);
-    generated::setup(lab, Part::Votes, 8).run(|cluster| generated::raft(cluster, Part::Votes));
+    generated::setup(lab, Part::Votes, 2).run(|cluster| generated::raft(cluster, Part::Votes));
 }
 
 /// A server that learned of a newer term from a candidate, but did not vote for it, still knows the term after a

@@ -24,8 +24,8 @@ fn agree_without_one(cluster: &Cluster) {
 }
 
 /// An old leader receives a snapshot that ends within the entries that only it accepted. They conflict with the
-/// snapshot, so it must discard them all (Figure 13, rule 7). The snapshot may also be the first message of a newer
-/// term that it receives. It must then step down: otherwise it would assign the same indexes to new commands.
+/// snapshot, so it must discard them all (Figure 13, rule 7). It also gets commands while it learns that it was replaced,
+/// and must not assign them indexes that it has used before.
 #[test]
 fn a_snapshot_replaces_stale_entries() {
     with_install("a snapshot within stale entries")

@@ -8,9 +8,9 @@
 //! # Generated runs
 //!
 //! In `generated/`, `setting.rs` derives a run's configuration from the seed, `scenes/` contains the fault sequences,
-//! and `ending.rs` makes the final checks. `other_service.rs` makes these runs available to other labs. About 10% of
-//! the Lab 3 runs, and up to 30% of the Lab 6 runs, are *chains* (`chain.rs`): each scene is cut short, and the next
-//! starts before the cluster has recovered.
+//! and `ending.rs` makes the final checks. `other_service.rs` makes these runs available to other labs. Some runs of Labs
+//! 3 and 6 are *chains* (`chain.rs`): each scene is cut short, and the next starts before the cluster has recovered. In
+//! the *stepped* runs of Lab 3 (`stepped/`), the scene delivers every message itself.
 //!
 //! If a crash between two saves leaves a server's disk in a bad state, the other servers nearly always outvote it and
 //! hide the bug. 3C and 3D therefore also test such a disk in a separate run, where that server has the deciding vote.

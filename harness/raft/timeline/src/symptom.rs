@@ -26,6 +26,7 @@ impl Symptom {
             | titles::SNAPSHOT_LOST
             | titles::SNAPSHOT_NOT_SAVED
             | titles::ENTRY_NOT_ON_DISKS
+            | titles::VOTE_NOT_ON_DISKS
             // Its title in runs of earlier releases.
             | "an applied entry is not on the disks of a majority" => Symptom::NotSaved,
             _ => Symptom::Other,

@@ -42,3 +42,6 @@ pub const SNAPSHOT_LOST: &str = "a snapshot was lost in a crash";
 pub const SNAPSHOT_NOT_SAVED: &str = "a snapshot was not saved";
 /// A crash of all servers could lose an applied entry.
 pub const ENTRY_NOT_ON_DISKS: &str = "an applied entry is lost if a majority restarts";
+/// A majority that is restarted from copies of its disks elects another leader for a term that has had one.
+#[doc(hidden)]
+pub const VOTE_NOT_ON_DISKS: &str = "a term gets a second leader if a majority restarts";

@@ -41,10 +41,11 @@ impl TestCase {
                 let first = self.run_alone(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
-            let mut seed = Seed::derived(&seed.to_string(), runs);
-            if (sampled..planned).contains(&runs) {
-                seed = seed.with_case(runs - sampled);
-            }
+            let seed = if (sampled..planned).contains(&runs) {
+                seed.with_case(runs - sampled)
+            } else {
+                Seed::derived(&seed.to_string(), runs)
+            };
             let run = self.run_alone(seed, options);
             if run.failure.is_some() {
                 return (seed, run);

@@ -4,7 +4,7 @@ use labgob::Bytes;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::Cluster;
-use labtester::expect::PROGRESS;
+use labtester::expect::{COMMIT, PROGRESS};
 use raftapi::{EntryId, ServerId};
 use rand::RngExt as _;
 
@@ -62,8 +62,17 @@ impl Load for Commands {
     }
 
     fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng) {
-        if let Some(command) = self.next(dice) {
-            self.cluster.expect_agreement_on(&command, servers.len(), PROGRESS);
+        let Some(command) = self.next(dice) else { return };
+        let cluster = &self.cluster;
+        // A second command would rescue a leader that sends only for new ones. It is allowed only after a change of leaders.
+        let accepted = cluster.leader_now().and_then(|(_, leader)| cluster.start(leader, &command));
+        if let Some(id) = accepted {
+            let term = || cluster.checker().ask(|history| history.applied.term_at(id.index));
+            if cluster.applied_within(id.index, servers.len(), COMMIT) && term() == Some(id.term) {
+                return;
+            }
+            cluster.expect_quiet_recovery();
         }
+        cluster.expect_agreement_on(&command, servers.len(), PROGRESS);
     }
 }

@@ -7,7 +7,7 @@ use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::kind::Kind;
-use super::scenes::{Scene, comeback};
+use super::scenes::comeback;
 use super::setting::{Part, Payload};
 use super::stage::{Stage, TIMEOUT};
 
@@ -20,14 +20,8 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     stage.cluster.connect_all();
 
     let (all, mut servers) = (stage.all(), stage.cluster.shuffled(dice));
-    // That test is about votes, and does not demand recovery without a command.
-    if stage.setting.part == Part::Votes {
-        return stage.load.expect_progress(&all, dice);
-    }
     // These scenes have already tried bare majorities and many leaders.
-    if matches!(stage.setting.kind, Kind::Interrupted(_))
-        || matches!(stage.setting.scenes[..], [Scene::Election(_)])
-    {
+    if matches!(stage.setting.kind, Kind::Interrupted(_) | Kind::Stepped) {
         return expect_recovery(stage, &all, dice);
     }
     if all.len() > stage.majority() && dice.random_bool(0.4) {
@@ -78,6 +72,10 @@ fn only_a_majority(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
         }
     }
     expect_recovery(stage, majority, dice);
+    if stage.setting.part == Part::Snapshots {
+        // The absent servers may now come to need a snapshot, which must not hold up the others.
+        stage.load.expect_progress(majority, dice);
+    }
     stage.bring_up(others);
     stage.cluster.connect_each(others);
 }
@@ -99,6 +97,8 @@ fn short_lives(stage: &Stage, dice: &mut Rng) {
 }
 
 fn expect_recovery(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
+    // A new snapshot would rescue a follower that is stuck on the last one.
+    let _no_snapshots = stage.injector.shared.no_snapshots.hold();
     stage.cluster.expect_quiet_recovery();
     stage.load.expect_progress(servers, dice);
 }

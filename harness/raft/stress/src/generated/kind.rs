@@ -1,6 +1,5 @@
 //! The kinds of generated runs, and how often each part has them.
 
-use labrt::rand::Stream;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
@@ -18,8 +17,8 @@ pub(super) enum Kind {
     Chain,
     /// Its exchanges are interrupted. Clocks are put forward.
     Interrupted(OtherFaults),
-    /// Clocks are put forward.
-    Hurried,
+    /// Its scene delivers every message itself, and there are no other faults. Clocks are put forward.
+    Stepped,
     Ordinary,
 }
 
@@ -35,39 +34,35 @@ pub(super) enum OtherFaults {
 }
 
 impl Kind {
-    pub(super) fn draw(seed: u64, part: Part, payload: Payload, dice: &mut Rng) -> Kind {
-        if matches!(payload, Payload::Large(_) | Payload::Many(_)) {
-            return Kind::Heavy;
-        }
-        let is_long = dice.random_bool(0.04);
-        let is_raft = !part.is_service();
-        let chains = match part {
-            _ if is_long => 0.6,
-            // Only some of the late messages of a chain are snapshots.
-            Part::Snapshots => 0.22,
-            _ => 0.09,
-        };
-        if is_raft && Stream::new(seed, "generated/chain").fixed_rng().random_bool(chains) {
-            return Kind::Chain;
-        }
-        let [calm, faulty, stopped, hurried, ordinary] = match part {
-            _ if is_long => return Kind::Long,
-            // A service may have leases, which a clock that jumps would break.
-            Part::Service | Part::CompactService => return Kind::Ordinary,
+    /// Draws the kind of a run of Lab 3. `raft/mutants/RULES.md` says which bugs need each kind.
+    pub(super) fn of_raft(part: Part, dice: &mut Rng) -> Kind {
+        let [stepped, calm, faulty, stopped, chain, heavy, long, ordinary] = match part {
             // The enumerated races pause tasks.
-            Part::Elections => [1, 0, 0, 10, 4],
-            Part::Log => [8, 1, 8, 5, 11],
-            Part::Persistence | Part::Votes => [6, 3, 2, 4, 9],
-            Part::Snapshots => [8, 1, 6, 2, 9],
+            Part::Elections => [0, 0, 0, 0, 1, 0, 0, 4],
+            Part::Log => [9, 4, 1, 21, 4, 9, 1, 7],
+            Part::Snapshots => [8, 8, 6, 18, 7, 4, 1, 8],
+            _ => [10, 0, 12, 6, 3, 2, 1, 6],
         };
         let kinds = [
+            (stepped, Kind::Stepped),
             (calm, Kind::Interrupted(OtherFaults::None)),
             (faulty, Kind::Interrupted(OtherFaults::Usual)),
             (stopped, Kind::Interrupted(OtherFaults::StoppedTasks)),
-            (hurried, Kind::Hurried),
+            (chain, Kind::Chain),
+            (heavy, Kind::Heavy),
+            (long, Kind::Long),
             (ordinary, Kind::Ordinary),
         ];
         pick(dice, &kinds)
+    }
+
+    /// Draws the kind of a run of a service. It may have leases, which a clock that jumps would break.
+    pub(super) fn of_service(payload: Payload, dice: &mut Rng) -> Kind {
+        match payload {
+            Payload::Large(_) | Payload::Many(_) => Kind::Heavy,
+            _ if dice.random_bool(0.04) => Kind::Long,
+            _ => Kind::Ordinary,
+        }
     }
 
     /// Returns `true` if the run has interruptions, and no other faults.
@@ -77,6 +72,6 @@ impl Kind {
 
     /// Returns `true` if scenes put [clocks](super::clocks) forward, instead of waiting for timeouts.
     pub(super) fn is_hurried(self) -> bool {
-        matches!(self, Kind::Chain | Kind::Interrupted(_) | Kind::Hurried)
+        matches!(self, Kind::Chain | Kind::Interrupted(_) | Kind::Stepped)
     }
 }

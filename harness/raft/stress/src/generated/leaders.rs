@@ -65,15 +65,4 @@ impl Stage {
                 self.wait_for_leader(among, Duration::ZERO) == Some(server)
             })
     }
-
-    /// Lets a leader send this many heartbeats in quick succession, and get the replies.
-    pub(super) fn beat(&self, leader: ServerId, times: u32) {
-        for _ in 0..times {
-            self.cluster.sleep(2 * self.round_trip());
-            if self.cluster.leads(leader) {
-                hurry(&self.cluster, leader);
-            }
-        }
-        self.cluster.sleep(2 * self.round_trip());
-    }
 }

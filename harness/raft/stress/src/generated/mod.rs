@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  seed ─▶ Setting ─▶ scenes, under the faults of the setting ─▶ the faults end ─▶ ending
-//!           servers     interruption, reign, rivals, comeback, ...                  quiet recovery, then a command:
+//!           servers     interruption, short reigns, comeback, ...                   quiet recovery, then a command:
 //!           payload     (mostly safety is checked)                                  a majority, all, chosen leaders
 //! ```
 //!
@@ -11,7 +11,8 @@
 //! cluster; those of a [`Chain`] do not. The faults at saves, messages and locks are those of the
 //! [stress tests](crate::torture), limited to what a [`Part`] has taught.
 //!
-//! 3A also enumerates election races, instead of sampling them: see the `election` module.
+//! Some runs of Lab 3 are enumerated instead of sampled: the directed scenarios for each safety rule (`stepped/rules`), and
+//! the election races of 3A (`election`).
 
 mod background;
 mod chain;
@@ -50,6 +51,7 @@ use self::setting::Setting;
 pub use self::setting::{Part, pick};
 pub use self::stage::Load;
 use self::stage::Stage;
+pub use self::stepped::RULES_TESTED;
 use crate::torture::injector::FaultInjector;
 #[doc(hidden)]
 pub use crate::torture::injector::Traps;
@@ -58,15 +60,12 @@ pub use crate::torture::injector::Traps;
 const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// Makes a test consist of `runs` generated runs for each seed. Its story must be [`raft`] or [`kv`] with the same part.
-/// [`Part::Elections`] also gets the enumerated election races.
+/// The parts of Lab 3 also get their directed scenarios, and [`Part::Elections`] the enumerated election races.
 pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
     let lab = lab.virtual_time_only().time_limit(TIME_LIMIT).runs_per_seed(runs);
     let lab = if part.is_service() { lab.kv(None) } else { lab };
-    let lab = if part == Part::Elections {
-        lab.enumerated_cases(election::Scenario::count())
-    } else {
-        lab
-    };
+    let cases = stepped::first_case(part) + stepped::Case::all(part).len() as u64;
+    let lab = lab.enumerated_cases(cases);
     lab.setup_by_seed(part.setup_by_seed())
 }
 
@@ -81,6 +80,11 @@ pub fn raft(cluster: &Cluster, part: Part) {
     }
     let load = Commands::new(cluster, &setting);
     play(cluster, setting, Box::new(load));
+}
+
+/// Returns `true` if the current run of this part consists of directed scenarios.
+pub fn is_directed(part: Part) -> bool {
+    stepped::Case::of(seed(), part).is_some()
 }
 
 /// Plays one generated run of a part of Lab 4.

@@ -13,6 +13,7 @@ use rand::rngs::Xoshiro256PlusPlus as Rng;
 use super::election::Scenario;
 use super::kind::{Kind, OtherFaults};
 use super::scenes::Scene;
+use super::stepped::Case;
 use crate::torture::environment::{Environment, KV, RAFT};
 use crate::torture::injector::Lateness;
 
@@ -25,8 +26,7 @@ pub enum Part {
     Log,
     /// 3C: crashes.
     Persistence,
-    /// 3C as well, but only candidates that compete, on a reliable network. A forgotten vote matters only if much else
-    /// goes right.
+    /// 3C as well, but only the directed scenarios in which a voter restarts.
     Votes,
     /// 3D: snapshots.
     Snapshots,
@@ -135,28 +135,28 @@ impl Setting {
     /// The choices share one stream of random numbers. So a draw that is added or moved changes the run of every seed,
     /// unless it has a stream of its own.
     pub(super) fn draw(seed: u64, part: Part) -> Setting {
-        if part == Part::Votes {
-            return Setting::of_rivals(seed);
+        if let Some(scenario) = Scenario::of(seed).filter(|_| part == Part::Elections) {
+            return Setting::stepped(part, scenario.servers(), Scene::Election(scenario));
         }
-        if part == Part::Elections
-            && let Some(scenario) = Scenario::of(seed)
-        {
-            return Setting::without_random_faults(
-                part,
-                scenario.servers(),
-                vec![Scene::Election(scenario)],
-            );
+        if let Some(case) = Case::of(seed, part) {
+            return Setting::stepped(part, case.servers, Scene::Rules(case));
         }
         let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
-        let payload = if part.has_commands() { payload(part, dice) } else { Payload::Plain };
-        let kind = Kind::draw(seed, part, payload, dice);
+        let (kind, payload) = if part.is_service() {
+            let payload = payload(part, None, dice);
+            (Kind::of_service(payload, dice), payload)
+        } else {
+            let kind = Kind::of_raft(part, dice);
+            (kind, payload(part, Some(kind), dice))
+        };
         let is_costly = matches!(kind, Kind::Heavy | Kind::Long);
         let scenes = match kind {
             Kind::Heavy => vec![Scene::Comeback],
             Kind::Long => vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])],
             Kind::Chain => vec![Scene::Chain; 2],
             Kind::Interrupted(_) => vec![Scene::Interruption; 7],
-            Kind::Hurried | Kind::Ordinary => scenes(part, kind.is_hurried(), dice),
+            Kind::Ordinary => scenes(part, dice),
+            Kind::Stepped => return Setting::of_short_reigns(part, dice),
         };
         let servers = match kind {
             Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
@@ -164,12 +164,11 @@ impl Setting {
             // With an even number, two majorities share a second server, which covers up for the first.
             Kind::Interrupted(OtherFaults::None) => pick(dice, &[(5, 3), (1, 4), (5, 5)]),
             Kind::Interrupted(_) => pick(dice, &[(4, 3), (1, 4)]),
-            Kind::Hurried => pick(dice, &[(2, 3), (5, 4), (3, 5), (2, 6)]),
-            Kind::Ordinary => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
+            _ => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
         };
 
         let mut environment = environment(seed, part, servers, kind, dice);
-        if matches!(kind, Kind::Chain | Kind::Interrupted(_)) || scenes.contains(&Scene::Rivals) {
+        if matches!(kind, Kind::Chain | Kind::Interrupted(_)) {
             environment.lateness = Lateness::AWAITED;
         }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
@@ -213,28 +212,34 @@ impl Setting {
 
     /// Returns `true` if the disks between two saves are tried. Lab 3 has done that for the Raft below a service.
     pub(super) fn tries_half_steps(&self) -> bool {
-        self.part == Part::Votes || self.environment.tried_on_disks > 0.0
+        self.environment.tried_on_disks > 0.0
+            || self.kind == Kind::Stepped && self.part.has_crashes()
     }
 
-    fn of_rivals(seed: u64) -> Setting {
-        let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
-        let servers = pick(dice, &[(2, 3), (1, 4), (4, 5), (1, 6)]);
-        Setting::without_random_faults(Part::Votes, servers, vec![Scene::Rivals; 8])
+    fn of_short_reigns(part: Part, dice: &mut Rng) -> Setting {
+        // With four servers, two majorities share a second server, which covers up for the first.
+        let servers = pick(dice, &[(5, 3), (1, 4), (4, 5)]);
+        let mut setting = Setting::stepped(part, servers, Scene::ShortReigns);
+        if part.has_crashes() && dice.random_bool(0.5) {
+            setting.environment.crash_between_saves = 0.33;
+        }
+        setting
     }
 
-    fn without_random_faults(part: Part, servers: usize, scenes: Vec<Scene>) -> Setting {
-        let clocks = vec![1.0; servers];
+    fn stepped(part: Part, servers: usize, scene: Scene) -> Setting {
         Setting {
             part,
-            kind: Kind::Hurried,
+            kind: Kind::Stepped,
             environment: Environment {
                 servers,
-                clocks,
+                clocks: vec![1.0; servers],
                 has_pauses: true,
                 lateness: Lateness::AWAITED,
+                // For the ending. Until then, the scene decides when snapshots are taken.
+                snapshots: (part == Part::Snapshots).then(|| vec![10; servers]),
                 ..Environment::default()
             },
-            scenes,
+            scenes: vec![scene],
             payload: Payload::Plain,
             has_long_delays: false,
             cuts: Cuts::Lossy,
@@ -247,7 +252,7 @@ impl Setting {
 pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> Environment {
     let dice = &mut Stream::new(seed, "generated/background").fixed_rng();
     let part = Part::Snapshots;
-    let mut environment = environment(seed, part, servers, Kind::Hurried, dice);
+    let mut environment = environment(seed, part, servers, Kind::Chain, dice);
     limit_faults(&mut environment, part, has_random_faults, dice);
     choose_snapshots(&mut environment, part, dice);
     choose_delays(&mut environment, part, dice);
@@ -269,29 +274,34 @@ fn environment(seed: u64, part: Part, servers: usize, kind: Kind, dice: &mut Rng
     }
 }
 
-fn payload(part: Part, dice: &mut Rng) -> Payload {
+/// Draws the payload. If the kind of run is known, the payload is heavy exactly if the run is.
+fn payload(part: Part, kind: Option<Kind>, dice: &mut Rng) -> Payload {
+    if !part.has_commands() {
+        return Payload::Plain;
+    }
     let bytes = pick(dice, &[(3, 70_000), (3, 140_000), (1, 1_100_000)]);
     let many = if part.is_service() { 300 } else { pick(dice, &[(3, 150), (2, 300), (1, 1100)]) };
-    let kinds = [
+    let payloads = [
         (66, Payload::Plain),
         (28, Payload::Odd),
         (4, Payload::Large(bytes)),
         (2, Payload::Many(many)),
     ];
-    pick(dice, &kinds)
+    match kind {
+        None => pick(dice, &payloads),
+        Some(Kind::Heavy) => pick(dice, &payloads[2..]),
+        Some(_) => pick(dice, &payloads[..2]),
+    }
 }
 
-fn scenes(part: Part, is_hurried: bool, dice: &mut Rng) -> Vec<Scene> {
+fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
     let comeback = if part.has_commands() { 3 } else { 1 };
-    let rivals = u32::from(is_hurried);
-    let mix = [(3, Scene::Reign), (comeback, Scene::Comeback), (rivals, Scene::Rivals)];
+    let mix = [(3, Scene::Reign), (comeback, Scene::Comeback)];
     match dice.random_range(0..100) {
-        0..70 if is_hurried && !part.has_commands() => vec![Scene::Rivals; 4],
-        0..20 if is_hurried => vec![Scene::Rivals; 4],
-        0..90 if is_hurried => vec![Scene::Reign; dice.random_range(8..20)],
         0..25 => vec![Scene::RandomFaults],
-        25..55 => vec![Scene::Reign; dice.random_range(4..10)],
-        55..60 => vec![Scene::Interruption; 2],
+        // Lab 3 has stepped runs and interruptions for these.
+        25..55 if part.is_service() => vec![Scene::Reign; dice.random_range(4..10)],
+        55..60 if part.is_service() => vec![Scene::Interruption; 2],
         _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
     }
 }

@@ -1,6 +1,6 @@
 //! What scenes act on, and the moves that they have in common.
 
-use labrpc::{DelayRange, MessageKind};
+use labrpc::DelayRange;
 use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
@@ -119,14 +119,7 @@ impl Stage {
 
     /// Lets a late message from one server to another arrive now if `arrives` returns `true`.
     pub(super) fn hasten(&self, mut arrives: impl FnMut(ServerId, ServerId) -> bool) {
-        self.hasten_by_kind(|_, from, to| arrives(from, to));
-    }
-
-    pub(super) fn hasten_by_kind(
-        &self,
-        arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,
-    ) {
-        hasten(&self.cluster, arrives);
+        hasten(&self.cluster, |_, from, to| arrives(from, to));
     }
 
     /// Restores all links, and starts all servers.

@@ -1,14 +1,17 @@
-//! Checks durability: any majority, restarted from its disks, still has every applied entry.
+//! Checks durability: any majority, restarted from its disks, still has every applied entry, and elects no second
+//! leader for a term.
 //!
-//! An entry may be applied only when it is committed, and it is committed when a majority has stored it
-//! (Raft 5.3). So when a server applies an entry, this check takes a random majority and starts it from copies
-//! of its disks, without the other servers, in a separate run that has no effect on the current one. These
-//! servers must elect a leader and agree on a command. Since any two majorities share a server, at least
-//! one of the restarted servers has the entry, and only such a server can win the election (5.4.1). So the
-//! applied entry must be there. If it is not, too few servers had stored it, whatever would have happened
-//! later in the run.
+//! A *probe* starts a majority from copies of its disks, without the other servers, in a separate run that has no effect
+//! on the current one. These servers must elect a leader and agree on a command. Any two majorities share a server. So
+//! at least one of them has each committed entry, and only such a server can win the election (Raft 5.4.1). Likewise,
+//! one of them has voted for each leader so far (5.2). If the probe shows otherwise, a crash at that moment would have
+//! done the damage, whatever happens later in the run.
 //!
-//! The check uses neither messages nor servers' views.
+//! A probe uses neither messages nor servers' views. Most are random samples; [`suspects`] aims them.
+
+pub(crate) mod suspects;
+
+use std::fmt;
 
 use labgob::Bytes;
 use labrt::rand::Stream;
@@ -16,7 +19,7 @@ use labrt::sim;
 use labrt::time::Duration;
 use labtester::cluster::Cluster;
 use labtester::coverage::{Coverage, Situation};
-use labtester::disk;
+use labtester::disk::{self, Takeover};
 use labtester::report::Failure;
 use labtester::text::{at, command as show, list};
 use labtester::titles;
@@ -65,12 +68,36 @@ pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: S
     }
 }
 
+#[derive(Clone)]
 struct AppliedEntry {
     id: EntryId,
     command: Bytes,
     /// The first server that applied it.
     by: ServerId,
     when: Duration,
+}
+
+/// Checks that the first majority of the candidates cannot win a term that has had a leader.
+pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[ServerId]) {
+    let Some(probe) = Probe::run(cluster, coverage, candidates, 0) else { return };
+    let Takeover { leader: rival, term, .. } = probe.takeover;
+    let leaders = cluster.checker().ask(|history| history.elections.leaders());
+    let Some(&(_, leader, since)) = leaders.iter().find(|it| it.0 == term && it.1 != rival) else {
+        return;
+    };
+    Failure::safety(titles::VOTE_NOT_ON_DISKS)
+        .servers(probe.majority.iter().copied())
+        .term(term)
+        .expected(
+            "a leader has the saved votes of a majority, so no other server can win its term, \
+             even after a crash (Raft 5.2, Figure 2)",
+        )
+        .observed(format!(
+            "{leader} was elected in {term}, {}. {probe}, {rival} would have won {term} as well",
+            at(since)
+        ))
+        .always()
+        .raise()
 }
 
 /// Restarts the first majority of the candidates in a separate run with this seed, and looks for the entry.
@@ -82,45 +109,71 @@ fn try_majority(
     seed: u64,
 ) {
     let AppliedEntry { id, ref command, by: server, when } = *entry;
-    // The other server of two is no majority.
-    let Some(mut majority) = cluster.first_majority(candidates) else { return };
-    if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
-        return;
-    }
-    coverage.met(Situation::DiskTrials);
-    majority.sort();
-
-    let disk = |server: &ServerId| (*server, disk::copy(&cluster.persister(*server)));
-    let disks = sim::observe(|| majority.iter().map(disk).collect::<Vec<_>>());
-    let (system, servers) = (cluster.setup().system, cluster.len());
-    let applied = disks
-        .and_then(|disks| disk::aside(seed, move || disk::agree(system, disks, servers, PROBE)));
-    // Other checks require progress, so a trial without agreement proves nothing.
-    let Some(applied) = applied else { return coverage.met(Situation::DiskTrialsUndecided) };
-    let instead = match applied.get(&id.index) {
+    let Some(probe) = Probe::run(cluster, coverage, candidates, seed) else { return };
+    let Takeover { leader, term, ref applied, .. } = probe.takeover;
+    let damage = match applied.get(&id.index) {
         Some((_, found)) if *found == command[..] => return,
         Some((term, found)) if found != PROBE => {
-            format!("has {} of {term} there", show(&Bytes::from(found.clone())))
+            format!("replaced it with {} from {term}", show(&Bytes::from(found.clone())))
         }
         // A snapshot covers the index.
         None if applied.keys().any(|index| *index > id.index) => return,
-        _ => "has nothing there".to_owned(),
+        _ => "gone on without that entry".to_owned(),
     };
     Failure::safety(titles::ENTRY_NOT_ON_DISKS)
         .servers([server])
         .index(id.index)
         .expected(
-            "an entry is applied only after a majority has saved it, so it survives when any \
-             majority restarts from disk (Raft 5.3, 5.4.1, Figure 2)",
+            "an applied entry is committed, so it survives when any majority restarts from disk \
+             (Raft 5.3, 5.4, Figure 2)",
         )
         .observed(format!(
-            "{server} applied {} as {id}, {}; when {} were restarted from copies of their disks \
-             taken {}, they elected a leader that {instead}",
+            "{server} applied {} as {id}, {}. {probe}, {leader} would have won {term} and {damage}",
             show(command),
             at(when),
-            list(&majority),
-            at(sim::elapsed())
         ))
         .always()
         .raise()
+}
+
+/// What a majority did when it was restarted from copies of its disks.
+struct Probe {
+    majority: Vec<ServerId>,
+    takeover: Takeover,
+}
+
+impl Probe {
+    /// Restarts the first majority of the candidates. The first of them is the first to campaign.
+    fn run(
+        cluster: &Cluster,
+        coverage: &Coverage,
+        candidates: &[ServerId],
+        seed: u64,
+    ) -> Option<Probe> {
+        // The other server of two is no majority.
+        let mut majority = cluster.first_majority(candidates)?;
+        if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
+            return None;
+        }
+        coverage.met(Situation::DiskTrials);
+
+        let disk = |server: &ServerId| (*server, disk::copy(&cluster.persister(*server)));
+        let disks = sim::observe(|| majority.iter().map(disk).collect::<Vec<_>>());
+        let (system, servers) = (cluster.setup().system, cluster.len());
+        let takeover = disks.and_then(|disks| {
+            disk::aside(seed, move || disk::take_over(system, disks, servers, PROBE))
+        });
+        // Other checks require progress, so a probe without agreement proves nothing.
+        coverage.record(Situation::DiskTrialsUndecided, u64::from(takeover.is_none()));
+        majority.sort();
+        Some(Probe { majority, takeover: takeover? })
+    }
+}
+
+/// Writes the crash that the probe stands for, as the first half of a sentence.
+impl fmt::Display for Probe {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (now, majority) = (at(sim::elapsed()), list(&self.majority));
+        write!(f, "Had all servers crashed {now}, and only {majority} restarted")
+    }
 }

@@ -2,7 +2,6 @@
 
 mod comeback;
 mod reign;
-mod rivals;
 
 use std::fmt;
 
@@ -16,6 +15,7 @@ use super::chain::{Chain, Means};
 use super::election::Scenario;
 use super::interruption::Interruption;
 use super::stage::Stage;
+use super::stepped::{self, Case, short_reigns};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scene {
@@ -23,8 +23,6 @@ pub(super) enum Scene {
     RandomFaults,
     /// A majority elects a leader, whose entries reach only some servers.
     Reign,
-    /// Several servers campaign in one term, one after the other.
-    Rivals,
     /// A server is away while the others go on. It returns, and has to lead.
     Comeback,
     /// A server is in the middle of an exchange when its term or its role changes.
@@ -37,6 +35,10 @@ pub(super) enum Scene {
     Chain,
     /// One of the election scenarios that 3A enumerates.
     Election(Scenario),
+    /// Dozens of leaderships, each of which lasts a few message hops.
+    ShortReigns,
+    /// Some of the directed scenarios, each of which tests one safety rule in one context.
+    Rules(Case),
 }
 
 impl Scene {
@@ -50,7 +52,6 @@ impl Scene {
         match self {
             Scene::RandomFaults => random_faults(stage, dice),
             Scene::Reign => reign::reign(stage, dice),
-            Scene::Rivals => rivals::rivals(stage, dice),
             Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
             Scene::Interruption => {
                 stage.heal();
@@ -59,6 +60,8 @@ impl Scene {
             }
             Scene::Outage => comeback(stage, anybody, minutes, dice),
             Scene::Election(scenario) => scenario.run(&stage.cluster, dice),
+            Scene::ShortReigns => stepped::play(stage, dice, short_reigns),
+            Scene::Rules(case) => stepped::play(stage, dice, |director| case.play(director)),
             Scene::Idle => idle(stage, minutes, dice),
             Scene::Chain => Chain::play(&stage.cluster.clone(), means, stage, dice),
         }
@@ -97,11 +100,12 @@ impl fmt::Display for Scene {
         f.write_str(match self {
             Scene::RandomFaults => "random faults",
             Scene::Reign => "short-lived leaders",
-            Scene::Rivals => "several candidates in one term",
             Scene::Comeback => "a server returns and leads",
             Scene::Interruption => "interrupted exchanges",
             Scene::Outage => "a server returns after minutes",
             Scene::Election(scenario) => return scenario.fmt(f),
+            Scene::ShortReigns => "leaders that last only a few messages",
+            Scene::Rules(_) => "directed scenarios for the safety rules",
             Scene::Idle => "idle minutes",
             Scene::Chain => "one situation leads into the next",
         })

@@ -1,7 +1,5 @@
 //! One short-lived leader. A few of these in a row leave logs like those of Figures 7 and 8.
 
-use std::sync::atomic::Ordering;
-
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use raftapi::ServerId;
@@ -25,11 +23,9 @@ pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
     if dice.random_bool(0.3) {
         stage.load.release();
     }
-    stage.injector.shared.is_tight.store(true, Ordering::Relaxed);
     for _ in 0..dice.random_range(1..4) {
         step(stage, leader, voters, dice);
     }
-    stage.injector.shared.is_tight.store(false, Ordering::Relaxed);
     for server in stage.all() {
         stage.maybe_restart(server, 0.15, dice);
     }
@@ -52,11 +48,7 @@ fn choose_voters(stage: &Stage, dice: &mut Rng) -> Vec<ServerId> {
         servers.sort_by_key(|server| server != earlier);
     }
     // Those that would go on leading come last, so the majority usually has to elect another.
-    let leaders = if stage.setting.kind.is_hurried() {
-        Vec::from_iter(stage.wait_for_leader(&servers, Duration::ZERO))
-    } else {
-        stage.leaders()
-    };
+    let leaders = stage.leaders();
     servers.sort_by_key(|server| leaders.contains(server));
     servers.truncate(pick(dice, &[(4, stage.majority()), (1, servers.len())]));
     servers
@@ -70,9 +62,7 @@ fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) 
         let is_between = (from, to) == (old, rival) || (!is_heard && (from, to) == (rival, old));
         is_between || !takes_part(from) || !takes_part(to)
     });
-    if !stage.urge(rival, voters) {
-        stage.wait_for_leader(voters, TIMEOUT);
-    }
+    stage.wait_for_leader(voters, TIMEOUT);
 }
 
 /// Lets the leader reach some servers for a moment, perhaps with new commands.
@@ -117,15 +107,12 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
             stage.load.give(old, 1, dice);
         }
     }
-    if stage.setting.kind.is_hurried() && dice.random_bool(0.4) {
-        stage.beat(leader, dice.random_range(1..4));
-    }
     // Time for a request, for the repair of a log, for a batch of commands, or for a heartbeat or two.
     let pauses = [
         (2, round_trip / 2),
         (3, 4 * round_trip),
         (2, Duration::from_millis(30)),
-        (3, Duration::from_millis(if stage.setting.kind.is_hurried() { 15 } else { 250 })),
+        (3, Duration::from_millis(250)),
     ];
     stage.cluster.sleep(pick(dice, &pauses).mul_f64(dice.random_range(0.3..1.3)));
 }

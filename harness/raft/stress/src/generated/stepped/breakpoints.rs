@@ -53,7 +53,9 @@ impl Trace {
         }
         self.visits.push((task, opening));
         let breakpoint = Breakpoint { hop: self.hop, visit, opening, spawned_at };
-        self.reached.push(breakpoint);
+        if !self.reached.contains(&breakpoint) {
+            self.reached.push(breakpoint);
+        }
         Some(breakpoint)
     }
 }
@@ -63,6 +65,20 @@ impl Tracer {
         cluster: &Cluster,
         server: ServerId,
         target: Option<Breakpoint>,
+    ) -> Tracer {
+        Tracer::pausing_at(cluster, server, move |_| target)
+    }
+
+    /// Like [`start`](Self::start), for an exchange whose breakpoints are unknown: pauses at the `n`-th one.
+    pub(super) fn at_nth(cluster: &Cluster, server: ServerId, n: usize) -> Tracer {
+        Tracer::pausing_at(cluster, server, move |reached| reached.get(n).copied())
+    }
+
+    /// `target` chooses among the breakpoints that have been reached so far.
+    fn pausing_at(
+        cluster: &Cluster,
+        server: ServerId,
+        target: impl Fn(&[Breakpoint]) -> Option<Breakpoint> + Send + Sync + 'static,
     ) -> Tracer {
         let (resume, resumed) = channel::bounded(1);
         let gate = Arc::new(Mutex::new(Some(resume)));
@@ -76,6 +92,7 @@ impl Tracer {
                 return;
             }
             let Some(reached) = trace.lock().visit(point) else { return };
+            let target = target(&trace.lock().reached);
             if Some(reached) == target && faults.begin(server, point) {
                 trace.lock().has_paused = true;
                 let _ = resumed.recv();

@@ -1,9 +1,13 @@
-//! Runs elections one message hop at a time.
+//! A network on which a scenario delivers every message itself, one hop at a time.
+
+use std::cell::RefCell;
 
 use labrpc::MessageKind;
+use labrpc::harness::{LateAction, act_on_late};
 use labrt::time::Duration;
 use labtester::Cluster;
 use labtester::cluster::LinkConditions;
+use labworld::names;
 use raftapi::{ServerId, Term};
 
 use crate::generated::clocks::hurry;
@@ -13,19 +17,45 @@ use crate::generated::links::{HELD, MOMENT, hasten, links};
 pub(in crate::generated) const HOPS: usize = 6;
 
 /// Time for a server to handle a message, unless it polls.
-const HANDLING: Duration = Duration::from_micros(500);
+pub(super) const HANDLING: Duration = Duration::from_micros(500);
+
+/// Delivers a message now.
+pub(super) const DELIVER: LateAction = LateAction::Deliver(Duration::from_micros(100));
+
+/// A request or a reply that is waiting for its delivery.
+pub(super) struct Pending<'a> {
+    pub(super) from: ServerId,
+    pub(super) to: ServerId,
+    pub(super) kind: MessageKind,
+    pub(super) bytes: &'a [u8],
+    call: u64,
+}
+
+impl Pending<'_> {
+    /// Returns `true` if this goes from one of the `senders` to one of the `receivers`.
+    pub(super) fn goes(&self, senders: &[ServerId], receivers: &[ServerId]) -> bool {
+        senders.contains(&self.from) && receivers.contains(&self.to)
+    }
+}
+
+/// Messages that a scenario has set aside. All other methods ignore them until they are released.
+#[must_use = "these messages never arrive unless they are released"]
+pub(super) struct Delayed(Vec<u64>);
 
 /// A network that holds back every message until the scenario delivers it.
 pub(in crate::generated) struct SteppedNetwork<'a> {
     pub(in crate::generated) cluster: &'a Cluster,
-    held: LinkConditions,
+    held: Option<LinkConditions>,
+    /// The calls whose messages are [`Delayed`].
+    delayed: RefCell<Vec<u64>>,
 }
 
 impl<'a> SteppedNetwork<'a> {
     pub(in crate::generated) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
         SteppedNetwork {
             cluster,
-            held: cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD),
+            held: Some(cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD)),
+            delayed: RefCell::default(),
         }
     }
 
@@ -44,21 +74,17 @@ impl<'a> SteppedNetwork<'a> {
     pub(in crate::generated) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
         let answers_are_calls = self.cluster.answers_are_calls();
         let deliver = || {
-            let delivered = hasten(self.cluster, |kind, from, to| {
-                let is_request = kind != MessageKind::Reply;
-                from == caller && peers.contains(&to) && (is_request || answers_are_calls)
-                    || to == caller && peers.contains(&from) && (!is_request || answers_are_calls)
-            });
-            delivered > 0
+            self.deliver(|message| {
+                let is_request = message.kind != MessageKind::Reply;
+                message.goes(&[caller], peers) && (is_request || answers_are_calls)
+                    || message.goes(peers, &[caller]) && (!is_request || answers_are_calls)
+            })
         };
         if !deliver() {
             // Some designs send only on their next tick.
             self.cluster.sleep(MOMENT);
-            if !deliver() {
-                return false;
-            }
+            return deliver();
         }
-        self.cluster.sleep(HANDLING);
         true
     }
 
@@ -131,5 +157,97 @@ impl<'a> SteppedNetwork<'a> {
             self.cluster.sleep(HANDLING);
             self.cluster.heal();
         }
+    }
+
+    /// Decides what happens to each pending message. Returns `true` if any is delivered, once it has been handled.
+    pub(super) fn act(&self, mut action_for: impl FnMut(&Pending<'_>) -> LateAction) -> bool {
+        let delivered = act_on_late(self.cluster.network(), |call, message| {
+            match (names::server(message.from), names::server(message.to)) {
+                (Some(from), Some(to)) if !self.delayed.borrow().contains(&call) => {
+                    action_for(&Pending {
+                        from,
+                        to,
+                        kind: message.kind,
+                        bytes: message.bytes,
+                        call,
+                    })
+                }
+                _ => LateAction::Wait,
+            }
+        });
+        if delivered > 0 {
+            self.cluster.sleep(HANDLING);
+        }
+        delivered > 0
+    }
+
+    /// Delivers the chosen messages. Returns `false` if there are none.
+    pub(super) fn deliver(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> bool {
+        self.act(|message| if is_chosen(message) { DELIVER } else { LateAction::Wait })
+    }
+
+    /// Loses the chosen messages.
+    pub(super) fn lose(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) {
+        self.act(|message| if is_chosen(message) { LateAction::Lose } else { LateAction::Wait });
+    }
+
+    /// Returns the calls of the chosen messages, after waiting a moment for the first.
+    fn await_calls(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> Vec<u64> {
+        let mut calls = Vec::new();
+        for wait in [Duration::ZERO, HANDLING, MOMENT] {
+            if !wait.is_zero() {
+                self.cluster.sleep(wait);
+            }
+            self.act(|message| {
+                calls.extend(is_chosen(message).then_some(message.call));
+                LateAction::Wait
+            });
+            if !calls.is_empty() {
+                break;
+            }
+        }
+        calls
+    }
+
+    /// Returns `true` if such a message is pending, or is sent in a moment.
+    pub(super) fn is_pending(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> bool {
+        !self.await_calls(is_chosen).is_empty()
+    }
+
+    /// Sets the messages from `senders` to `receivers` aside. Returns `None` if there are none, even after a moment.
+    pub(super) fn delay(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<Delayed> {
+        let calls = self.await_calls(|message| message.goes(senders, receivers));
+        self.delayed.borrow_mut().extend(&calls);
+        (!calls.is_empty()).then_some(Delayed(calls))
+    }
+
+    /// Lets the calls of these requests time out, so that their senders can go on. The requests stay in flight.
+    pub(super) fn abandon(&self, delayed: &Delayed) {
+        act_on_late(self.cluster.network(), |call, _| {
+            if delayed.0.contains(&call) { LateAction::Abandon } else { LateAction::Wait }
+        });
+    }
+
+    /// Delivers messages that were set aside. Returns `None` if none is left.
+    #[expect(clippy::needless_pass_by_value, reason = "they arrive only once")]
+    pub(super) fn release(&self, delayed: Delayed) -> Option<()> {
+        self.delayed.borrow_mut().retain(|call| !delayed.0.contains(call));
+        self.deliver(|message| delayed.0.contains(&message.call)).then_some(())
+    }
+
+    /// Loses all messages, including those that were set aside.
+    pub(super) fn clear(&self) {
+        self.delayed.borrow_mut().clear();
+        self.lose(|_| true);
+    }
+
+    /// Lets all messages flow freely while `free_running` runs.
+    pub(super) fn unhold<T>(&mut self, free_running: impl FnOnce() -> T) -> T {
+        self.held = None;
+        self.delayed.get_mut().clear();
+        self.deliver(|_| true);
+        let result = free_running();
+        *self = SteppedNetwork::new(self.cluster);
+        result
     }
 }

@@ -83,14 +83,9 @@ impl Hooks for ApplyFaults {
         self.shared.coverage.met(Situation::Applied);
         let Some(cluster) = self.cluster.upgrade() else { return };
         if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
+            self.shared.suspects.on_first_apply(&cluster, server, id, command);
             let dice = stream("torture/disks");
-            let share = self.shared.environment.tried_on_disks;
-            let is_tight = self.shared.is_tight.load(Ordering::Relaxed);
-            if dice.at(id.index.0).random_bool(if is_tight {
-                (10.0 * share).min(1.0)
-            } else {
-                share
-            }) {
+            if dice.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
                 try_disks(&cluster, &self.shared.coverage, server, id, command, dice);
             }
             self.maybe_isolate(server, id.index);
@@ -101,7 +96,8 @@ impl Hooks for ApplyFaults {
 
     fn takes_snapshot_at(&self, server: ServerId, index: LogIndex) -> bool {
         let intervals = self.shared.environment.snapshots.as_ref();
-        let takes = intervals.is_some_and(|interval| index.0.is_multiple_of(interval[server.0]));
+        let takes = intervals.is_some_and(|interval| index.0.is_multiple_of(interval[server.0]))
+            && !self.shared.no_snapshots.is_held();
         self.shared.coverage.record(Situation::SnapshotsTaken, u64::from(takes));
         takes
     }

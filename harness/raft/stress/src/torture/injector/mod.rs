@@ -37,6 +37,7 @@ use self::hooks::ApplyFaults;
 pub(crate) use self::pauses::{LONGEST_PAUSE, PauseFaults};
 pub(crate) use self::stragglers::Lateness;
 use self::stragglers::Stragglers;
+use super::durability::suspects::Suspects;
 use super::durability::try_disks_again;
 use super::effects::Effects;
 use super::environment::{Environment, Every};
@@ -90,8 +91,8 @@ pub(crate) struct Shared {
     effects: Arc<Effects>,
     /// `true` if a server has shown its log. Otherwise the entries that logs lose cannot be counted.
     pub(crate) logs_are_shown: AtomicBool,
-    /// `true` while the story lets a leader reach few servers, so that a commit rests on every acknowledgement.
-    pub(crate) is_tight: AtomicBool,
+    /// Held while the tester's services must take no snapshots.
+    pub(crate) no_snapshots: Token,
     phase: Phase,
     /// Held while a server is crashed, started or paused: one at a time.
     turn: Mutex<()>,
@@ -103,6 +104,7 @@ pub(crate) struct Shared {
     holds: Vec<Token>,
     trap: parking_lot::Mutex<Option<OpenTrap>>,
     past: parking_lot::Mutex<Past>,
+    pub(crate) suspects: Arc<Suspects>,
 }
 
 impl Shared {
@@ -149,12 +151,13 @@ impl FaultInjector {
             effects: Effects::new(Arc::clone(&coverage)),
             coverage,
             logs_are_shown: AtomicBool::new(false),
-            is_tight: AtomicBool::new(false),
+            no_snapshots: Token::default(),
             phase: Phase::default(),
             turn: Mutex::new(()),
             orders,
             trap: parking_lot::Mutex::default(),
             past: parking_lot::Mutex::default(),
+            suspects: Arc::default(),
             elections: channel::bounded(1),
             holds: cluster.servers().map(|_| Token::default()).collect(),
         });

@@ -1,0 +1,384 @@
+//! The steps of a stepped scene: elections, commands, snapshots and restarts.
+//!
+//! A step returns `None` if the servers have taken another path, which ends the scenario but is no failure.
+
+use std::cell::{Cell, RefCell};
+use std::cmp::Reverse;
+use std::ops::Range;
+
+use labrpc::MessageKind;
+use labrpc::harness::LateAction;
+use labrt::rand::Rng;
+use labtester::elections::SURELY_SAVED;
+use labtester::text::list;
+use labtester::{Cluster, marks, topic};
+use raftapi::{EntryId, LogIndex, ServerId, Term};
+use rand::RngExt as _;
+
+use super::network::{DELIVER, HANDLING, Pending, SteppedNetwork};
+use crate::generated::clocks::{hurry, jump};
+use crate::generated::setting::Part;
+use crate::generated::stage::{Stage, TIMEOUT};
+use crate::torture::injector::Shared;
+
+/// The most hops in one exchange: enough to step back over a dozen entries one at a time.
+const MAX_HOPS: usize = 60;
+
+/// How many heartbeats a leader gets for a request that it does not send by itself. It may wait a second before it sends
+/// a snapshot again.
+const HEARTBEATS: usize = 20;
+
+/// A command that a leader has accepted.
+#[derive(Clone, Copy)]
+pub(super) struct Entry {
+    pub(super) id: EntryId,
+    mark: usize,
+}
+
+/// What a scenario looks for in a leader's request.
+#[derive(Clone, Copy)]
+pub(super) enum Content {
+    Anything,
+    /// This entry, or a later one.
+    Entry(Entry),
+    /// Neither this entry nor a later one.
+    NothingFrom(Entry),
+    Snapshot,
+    EntryOrSnapshot(Entry),
+}
+
+/// What happens to a leader's other requests while a scenario waits for a particular one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Others {
+    Arrive,
+    AreLost,
+}
+
+pub(in crate::generated) struct Director<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) network: SteppedNetwork<'a>,
+    pub(super) part: Part,
+    pub(super) faults: &'a Shared,
+    pub(super) rng: RefCell<&'a mut Rng>,
+    commands: Cell<usize>,
+}
+
+impl<'a> Director<'a> {
+    pub(super) fn new(stage: &'a Stage, rng: &'a mut Rng) -> Director<'a> {
+        let (cluster, faults, part) = (&stage.cluster, &*stage.injector.shared, stage.setting.part);
+        // Before 3C, a correct server saves nothing.
+        if part.has_crashes() {
+            faults.suspects.watch(cluster, &faults.coverage);
+        }
+        let network = SteppedNetwork::new(cluster);
+        Director { cluster, network, part, faults, rng: RefCell::new(rng), commands: Cell::new(0) }
+    }
+
+    pub(super) fn chance(&self, probability: f64) -> bool {
+        self.rng.borrow_mut().random_bool(probability)
+    }
+
+    pub(super) fn draw(&self, range: Range<usize>) -> usize {
+        self.rng.borrow_mut().random_range(range)
+    }
+
+    pub(super) fn shuffled(&self) -> Vec<ServerId> {
+        self.cluster.shuffled(&mut self.rng.borrow_mut())
+    }
+
+    pub(super) fn all_but(&self, servers: &[ServerId]) -> Vec<ServerId> {
+        self.cluster.all_but(servers)
+    }
+
+    pub(super) fn majority(&self) -> usize {
+        self.cluster.quorum().needed()
+    }
+
+    /// Returns the term after the newest that any of these servers is in.
+    pub(super) fn next_term(&self, servers: &[ServerId]) -> Term {
+        let newest = servers.iter().map(|server| self.network.term(*server)).max();
+        Term(newest.unwrap_or_default().0.saturating_add(1))
+    }
+
+    /// Puts a server's clock forward until it sends a request.
+    pub(super) fn time_out(&self, server: ServerId) {
+        // A task that has just been woken has no timer, and the clock would jump by seconds.
+        self.cluster.sleep(HANDLING / 10);
+        hurry(self.cluster, server);
+    }
+
+    /// Makes a server a candidate in `term`. Its vote requests stay pending, but pre-votes reach `voters`.
+    pub(super) fn nominate(
+        &self,
+        candidate: ServerId,
+        term: Term,
+        voters: &[ServerId],
+    ) -> Option<()> {
+        let network = &self.network;
+        // Only the requests of the last timeout should be pending.
+        for _ in 0..term.0.saturating_sub(network.term(candidate).0).min(4) {
+            let (before, false) = self.cluster.look(candidate)? else { return None };
+            network.lose(|message| message.from == candidate);
+            self.time_out(candidate);
+            if network.term(candidate) == before {
+                // It asks for pre-votes, which the others grant only once they have timed out themselves.
+                let mut voters = without(voters, candidate);
+                voters.retain(|voter| network.term(*voter) < term);
+                self.expire(&voters);
+                network.exchange_until(candidate, &voters, || network.term(candidate) > before);
+            }
+        }
+        (network.term(candidate) == term).then_some(())
+    }
+
+    /// Lets servers time out unheard, so that none is loyal to its leader. With check-quorum, a leader steps down.
+    pub(super) fn expire(&self, servers: &[ServerId]) {
+        for &server in servers {
+            if self.cluster.leads(server) {
+                jump(self.cluster, server, TIMEOUT, || !self.cluster.leads(server));
+            } else {
+                self.time_out(server);
+            }
+        }
+        self.network.lose(|message| servers.contains(&message.from));
+    }
+
+    /// Makes a leader step down, by a newer term in a reply from one of these servers.
+    pub(super) fn depose(&self, leader: ServerId, others: &[ServerId]) -> Option<()> {
+        let Some((term, true)) = self.cluster.look(leader) else { return Some(()) };
+        let others = without(others, leader);
+        let messenger = *others.iter().max_by_key(|server| self.network.term(**server))?;
+        if self.network.term(messenger) <= term {
+            self.nominate(messenger, self.next_term(&[leader]), &self.all_but(&[]))?;
+        }
+        self.network.lose(|_| true);
+        self.exchange_until(leader, &[messenger], || !self.cluster.leads(leader))
+    }
+
+    /// Lets a server ask these voters for their votes in a new term. If it wins, its first heartbeats stay pending.
+    pub(super) fn elect(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
+        self.depose(candidate, voters)?;
+        self.network.lose(|_| true);
+        self.nominate(candidate, self.next_term(&[voters, &[candidate]].concat()), voters)?;
+        self.collect_votes(candidate, voters)
+    }
+
+    /// Delivers a candidate's requests and their replies. Returns `None` unless it wins.
+    pub(super) fn collect_votes(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
+        self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
+        self.cluster.leads(candidate).then_some(())
+    }
+
+    /// Gives a leader this many commands, and returns the last. In 3A it gives none.
+    pub(super) fn start(&self, leader: ServerId, commands: usize) -> Option<Entry> {
+        let mut last = None;
+        for _ in (0..commands).filter(|_| self.part.has_commands()) {
+            let mark = self.commands.replace(self.commands.get() + 1);
+            let id = self.cluster.start(leader, &marks::command(mark))?;
+            self.faults.suspects.on_accepted(mark, id);
+            last = Some(Entry { id, mark });
+        }
+        last
+    }
+
+    /// Delivers a leader's requests to these peers, and their replies, until `is_done` returns `true`.
+    pub(super) fn exchange_until(
+        &self,
+        leader: ServerId,
+        peers: &[ServerId],
+        is_done: impl Fn() -> bool,
+    ) -> Option<()> {
+        let mut heartbeats = 0..HEARTBEATS;
+        for _ in 0..MAX_HOPS {
+            if is_done() {
+                return Some(());
+            }
+            if !self.network.hop(leader, peers) && !is_done() {
+                heartbeats.next()?;
+                self.heartbeat(leader)?;
+            }
+        }
+        None
+    }
+
+    /// Lets a leader send its next heartbeats, which stay pending.
+    pub(super) fn heartbeat(&self, leader: ServerId) -> Option<()> {
+        self.cluster.leads(leader).then(|| self.time_out(leader))
+    }
+
+    /// Lets a leader commit a new command with these peers. Returns as soon as the leader has applied it.
+    pub(super) fn commit(&self, leader: ServerId, peers: &[ServerId]) -> Option<Entry> {
+        let entry = self.start(leader, 1)?;
+        self.exchange_until(leader, peers, || self.applied(leader) >= entry.id.index)?;
+        Some(entry)
+    }
+
+    /// Lets these followers apply all that their leader has applied.
+    pub(super) fn catch_up(&self, leader: ServerId, followers: &[ServerId]) -> Option<()> {
+        let index = self.applied(leader);
+        self.exchange_until(leader, followers, || {
+            followers.iter().all(|follower| self.applied(*follower) >= index)
+        })
+    }
+
+    pub(super) fn applied(&self, server: ServerId) -> LogIndex {
+        self.cluster.checker().ask(|history| history.applied.progress(server)).unwrap_or_default()
+    }
+
+    pub(super) fn highest_applied(&self) -> LogIndex {
+        self.cluster.checker().ask(|history| history.applied.highest())
+    }
+
+    /// Waits until a leader has sent a follower such a request. That request stays pending, and no other to this follower.
+    pub(super) fn await_request(
+        &self,
+        (leader, follower): (ServerId, ServerId),
+        content: Content,
+        others: Others,
+    ) -> Option<()> {
+        let snapshot = self.cluster.persister(leader).shared_snapshot();
+        let is_request = |message: &Pending<'_>| message.goes(&[leader], &[follower]);
+        let has = |message: &Pending<'_>, entry: Entry| {
+            marks::find(message.bytes).into_iter().any(|mark| mark >= entry.mark)
+        };
+        let is_wanted = |message: &Pending<'_>| {
+            is_request(message)
+                && match content {
+                    Content::Anything => true,
+                    Content::Entry(entry) => has(message, entry),
+                    Content::NothingFrom(entry) => !has(message, entry),
+                    Content::Snapshot => marks::contains(message.bytes, &snapshot),
+                    Content::EntryOrSnapshot(entry) => {
+                        has(message, entry) || marks::contains(message.bytes, &snapshot)
+                    }
+                }
+        };
+
+        let mut heartbeats =
+            0..if matches!(content, Content::NothingFrom(_)) { 2 } else { HEARTBEATS };
+        for _ in 0..MAX_HOPS {
+            let mut is_sent = false;
+            if self.network.is_pending(is_request) {
+                self.network.act(|message| {
+                    is_sent |= is_wanted(message);
+                    LateAction::Wait
+                });
+            }
+            let fate =
+                if others == Others::Arrive && !is_sent { DELIVER } else { LateAction::Lose };
+            let has_arrived = self.network.act(|message| {
+                if is_request(message) && !is_wanted(message) { fate } else { LateAction::Wait }
+            });
+            if is_sent {
+                return Some(());
+            } else if has_arrived {
+                self.deliver(&[follower], &[leader]);
+            } else {
+                heartbeats.next()?;
+                self.heartbeat(leader)?;
+            }
+        }
+        None
+    }
+
+    /// Delivers the messages from `senders` to `receivers`. Returns `None` if there are none, even after a moment.
+    pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
+        self.network.release(self.network.delay(senders, receivers)?)
+    }
+
+    /// Like [`deliver`](Self::deliver), but leaves the server's own requests pending, if they can be told from answers.
+    pub(super) fn deliver_answer(&self, server: ServerId, caller: ServerId) -> Option<()> {
+        let is_answer = |message: &Pending<'_>| {
+            message.goes(&[server], &[caller])
+                && (message.kind == MessageKind::Reply || self.cluster.answers_are_calls())
+        };
+        (self.network.is_pending(is_answer) && self.network.deliver(is_answer)).then_some(())
+    }
+
+    /// Loses the answers that these servers give, once they have given them.
+    pub(super) fn lose_answers(&self, servers: &[ServerId], caller: ServerId) {
+        if self.network.is_pending(|message| message.goes(servers, &[caller])) {
+            self.network.lose(|message| message.goes(servers, &[caller]));
+        }
+    }
+
+    /// Lets each of these servers take a snapshot of all that it has applied.
+    pub(super) fn compact(&self, servers: &[ServerId]) {
+        for &server in servers {
+            self.compact_to(server, self.applied(server));
+        }
+    }
+
+    /// Lets a server take a snapshot of all but the last `lag` entries that it has applied.
+    pub(super) fn compact_before(&self, server: ServerId, lag: usize) {
+        self.compact_to(server, LogIndex(self.applied(server).0.saturating_sub(lag as u64)));
+    }
+
+    pub(super) fn compact_to(&self, server: ServerId, index: LogIndex) {
+        if index > LogIndex(0) {
+            tracing::info!(target: topic::TEST, "{server} takes a snapshot up to {index}");
+            self.cluster.take_snapshot(server, index);
+            self.cluster.sleep(HANDLING);
+        }
+    }
+
+    /// Crashes and restarts these servers, either now or when they must have saved their terms.
+    pub(super) fn restart(&self, servers: &[ServerId]) {
+        let waits = self.chance(0.5);
+        if waits {
+            self.cluster.sleep(SURELY_SAVED);
+        }
+        for &server in servers {
+            // Runs with clock jumps usually skip this rule, since they may also pause tasks. No task is paused here.
+            self.cluster.checker().tell(|history, now| {
+                history.elections.crashed(server, now);
+                Ok(())
+            });
+            self.cluster.reboot(server);
+        }
+    }
+
+    /// Lets these servers campaign in turn, until one wins. Its next command overwrites whatever it lacks.
+    pub(super) fn elect_among(&self, group: &[ServerId]) -> Option<ServerId> {
+        tracing::info!(target: topic::TEST, "scene: {} try to take over", list(group));
+        group.iter().copied().find(|server| self.elect(*server, group).is_some())
+    }
+
+    /// Loses all messages, and lets a leader commit a command that all servers apply. Returns that leader.
+    ///
+    /// The servers get only that one command, and take no snapshot. So this also checks that nothing has left them stuck.
+    pub(super) fn synchronize(&mut self) -> Option<ServerId> {
+        self.network.clear();
+        let all = self.shuffled();
+        let newest = all.iter().filter_map(|it| Some((self.cluster.look(*it)?, *it))).max();
+        let ((_, leads), newest) = newest?;
+        let leader = leads.then_some(newest).or_else(|| {
+            // Whoever has applied the most is the likeliest to win.
+            let mut candidates = all.clone();
+            candidates.sort_by_cached_key(|server| Reverse(self.applied(*server)));
+            candidates.into_iter().find(|server| self.elect(*server, &all).is_some())
+        });
+        leader.and_then(|leader| self.reach_all(leader)).or_else(|| {
+            // Some designs need more time, or more heartbeats.
+            let cluster = self.cluster;
+            let leader = self.network.unhold(|| cluster.expect_quiet_recovery());
+            self.reach_all(leader)
+        })
+    }
+
+    fn reach_all(&self, leader: ServerId) -> Option<ServerId> {
+        let all = self.all_but(&[]);
+        if self.part.has_commands() {
+            self.commit(leader, &all)?;
+            self.catch_up(leader, &all)?;
+        } else {
+            self.heartbeat(leader)?;
+            self.network.exchange(leader, &all);
+        }
+        self.cluster.leads(leader).then_some(leader)
+    }
+}
+
+pub(super) fn without(servers: &[ServerId], server: ServerId) -> Vec<ServerId> {
+    servers.iter().copied().filter(|other| *other != server).collect()
+}

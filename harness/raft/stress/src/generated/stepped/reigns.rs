@@ -1,0 +1,195 @@
+//! Short reigns: dozens of leaderships in a row, each with a bare majority and a few message hops.
+//!
+//! Leaders rarely get to repair a log, so the servers keep logs like those of Figures 7 and 8, and there is usually a
+//! rival that could overwrite an entry which was applied too early.
+
+use labrpc::harness::LateAction;
+use labtester::text::list;
+use labtester::topic;
+use raftapi::ServerId;
+
+use super::director::{Director, without};
+use super::network::{DELIVER, Delayed};
+use crate::generated::setting::Part;
+use crate::torture::durability::try_votes;
+
+const REIGNS: usize = 30;
+
+/// How often each thing happens in a run. Runs differ, because one kind of event can hide the effect of another.
+struct Rates {
+    /// For each hop: the leader gets a command.
+    command: f64,
+    /// For each hop: a server takes a snapshot.
+    snapshot: f64,
+    /// For each server, after each reign: it restarts.
+    restart: f64,
+    /// For each reign: its last messages stay in flight, and arrive during a later one.
+    stragglers: f64,
+    /// For each newly applied entry: a majority without the leader takes over.
+    takeover: f64,
+}
+
+struct Reigns<'a, 'b> {
+    director: &'a Director<'b>,
+    rates: Rates,
+    last_leader: Option<ServerId>,
+}
+
+pub(in crate::generated) fn short_reigns(director: &mut Director<'_>) {
+    let part = director.part;
+    let rate = |is_taught: bool, rates: &[f64]| {
+        if is_taught { rates[director.draw(0..rates.len())] } else { 0.0 }
+    };
+    let rates = Rates {
+        command: rate(true, &[0.2, 0.3, 0.5]),
+        snapshot: rate(part == Part::Snapshots, &[0.1, 0.3, 0.6]),
+        restart: rate(part.has_crashes(), &[0.03, 0.1, 0.3]),
+        stragglers: rate(true, &[0.1, 0.3, 0.7]),
+        // From 3C on, probes try the same on copies of the disks, and the reign can go on.
+        takeover: if part.has_crashes() { 0.2 } else { 0.7 },
+    };
+    let mut reigns = Reigns { director, rates, last_leader: None };
+    for _ in 0..REIGNS {
+        reigns.reign();
+    }
+}
+
+impl Reigns<'_, '_> {
+    fn reign(&mut self) {
+        let director = self.director;
+        let mut group = self.draw_majority();
+        tracing::info!(target: topic::TEST, "scene: only {} work together", list(&group));
+        let Some((leader, rival)) = self.elect(&group) else { return self.end() };
+        self.last_leader = Some(leader);
+
+        if director.chance(0.3) {
+            group = director.shuffled();
+            group.sort_by_key(|server| *server != leader);
+            group.truncate(director.draw(2..group.len() + 1));
+        }
+        let applied = director.highest_applied();
+        let takes_over = director.chance(self.rates.takeover);
+        for _ in 0..director.draw(0..10) {
+            self.hop(leader, &group);
+            if takes_over && director.highest_applied() > applied {
+                return self.take_over(leader);
+            }
+        }
+        // A last command that goes nowhere.
+        if director.chance(0.7) {
+            director.start(leader, 1 + usize::from(director.chance(0.2)));
+        }
+        if director.chance(0.05) {
+            director.expire(&[leader]);
+        }
+        self.try_votes(leader, &group);
+        self.end();
+        if let Some((rival, requests)) = rival {
+            director.network.release(requests);
+            director.collect_votes(rival, &director.all_but(&[]));
+        }
+    }
+
+    /// Draws a bare majority. Leaving out the last leader matters most: its entries are then in danger.
+    fn draw_majority(&self) -> Vec<ServerId> {
+        let mut servers = self.director.shuffled();
+        if self.director.chance(0.8) {
+            servers.sort_by_key(|server| Some(*server) == self.last_leader);
+        }
+        servers.truncate(self.director.majority());
+        servers
+    }
+
+    /// Lets the members campaign in turn until one leads. Sometimes an outsider campaigns in the same term, but its
+    /// requests are delayed.
+    fn elect(&self, group: &[ServerId]) -> Option<(ServerId, Option<(ServerId, Delayed)>)> {
+        let director = self.director;
+        let leader = group.iter().copied().find(|&candidate| {
+            let term = director.next_term(group);
+            director.cluster.leads(candidate) && director.next_term(&[candidate]) == term
+                || director.nominate(candidate, term, group).is_some()
+                    && director.collect_votes(candidate, group).is_some()
+        })?;
+        let outsiders = director.all_but(group);
+        let rival = outsiders.get(director.draw(0..4 * outsiders.len() + 1)).and_then(|&rival| {
+            director.nominate(rival, director.network.term(leader), &outsiders)?;
+            Some((rival, director.network.delay(&[rival], group)?))
+        });
+        Some((leader, rival))
+    }
+
+    /// Perhaps gives the leader a command, and delivers the messages that are waiting within its group.
+    fn hop(&self, leader: ServerId, group: &[ServerId]) {
+        let Reigns { director, rates, .. } = self;
+        if director.chance(rates.command) {
+            director.start(leader, 1);
+        }
+        let member = group[director.draw(0..group.len())];
+        if director.chance(rates.snapshot) {
+            director
+                .compact_before(member, if director.chance(0.3) { director.draw(1..3) } else { 0 });
+        }
+        if member != leader && director.chance(rates.restart / 4.0) {
+            director.restart(&[member]);
+        }
+
+        let network = &director.network;
+        if !network.is_pending(|message| message.goes(group, group)) {
+            director.time_out(leader);
+        }
+        let absent =
+            (member != leader && group.len() > 2 && director.chance(0.5)).then_some(member);
+        network.act(|message| {
+            let is_present = [message.from, message.to].iter().all(|it| Some(*it) != absent);
+            if !(message.goes(group, group) && is_present) {
+                // An outsider may be an earlier leader.
+                let arrives = !group.contains(&message.from) && director.chance(0.15);
+                return if arrives { DELIVER } else { LateAction::Wait };
+            }
+            match director.draw(0..20) {
+                0 => LateAction::Lose,
+                1 => LateAction::Abandon,
+                _ => DELIVER,
+            }
+        });
+    }
+
+    /// Lets a bare majority without the leader elect another, and commit a command.
+    fn take_over(&mut self, leader: ServerId) {
+        let director = self.director;
+        let mut group = without(&director.shuffled(), leader);
+        // Those that have heard least from the leader are the likeliest to lack its entries.
+        group.sort_by_cached_key(|server| director.network.term(*server));
+        group.truncate(director.majority());
+        self.last_leader = director.elect_among(&group);
+        if let Some(leader) = self.last_leader {
+            director.commit(leader, &group);
+        }
+    }
+
+    /// Sometimes tries, on copies of the disks, whether an outsider could still win the leader's term.
+    fn try_votes(&self, leader: ServerId, group: &[ServerId]) {
+        let director = self.director;
+        if !director.part.has_crashes() || !director.chance(0.1) {
+            return;
+        }
+        let term = director.network.term(leader);
+        let mut servers = director.shuffled();
+        servers.sort_by_cached_key(|it| (director.next_term(&[*it]) != term, group.contains(it)));
+        if director.next_term(&servers[..1]) == term {
+            try_votes(director.cluster, &director.faults.coverage, &servers);
+        }
+    }
+
+    /// Loses most messages, and restarts some servers.
+    fn end(&self) {
+        let Reigns { director, rates, .. } = self;
+        let leaves_stragglers = director.chance(rates.stragglers);
+        director.network.lose(|_| !leaves_stragglers || director.chance(0.3));
+        let mut restarted = director.all_but(&[]);
+        restarted.retain(|_| director.chance(rates.restart));
+        if !restarted.is_empty() {
+            director.restart(&restarted);
+        }
+    }
+}

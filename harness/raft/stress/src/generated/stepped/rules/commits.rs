@@ -1,0 +1,182 @@
+//! The rules by which a leader commits (Raft 5.3, 5.4.2; Figure 2, "Leaders").
+
+use raftapi::ServerId;
+
+use super::Condition::{Compacted, EarlierTerm};
+use super::Path::SnapshotReply;
+use super::{Cast, Context, Side};
+use crate::generated::stepped::director::{Content, Director, Others, without};
+
+/// Figure 8: the pivot spreads an entry of its earlier term to a majority, while a rival has a newer one at that index.
+pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Pivot);
+    let network = &director.network;
+    let [pivot, _, rival] = cast.heads();
+    let (others, followers) = (director.all_but(&[pivot]), without(&cast.near_majority(), pivot));
+
+    if context.path == SnapshotReply {
+        director.commit(pivot, &director.all_but(&followers[..1]))?;
+        director.compact(&[pivot]);
+    }
+    let old = director.start(pivot, director.draw(1..3))?;
+    // Some leaders save an entry only when they send it.
+    director.await_request((pivot, rival), Content::Entry(old), Others::AreLost)?;
+    director.elect(rival, &others)?;
+    let newer = director.start(rival, 1)?;
+    director.await_request((rival, pivot), Content::Entry(newer), Others::AreLost)?;
+    context.compact_and_restart(director, &[pivot]);
+
+    director.elect(pivot, &followers)?;
+    let mut late_reply = None;
+    if context.path == SnapshotReply {
+        director.await_request((pivot, followers[0]), Content::Snapshot, Others::Arrive)?;
+        director.deliver(&[pivot], &followers[..1])?;
+        late_reply = network.delay(&followers[..1], &[pivot]);
+    }
+    for &follower in &followers {
+        director.await_request((pivot, follower), Content::Entry(old), Others::Arrive)?;
+    }
+    let requests = network.delay(&[pivot], &followers)?;
+    // The leader may get an entry of its own term before the replies, or after them. That entry goes nowhere.
+    let commands_first = director.draw(0..2);
+    director.start(pivot, commands_first);
+    network.release(requests)?;
+    director.deliver(&followers, &[pivot])?;
+    if let Some(reply) = late_reply {
+        network.release(reply)?;
+    }
+    if commands_first == 0 {
+        director.heartbeat(pivot);
+        network.hop(pivot, &followers);
+        network.hop(pivot, &followers);
+    }
+    director.start(pivot, 1);
+
+    // Some leaders count replicas only at their next tick.
+    director.heartbeat(pivot);
+    if director.highest_applied() >= newer.id.index {
+        director.elect_among(&[&cast.far[..], &followers].concat());
+    }
+    Some(())
+}
+
+/// The pivot leads, and its new entry is one copy short of a majority. A reply to an earlier request then arrives.
+pub(super) fn acknowledged_only(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let is_earlier = context.has(EarlierTerm);
+    let cast = Cast::new(director, leader, if is_earlier { Side::Near } else { Side::Pivot });
+    let network = &director.network;
+    let [pivot, follower, _] = cast.heads();
+    let (link, others) = ((pivot, follower), director.all_but(&[follower]));
+
+    if is_earlier {
+        // The follower has more entries than the pivot, but they are from its own, earlier term.
+        director.start(follower, 3)?;
+        director.elect(pivot, &others)?;
+    }
+    if context.path == SnapshotReply {
+        director.commit(pivot, &others)?;
+        director.await_snapshot(link, Others::Arrive)?;
+    } else {
+        if context.has(Compacted) {
+            director.compact(&[pivot]);
+        }
+        let entry = director.start(pivot, director.draw(0..2));
+        director.await_request(
+            link,
+            entry.map_or(Content::Anything, Content::Entry),
+            Others::AreLost,
+        )?;
+    }
+    let mut late = network.delay(&[pivot], &[follower])?;
+    if director.chance(0.4) {
+        // The reply is late instead, and the leader has gone on without it, unless it waits for each call.
+        network.release(late)?;
+        late = network.delay(&[follower], &[pivot])?;
+        director.commit(pivot, &cast.near_majority());
+    }
+
+    let entry = director.start(pivot, 1)?;
+    let helpers = without(&without(&cast.near_majority(), pivot), follower);
+    // Each of them acknowledges the entry twice.
+    network.exchange(pivot, &helpers);
+    director.heartbeat(pivot);
+    network.exchange(pivot, &helpers);
+    if context.has(Compacted) {
+        director.compact(&[pivot]);
+    }
+    network.release(late)?;
+    // If the follower has only now answered, that answer may be lost.
+    if director.chance(0.8) {
+        director.deliver(&[follower], &[pivot]);
+    }
+    network.lose(|_| true);
+    director.heartbeat(pivot);
+    if director.highest_applied() >= entry.id.index {
+        director.elect_among(&director.all_but(&[&helpers[..], &[pivot]].concat()));
+    }
+    Some(())
+}
+
+/// The pivot leads twice. An exchange of its first leadership ends during the second.
+pub(super) fn stale_replies(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Pivot);
+    let network = &director.network;
+    let [pivot, successor, witness] = cast.heads();
+    let (link, rest) = ((pivot, witness), director.all_but(&[pivot, witness]));
+    let voters = director.all_but(&[witness]);
+
+    if context.path == SnapshotReply {
+        director.commit(pivot, &voters)?;
+        director.await_snapshot(link, Others::Arrive)?;
+    } else {
+        let entry = director.start(pivot, 3)?;
+        director.await_request(link, Content::Entry(entry), Others::Arrive)?;
+    }
+    // The request is late, or the reply is. Or neither is, and the leader must forget what it has learned.
+    let mut late = Some(network.delay(&[pivot], &[witness])?);
+    let hops = director.draw(0..if context.path == SnapshotReply { 2 } else { 3 });
+    if hops > 0 {
+        network.release(late.take()?)?;
+        late = Some(network.delay(&[witness], &[pivot])?);
+    }
+    if hops > 1 {
+        network.release(late.take()?)?;
+    }
+
+    // With five servers, the rest can replace the entries that the witness has acknowledged.
+    if director.cluster.is_majority(&rest) {
+        director.elect(successor, &rest)?;
+        director.commit(successor, &rest)?;
+        director.catch_up(successor, &[pivot])?;
+    }
+    director.elect(pivot, &voters)?;
+    if context.has(Compacted) {
+        director.compact(&[pivot]);
+    }
+    if hops == 0 || director.chance(0.5) {
+        // The witness then answers the late request in the current term.
+        network.hop(pivot, &[witness]);
+        director.lose_answers(&[witness], pivot);
+    }
+    let entry = director.start(pivot, 1)?;
+    let helpers = &rest[..director.majority() - 2];
+    network.exchange(pivot, helpers);
+    if let Some(late) = late {
+        network.release(late)?;
+        director.deliver(&[witness], &[pivot]);
+    }
+    director.heartbeat(pivot);
+    network.exchange(pivot, helpers);
+    if director.highest_applied() >= entry.id.index {
+        director.elect_among(&director.all_but(&[helpers, &[pivot]].concat()));
+    }
+    Some(())
+}

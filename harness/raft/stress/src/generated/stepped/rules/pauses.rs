@@ -1,0 +1,100 @@
+//! Each step must check and act on the same state. These scenarios pause a task between two locks, and change that state.
+
+use raftapi::ServerId;
+
+use super::Condition::{Compacted, EarlierTerm};
+use super::Path::Snapshot;
+use super::{Cast, Context, Side};
+use crate::generated::clocks::jump;
+use crate::generated::links::{HEARTBEAT, MOMENT};
+use crate::generated::stepped::breakpoints::Tracer;
+use crate::generated::stepped::director::{Content, Director, Others};
+
+/// A task of the leader is paused while it sends. Meanwhile the log moves on, or another server takes over.
+pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Pivot);
+    let network = &director.network;
+    let [pivot, follower, successor] = cast.heads();
+    let others = director.all_but(&[follower]);
+
+    if context.path == Snapshot {
+        director.commit(pivot, &others)?;
+        director.compact(&[pivot]);
+    }
+    let tracer = pause_during(director, pivot, |tracer| {
+        network.lose(|_| true);
+        if context.path == Snapshot || director.chance(0.5) {
+            jump(director.cluster, pivot, HEARTBEAT, || tracer.has_paused());
+        } else {
+            director.start(pivot, 1);
+        }
+    });
+    tracer.has_paused().then_some(())?;
+
+    // The paused task may be one that the leader needs, so these steps need not succeed.
+    if context.has(EarlierTerm) {
+        director.start(pivot, 1);
+        director.elect(successor, &director.all_but(&[pivot]));
+        // The pivot gets the successor's log, or only its term.
+        if director.chance(0.3) {
+            director.commit(successor, &others);
+        } else {
+            director.deliver(&[successor], &[pivot]);
+            director.commit(successor, &director.all_but(&[pivot]));
+        }
+    } else {
+        director.commit(pivot, &others);
+    }
+    if context.has(Compacted) {
+        director.compact(&[pivot]);
+    }
+    tracer.resume();
+    director.cluster.sleep(MOMENT);
+    network.exchange(pivot, &director.all_but(&[]));
+    Some(())
+}
+
+/// A task of a follower is paused while it handles a request, or takes a snapshot. Meanwhile a newer snapshot arrives.
+pub(super) fn receiver(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let [pivot, ..] = Cast::new(director, leader, Side::Near).heads();
+    let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
+
+    let entry = director.commit(leader, &others)?;
+    if context.path == Snapshot {
+        director.await_snapshot(link, Others::Arrive)?;
+    } else {
+        director.await_request(link, Content::Entry(entry), Others::Arrive)?;
+    }
+    let first = director.network.delay(&[leader], &[pivot])?;
+    director.network.abandon(&first);
+    director.commit(leader, &others)?;
+    director.await_snapshot(link, Others::Arrive)?;
+    let second = director.network.delay(&[leader], &[pivot])?;
+
+    let tracer = if context.has(Compacted) {
+        director.network.release(first)?;
+        let applied = director.applied(pivot);
+        pause_during(director, pivot, |_| director.compact_to(pivot, applied))
+    } else {
+        pause_during(director, pivot, |_| _ = director.network.release(first))
+    };
+    director.network.release(second)?;
+    tracer.resume();
+    director.cluster.sleep(MOMENT);
+    Some(())
+}
+
+/// Pauses a server's tasks at one of the first points that they reach after `trigger`.
+fn pause_during(
+    director: &Director<'_>,
+    server: ServerId,
+    trigger: impl FnOnce(&Tracer),
+) -> Tracer {
+    // Most steps have only a few such points, so the earliest are tried most often.
+    let nth = director.draw(0..6).min(director.draw(0..6));
+    let tracer = Tracer::at_nth(director.cluster, server, nth);
+    trigger(&tracer);
+    director.cluster.sleep(MOMENT);
+    tracer.stop_watching(&mut Vec::new());
+    tracer
+}

@@ -1,0 +1,224 @@
+//! The rules for terms: adopt a newer one, and reject an older one (Raft 5.1; Figure 2, "All Servers").
+
+use labrt::sim;
+use labtester::Failure;
+use labtester::text::at;
+use raftapi::ServerId;
+
+use super::Condition::{Compacted, Restart, SameCandidate};
+use super::Path::{self, Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
+use super::{Cast, Context, Side};
+use crate::generated::links::HEARTBEAT;
+use crate::generated::setting::Part;
+use crate::generated::stepped::director::{Content, Director, Others, without};
+
+/// The pivot leads, and the others elect a successor. A single message tells the pivot, which then gets more commands.
+pub(super) fn leader_steps_down(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Pivot);
+    let (network, all) = (&director.network, director.all_but(&[]));
+    let [pivot, successor, _] = cast.heads();
+    let others = without(&all, pivot);
+
+    let mut own_request = None;
+    match context.path {
+        AppendReply | SnapshotReply => {
+            own_request = Some(director.delay_request((pivot, successor), context.path)?);
+        }
+        VoteReply => {
+            director.depose(pivot, &others)?;
+            director.nominate(pivot, director.next_term(&all), &all)?;
+            own_request = Some(network.delay(&[pivot], &[successor])?);
+            director.collect_votes(pivot, &without(&all, successor))?;
+        }
+        _ => {}
+    }
+    if context.has(Compacted) {
+        director.compact(&[pivot]);
+    }
+    // With entries of its own, it refuses to vote, and has a conflict with the successor.
+    director.start(pivot, 3 * director.draw(0..2));
+
+    network.lose(|_| true);
+    director.nominate(successor, director.next_term(&all), &others)?;
+    let vote_request = network.delay(&[successor], &[pivot])?;
+    director.collect_votes(successor, &others)?;
+    match (context.path, own_request) {
+        (_, Some(request)) => {
+            network.release(request)?;
+            director.deliver_answer(successor, pivot)?;
+        }
+        (Vote, _) => network.release(vote_request)?,
+        (path, _) => hear_from_leader(director, (successor, pivot), path, &others)?,
+    }
+    if context.has(Restart) {
+        director.restart(&[pivot]);
+    }
+
+    if director.start(pivot, 2).is_some() {
+        network.exchange(pivot, &cast.far);
+    }
+    Some(())
+}
+
+/// The pivot learns the new term on this path. Then the old leader's AppendEntries arrives.
+pub(super) fn follower_adopts_term(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    old_leader_returns(director, context, leader, context.path, Append)
+}
+
+/// The pivot learns the new term on any path. Then the old leader's request of this path arrives.
+pub(super) fn follower_rejects_old_leader(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    if context.has(SameCandidate) {
+        return leader_is_reelected(director, context, leader);
+    }
+    let paths = if director.part == Part::Snapshots { 3 } else { 2 };
+    let news = [Vote, Append, Snapshot][director.draw(0..paths)];
+    old_leader_returns(director, context, leader, news, context.path)
+}
+
+/// A leader's request is delayed until that same server leads again, with another log.
+fn leader_is_reelected(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Near);
+    let (network, near_majority) = (&director.network, cast.near_majority());
+    let [pivot, leader, interim] = cast.heads();
+
+    let request = if context.path == Snapshot {
+        director.delay_request((leader, pivot), Snapshot)?
+    } else {
+        let entry = director.start(leader, 1)?;
+        director.await_request((leader, pivot), Content::Entry(entry), Others::Arrive)?;
+        network.delay(&[leader], &cast.pivots)?
+    };
+    network.abandon(&request);
+
+    director.elect(interim, &director.all_but(&[leader]))?;
+    director.commit(interim, &director.all_but(&[pivot]))?;
+    director.catch_up(interim, &[leader])?;
+    director.elect(leader, &near_majority)?;
+    director.commit(leader, &near_majority)?;
+    context.compact_and_restart(director, &cast.pivots);
+
+    network.release(request)?;
+    director.elect_among(&cast.far_majority());
+    Some(())
+}
+
+fn old_leader_returns(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+    news: Path,
+    stale: Path,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Far);
+    let (network, near_majority) = (&director.network, cast.near_majority());
+    let [pivot, new, old] = cast.heads();
+    // The old leader can have an entry of its own only if the successor does not need its vote.
+    let voters = match director.all_but(&[pivot, old]) {
+        _ if news == Vote => near_majority.clone(),
+        rest if director.cluster.is_majority(&rest) => rest,
+        _ => director.all_but(&[pivot]),
+    };
+
+    let mut requests = Vec::new();
+    if stale == Snapshot {
+        let snapshot = director.delay_request((old, pivot), Snapshot)?;
+        network.abandon(&snapshot);
+        requests.push(snapshot);
+    } else if director.chance(0.4) {
+        // The old leader is in the middle of repairing the pivot's log.
+        let others = director.all_but(&[pivot]);
+        director.commit(old, &others)?;
+        director.elect(old, &others)?;
+        director.deliver(&[old], &[pivot])?;
+        director.deliver(&[pivot], &[old])?;
+        network.lose(|_| true);
+    }
+    let entry = if voters.contains(&old) { None } else { director.start(old, 1) };
+    director.await_request(
+        (old, pivot),
+        entry.map_or(Content::Anything, Content::Entry),
+        Others::Arrive,
+    )?;
+    requests.push(network.delay(&[old], &cast.pivots)?);
+
+    director.elect(new, &voters)?;
+    if news != Vote {
+        hear_from_leader(director, (new, pivot), news, &voters)?;
+    }
+    // The old leader may overwrite this entry. Otherwise the new leader may overwrite what the old one commits.
+    let commits_first = director.chance(0.5);
+    if commits_first {
+        director.commit(new, &near_majority)?;
+    }
+    context.compact_and_restart(director, &cast.pivots);
+
+    for request in requests {
+        network.release(request)?;
+    }
+    network.exchange(old, &cast.far_majority());
+    if director.highest_applied() > director.applied(new) || !commits_first {
+        director.commit(new, &near_majority);
+    }
+    director.elect_among(&cast.far_majority());
+    Some(())
+}
+
+/// Delivers one request from a new leader to a server that has not heard of its term. `voters` have elected it.
+fn hear_from_leader(
+    director: &Director<'_>,
+    link: (ServerId, ServerId),
+    path: Path,
+    voters: &[ServerId],
+) -> Option<()> {
+    let (leader, server) = link;
+    let entry = if path == Snapshot {
+        let entry = director.commit(leader, voters)?;
+        director.await_snapshot(link, Others::AreLost)?;
+        Some(entry)
+    } else {
+        let entry = director.start(leader, director.draw(0..2));
+        let content = entry.map_or(Content::Anything, Content::Entry);
+        director.await_request(link, content, Others::AreLost)?;
+        entry
+    };
+    director.deliver(&[leader], &[server])?;
+
+    // A server that stays in its old term can go on to obey an old leader, or to lead. That takes five servers and several
+    // more faults to do damage, but the term of what it has just applied already shows the mistake.
+    let Some(entry) = entry.filter(|it| director.applied(server) >= it.id.index) else {
+        return Some(());
+    };
+    let is_behind = || director.cluster.look(server).filter(|(term, _)| *term < entry.id.term);
+    if is_behind().is_some() {
+        director.cluster.sleep(HEARTBEAT);
+    }
+    let Some((term, leads)) = is_behind() else { return Some(()) };
+    Failure::safety("a server ignored its leader's newer term")
+        .servers([server, leader])
+        .term(entry.id.term)
+        .expected(
+            "a server that accepts a request of a newer term adopts that term, and becomes a \
+             follower (Raft 5.1; Figure 2, All Servers)",
+        )
+        .observed(format!(
+            "{server} has applied everything up to {}, which it got from {leader}, but {} it {} {term}",
+            entry.id,
+            at(sim::elapsed()),
+            if leads { "still leads" } else { "is still in" },
+        ))
+        .hint("that the handlers of AppendEntries and InstallSnapshot both adopt a newer term")
+        .always()
+        .raise()
+}

@@ -1,0 +1,79 @@
+//! Checks `raft/mutants/RULES.md` against the code, and against the runs that `cargo test` makes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use labrpc::Conditions;
+use labrt::sim::{self, Config};
+use labtester::checker::Measures;
+use labtester::choices::{Choices, Subset};
+use labtester::cluster::{Cluster, ServiceKind, Setup};
+
+use super::*;
+
+const TESTS: [(Part, &str); 4] = [
+    (Part::Elections, "raft_3A::generated_runs"),
+    (Part::Log, "raft_3B::generated_runs"),
+    (Part::Persistence, "raft_3C::generated_runs"),
+    (Part::Snapshots, "raft_3D::generated_runs"),
+];
+
+const DEFAULT_SEEDS: u64 = 10;
+
+#[test]
+fn the_table_lists_every_rule_with_its_contexts() {
+    let row = |rule: &Rule| {
+        let paths: Vec<_> = rule.paths.iter().map(|path| path.name()).collect();
+        let conditions = [Compacted, EarlierTerm, SameCandidate, Restart]
+            .map(|condition| if rule.conditions.contains(&condition) { "both" } else { "" });
+        format!("| {} | {} | {} |", rule.name, paths.join(", "), conditions.join(" | "))
+            .replace("  ", " ")
+    };
+    let rows: Vec<String> = RULES.iter().map(row).collect();
+    let table = format!("| --- |\n{}\n\n", rows.join("\n"));
+
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../raft/mutants/RULES.md");
+    assert!(std::fs::read_to_string(page).unwrap().contains(&table), "it should have:\n{table}");
+}
+
+#[test]
+fn the_default_seeds_reach_every_context_with_every_number_of_servers() {
+    for (part, test) in TESTS {
+        for servers in SIZES {
+            let mut missing: BTreeSet<_> =
+                Context::of(part).iter().map(Context::to_string).collect();
+            for seed in (0..DEFAULT_SEEDS).map(|n| Seed::derived(test, n)) {
+                let cases = (0..).map(|case| seed.with_case(first_case(part) + case));
+                for (seed, case) in cases.zip(Case::all(part)) {
+                    let is_needed =
+                        case.contexts(part, seed.0).any(|it| missing.contains(&it.to_string()));
+                    if case.servers == servers && is_needed {
+                        let reached = run(seed, part).situations();
+                        missing.retain(|context| !reached.contains_key(context));
+                    }
+                }
+            }
+            assert!(missing.is_empty(), "{test} with {servers} servers never reaches {missing:#?}");
+        }
+    }
+}
+
+#[test]
+fn every_context_belongs_to_a_part() {
+    assert!(Context::all().all(|context| TESTS.iter().any(|(part, _)| context.is_in(*part))));
+}
+
+fn run(seed: Seed, part: Part) -> Arc<Measures> {
+    let (conditions, service) = (Conditions::reliable(), ServiceKind::Tester { snapshots: false });
+    let usual = Setup { system: labsystem::SYSTEM, servers: 3, conditions, service };
+    let setup = part.setup_by_seed()(usual, seed.0);
+    let measures = Arc::<Measures>::default();
+    let of_run = Arc::clone(&measures);
+    let outcome = sim::run(Config::with_seed(seed.0), move || {
+        let choices = Arc::new(Choices::new(Subset::EVERYTHING, false));
+        let cluster = Cluster::start_up(&setup, of_run, choices, Arc::new(()));
+        crate::generated::raft(&cluster, part);
+    });
+    outcome.result.unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
+    measures
+}

@@ -1,0 +1,289 @@
+//! The rules for granting and counting votes (Raft 5.2, 5.4.1).
+
+use raftapi::ServerId;
+
+use super::Condition::{Compacted, SameCandidate};
+use super::Path::{Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
+use super::{Cast, Context, Side};
+use crate::generated::links::HEARTBEAT;
+use crate::generated::stepped::director::{Director, Others, without};
+
+/// The pivot votes for the near side and handles a message. Then the far side asks for its vote in the same term.
+pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let is_same = context.has(SameCandidate);
+    let side = match context.path {
+        AppendReply | SnapshotReply => Side::Pivot,
+        // A leader cannot be the candidate of the previous election.
+        _ if is_same => Side::Far,
+        _ => Side::Near,
+    };
+    let cast = Cast::new(director, leader, side);
+    let (network, all) = (&director.network, director.all_but(&[]));
+    let [pivot, winner, rival] = cast.heads();
+    let (previous, other) = if is_same { (winner, rival) } else { (rival, winner) };
+    let leader = if side == Side::Pivot { pivot } else { other };
+
+    // After its vote, the pivot gets a request of the winner or of the old leader, or the reply to an earlier request.
+    let (mut old_request, mut own_request) = (None, None);
+    match context.path {
+        Append | Snapshot if director.chance(0.25) => {
+            old_request = Some(director.delay_request((leader, pivot), context.path)?);
+        }
+        // If it misses an entry, it rejects the winner's first heartbeat.
+        Append if !director.part.has_commands() || director.chance(0.5) => {}
+        Append | Snapshot => {
+            director.commit(leader, &without(&all, pivot))?;
+            director.catch_up(leader, &without(&all, pivot))?;
+        }
+        AppendReply | SnapshotReply => {
+            own_request = Some(director.delay_request((pivot, rival), context.path)?);
+        }
+        VoteReply => {
+            director.nominate(pivot, director.next_term(&all), &all)?;
+            own_request = Some(network.delay(&[pivot], &[rival])?);
+        }
+        Vote => {}
+    }
+
+    // The rival's log may even be better than the winner's.
+    if leader == rival && director.chance(0.5) {
+        director.start(rival, 1);
+    }
+
+    // In the previous election, the pivot votes for a candidate that never hears of it.
+    network.lose(|_| true);
+    director.nominate(previous, director.next_term(&all), &all)?;
+    if context.path == Vote && !is_same && director.chance(0.5) {
+        old_request = network.delay(&[previous], &cast.pivots);
+    }
+    director.deliver(&[previous], &[&cast.pivots[..], &[leader]].concat())?;
+    director.lose_answers(&all, previous);
+
+    // Two candidates campaign in the next term, and the rival's requests are delayed.
+    let term = director.next_term(&all);
+    director.nominate(rival, term, &all)?;
+    let rival_requests = network.delay(&[rival], &all)?;
+    director.nominate(winner, term, &all)?;
+    let mut late_reply = None;
+    if let Some(request) = own_request {
+        network.release(request)?;
+        late_reply = Some(network.delay(&[rival], &[pivot])?);
+    }
+    // If the pivot already knows the term, then granting the vote changes nothing else.
+    if let Some(reply) = late_reply.take_if(|_| director.chance(0.5)) {
+        network.release(reply)?;
+    }
+    director.collect_votes(winner, &cast.near_majority())?;
+
+    match (late_reply.or(old_request), context.path) {
+        (Some(message), _) => network.release(message)?,
+        (None, Append) => {
+            for _ in 0..director.draw(1..5) {
+                network.hop(winner, &cast.pivots);
+            }
+        }
+        (None, Snapshot) => {
+            director.await_snapshot((winner, pivot), Others::Arrive)?;
+            director.deliver(&[winner], &[pivot])?;
+        }
+        (None, _) => {}
+    }
+    context.compact_and_restart(director, &cast.pivots);
+
+    network.release(rival_requests)?;
+    director.collect_votes(rival, &cast.far_majority());
+    Some(())
+}
+
+/// The pivot wins a term, and may step down within it. Then the far side asks for its vote in the same term.
+pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let side = if director.chance(0.5) { Side::Far } else { Side::Near };
+    let cast = Cast::new(director, leader, side);
+    let (network, all) = (&director.network, director.all_but(&[]));
+    let [pivot, _, rival] = cast.heads();
+
+    // The rival's log may even be better than the pivot's.
+    if side == Side::Far {
+        director.start(rival, 1);
+        director.depose(rival, &all)?;
+    }
+    let previous = if context.has(SameCandidate) { rival } else { pivot };
+    director.nominate(previous, director.next_term(&all), &all)?;
+    director.deliver(&[previous], &all)?;
+    director.lose_answers(&all, previous);
+
+    let term = director.next_term(&all);
+    director.nominate(rival, term, &all)?;
+    let rival_requests = network.delay(&[rival], &all)?;
+    director.nominate(pivot, term, &all)?;
+    director.collect_votes(pivot, &cast.near_majority())?;
+    if director.chance(0.5) {
+        director.expire(&[pivot]);
+    }
+    context.compact_and_restart(director, &cast.pivots);
+
+    network.release(rival_requests)?;
+    director.collect_votes(rival, &cast.far_majority());
+    Some(())
+}
+
+/// The near majority commits an entry. Then a far server, whose log merely lacks that entry, campaigns.
+pub(super) fn shorter_log(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let is_same = context.has(SameCandidate);
+    let side = if is_same || director.chance(0.5) { Side::Pivot } else { Side::Near };
+    let cast = Cast::new(director, leader, side);
+    let all = director.all_but(&[]);
+    let [pivot, near, rival] = cast.heads();
+    let leader = if side == Side::Pivot && !is_same { pivot } else { near };
+
+    if is_same {
+        // The pivot votes for the rival, and misses the election that the near side wins.
+        let (term, rest) = (director.next_term(&all), director.all_but(&[pivot, rival]));
+        director.nominate(rival, term, &all)?;
+        let requests = director.network.delay(&[rival], &[pivot])?;
+        if director.cluster.is_majority(&rest) {
+            // That is in the same term, so the pivot's vote still stands.
+            director.nominate(near, term, &rest)?;
+            director.network.release(requests)?;
+            director.collect_votes(near, &rest)?;
+        } else {
+            director.network.release(requests)?;
+            director.elect(near, &without(&all, pivot))?;
+        }
+    }
+    challenge_with_outdated_log(director, context, &cast, leader)
+}
+
+/// A far server gets entries that nobody else has, and the near majority commits another in a newer term. Then that far
+/// server campaigns.
+pub(super) fn older_log(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Far);
+    let [pivot, near, rival] = cast.heads();
+
+    director.start(rival, director.draw(1..5))?;
+    let leader = if director.chance(0.5) { pivot } else { near };
+    director.elect(leader, &cast.near_majority())?;
+    challenge_with_outdated_log(director, context, &cast, leader)
+}
+
+fn challenge_with_outdated_log(
+    director: &Director<'_>,
+    context: Context,
+    cast: &Cast,
+    leader: ServerId,
+) -> Option<()> {
+    let (near_majority, far_majority) = (cast.near_majority(), cast.far_majority());
+    let [pivot, _, rival] = cast.heads();
+    director.commit(leader, &near_majority)?;
+    if context.has(Compacted) {
+        // The log is empty after the snapshot, or has one more entry.
+        director.catch_up(leader, &cast.pivots)?;
+        if director.chance(0.3) {
+            director.commit(leader, &near_majority)?;
+        }
+    }
+    context.compact_and_restart(director, &cast.pivots);
+
+    // The pivot may be a candidate itself, or have won a term in which it reaches nobody.
+    if !director.cluster.leads(pivot) && !context.has(SameCandidate) {
+        match director.draw(0..4) {
+            0 => director.expire(&[pivot]),
+            1 => {
+                director.elect(pivot, &far_majority)?;
+                director.start(pivot, director.draw(0..3));
+                director.expire(&[pivot]);
+            }
+            _ => {}
+        }
+    }
+    director.depose(rival, &near_majority)?;
+    director.network.lose(|_| true);
+    director.nominate(rival, director.next_term(&far_majority), &far_majority)?;
+    let requests = director.network.delay(&[rival], &far_majority)?;
+    // It may learn the rival's term from a reply, before it is asked.
+    if director.cluster.leads(pivot) && director.chance(0.5) {
+        director.exchange_until(pivot, &[rival], || !director.cluster.leads(pivot));
+    }
+    director.network.release(requests)?;
+    director.collect_votes(rival, &far_majority);
+    Some(())
+}
+
+/// The pivot campaigns, and is one vote short of a majority. All other servers vote for a rival, and refuse the pivot.
+pub(super) fn too_few_votes(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Near);
+    let (network, all) = (&director.network, director.all_but(&[]));
+    let [pivot, _, rival] = cast.heads();
+    let supporters = [&cast.near[1..], &cast.pivots].concat();
+
+    director.nominate(pivot, director.next_term(&all), &all)?;
+    if context.has(SameCandidate) {
+        network.exchange(pivot, &supporters);
+    }
+    let term = director.next_term(&all);
+    director.nominate(rival, term, &all)?;
+    let rival_requests = network.delay(&[rival], &all)?;
+    director.nominate(pivot, term, &all)?;
+    network.exchange(pivot, &supporters);
+    // Some candidates ask again after a while.
+    if director.chance(0.3) {
+        director.cluster.sleep(HEARTBEAT);
+        network.exchange(pivot, &supporters);
+    }
+
+    network.release(rival_requests)?;
+    director.collect_votes(rival, &all);
+    director.collect_votes(pivot, &all);
+    Some(())
+}
+
+/// The pivot campaigns, but its exchange is delayed. It moves to a term that another server wins, and then gets the votes.
+pub(super) fn stale_votes(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Far);
+    let (network, all) = (&director.network, director.all_but(&[]));
+    let [pivot, winner, _] = cast.heads();
+    let others = without(&all, pivot);
+
+    director.nominate(pivot, director.next_term(&all), &all)?;
+    // In a larger cluster, one vote may have been counted already.
+    if cast.far.len() > 1 && director.chance(0.5) {
+        director.deliver(&[pivot], &cast.far[1..])?;
+        director.deliver(&cast.far[1..], &[pivot])?;
+    }
+    let delayed = if director.chance(0.25) {
+        network.delay(&[pivot], &others)?
+    } else {
+        director.deliver(&[pivot], &others)?;
+        network.delay(&others, &[pivot])?
+    };
+
+    let term = director.next_term(&all);
+    director.nominate(winner, term, &others)?;
+    let winners_request = network.delay(&[winner], &[pivot])?;
+    director.collect_votes(winner, &others)?;
+    match context.path {
+        Vote => network.release(winners_request)?,
+        Append => director.deliver(&[winner], &[pivot])?,
+        Snapshot => {
+            director.commit(winner, &others)?;
+            director.await_snapshot((winner, pivot), Others::AreLost)?;
+            director.deliver(&[winner], &[pivot])?;
+        }
+        _ => director.nominate(pivot, term, &others)?,
+    }
+    network.release(delayed)?;
+    director.collect_votes(pivot, &others);
+    Some(())
+}

@@ -1,0 +1,137 @@
+//! Chooses the moments at which a probe is worth its time.
+//!
+//! A probe costs as much as several elections, and an entry is often in danger only until the next message. But
+//! [marked commands](labtester::marks) show which entries each disk probably holds. So after every save and every new
+//! apply, this looks for a server that lacks the last applied entry and could still win an election. Among correct
+//! servers there never is one. Only the probe decides, since the guess may be wrong.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use labgob::Bytes;
+use labrt::sim;
+use labtester::coverage::Coverage;
+use labtester::{Cluster, marks};
+use parking_lot::Mutex;
+use raftapi::harness::Disk as _;
+use raftapi::{EntryId, LogIndex, Persister, ServerId, Term};
+
+use super::{AppliedEntry, try_majority};
+
+/// What the servers' disks appear to hold. Does nothing until [`watch`](Self::watch) is called.
+#[derive(Default)]
+pub(crate) struct Suspects(Mutex<Option<Disks>>);
+
+struct Disks {
+    coverage: Arc<Coverage>,
+    logs: Vec<SavedLog>,
+    /// The entry that `start` returned for each mark.
+    entries: Vec<Option<EntryId>>,
+    applied_terms: BTreeMap<LogIndex, Term>,
+    last_applied: Option<AppliedEntry>,
+    suspicions: u64,
+}
+
+#[derive(Clone, Default)]
+struct SavedLog {
+    snapshot: LogIndex,
+    marks: Vec<usize>,
+}
+
+impl Suspects {
+    /// Begins to watch the saves of all servers. That is not a step of the run.
+    pub(crate) fn watch(self: &Arc<Self>, cluster: &Cluster, coverage: &Arc<Coverage>) {
+        *self.0.lock() = Some(Disks {
+            coverage: Arc::clone(coverage),
+            logs: vec![SavedLog::default(); cluster.len()],
+            entries: Vec::new(),
+            applied_terms: BTreeMap::new(),
+            last_applied: None,
+            suspicions: 0,
+        });
+        for server in cluster.servers() {
+            let (suspects, weak) = (Arc::clone(self), cluster.downgrade());
+            cluster.persister(server).on_save(move |disk| {
+                let Some(cluster) = weak.upgrade() else { return };
+                suspects.update(&cluster, |disks| disks.logs[server.0] = SavedLog::read(disk));
+            });
+        }
+    }
+
+    /// Records which entry a marked command has become.
+    pub(crate) fn on_accepted(&self, mark: usize, id: EntryId) {
+        if let Some(Disks { entries, .. }) = &mut *self.0.lock() {
+            entries.resize(entries.len().max(mark + 1), None);
+            entries[mark] = Some(id);
+        }
+    }
+
+    pub(crate) fn on_first_apply(
+        &self,
+        cluster: &Cluster,
+        by: ServerId,
+        id: EntryId,
+        command: &Bytes,
+    ) {
+        self.update(cluster, |disks| {
+            disks.applied_terms.insert(id.index, id.term);
+            let entry = AppliedEntry { id, command: command.clone(), by, when: sim::elapsed() };
+            // The endings of a run use ordinary commands.
+            disks.last_applied = (!marks::find(command).is_empty()).then_some(entry);
+        });
+    }
+
+    /// Applies a change, and probes the disks if an entry then seems to be in danger.
+    fn update(&self, cluster: &Cluster, change: impl FnOnce(&mut Disks)) {
+        let mut guard = self.0.lock();
+        let Some(disks) = &mut *guard else { return };
+        change(disks);
+        let Some(entry) = disks.last_applied.clone() else { return };
+        let Some(majority) = disks.majority_without(entry.id) else { return };
+        disks.suspicions += 1;
+        // If commands cannot be recognized on a disk, every save is suspicious. Such a design gets a few samples.
+        if disks.suspicions <= 8 || disks.suspicions.is_power_of_two() {
+            let coverage = Arc::clone(&disks.coverage);
+            drop(guard);
+            try_majority(cluster, &coverage, &entry, &majority, entry.id.index.0);
+        }
+    }
+}
+
+impl Disks {
+    /// Returns a server that lacks the entry, followed by enough servers that would vote for it (Raft 5.4.1).
+    fn majority_without(&self, entry: EntryId) -> Option<Vec<ServerId>> {
+        let mut servers: Vec<_> =
+            (0..).zip(&self.logs).map(|(n, log)| (self.last(log), n)).collect();
+        servers.sort_unstable();
+        let needed = servers.len() / 2 + 1;
+        // Servers with equal logs vote for each other, so one of these can win if any can.
+        let lacks_entry = |place: &usize| !self.holds(&self.logs[servers[*place].1], entry);
+        let rival = (needed - 1..servers.len()).find(lacks_entry)?;
+        Some([rival].into_iter().chain(0..needed - 1).map(|it| ServerId(servers[it].1)).collect())
+    }
+
+    fn holds(&self, log: &SavedLog, entry: EntryId) -> bool {
+        log.snapshot >= entry.index || self.entries_of(log).any(|id| id == entry)
+    }
+
+    fn last(&self, log: &SavedLog) -> EntryId {
+        let term = self.applied_terms.get(&log.snapshot).copied().unwrap_or_default();
+        let last_included = EntryId { term, index: log.snapshot };
+        self.entries_of(log).next().filter(|id| id.index > log.snapshot).unwrap_or(last_included)
+    }
+
+    /// Returns the entries of a log, the last one first.
+    fn entries_of(&self, log: &SavedLog) -> impl Iterator<Item = EntryId> {
+        log.marks.iter().rev().filter_map(|mark| *self.entries.get(*mark)?)
+    }
+}
+
+impl SavedLog {
+    fn read(disk: &Persister) -> SavedLog {
+        let (state, snapshot) = disk.contents();
+        // The tester's own service has encoded the snapshot.
+        let snapshot = labgob::Decoder::new(&snapshot).decode().unwrap_or_default();
+        SavedLog { snapshot, marks: marks::find(&state) }
+    }
+}
