@@ -43,6 +43,7 @@ impl ExtCluster {
         self.history().asked.read = true;
         self.choices().given(step, || format!("a read at {server}"));
         let recorded = self.record_read(server);
+        self.measures().count_direct_call();
         let answer = life.node.run(|| life.raft.read_index()).ok()?.ok();
         let missed = write.filter(|write| answer.is_some_and(|index| index < write.id.index));
         // Once `kill` has been called, the answer may be anything.

@@ -50,6 +50,8 @@ mod premise;
 #[doc(hidden)]
 pub mod recording;
 pub mod report;
+#[doc(hidden)]
+pub mod retries;
 pub mod task;
 pub mod text;
 #[doc(hidden)]

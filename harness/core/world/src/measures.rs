@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use crate::note::Note;
 use crate::premise::Premise;
+use crate::retries::{Burst, Retries};
 
 /// The counters and notes collected during a run. They remain available after the run ends, even if
 /// it fails.
@@ -43,6 +44,8 @@ pub struct Measures {
     counters: Mutex<Vec<Arc<dyn Counts>>>,
     witnessed: Mutex<BTreeSet<Premise>>,
     skipped: Mutex<Duration>,
+    direct_calls: AtomicU64,
+    retries: Mutex<Retries>,
 }
 
 /// A set of named counters that a scenario maintains itself. Register it with
@@ -68,6 +71,21 @@ impl Measures {
         self.counters.lock().clear();
         self.witnessed.lock().clear();
         *self.skipped.lock() = Duration::ZERO;
+        self.direct_calls.store(0, Ordering::Relaxed);
+        *self.retries.lock() = Retries::default();
+    }
+
+    /// Records that the test gives a server work without a client, for example by calling Raft's `start`. The requests
+    /// that follow are not retries.
+    #[doc(hidden)]
+    pub fn count_direct_call(&self) {
+        self.direct_calls.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the longest burst of retries in the run, if there was one.
+    #[doc(hidden)]
+    pub fn longest_burst(&self) -> Option<Burst> {
+        self.retries.lock().longest()
     }
 
     /// Records that a server's clock has jumped ahead. Its periodic tasks ran as if that time had passed, so it counts
@@ -142,8 +160,16 @@ impl Measures {
                 self.rpcs.fetch_add(1, Ordering::Relaxed);
             }
             NetEventKind::ReplyDelivered => {}
+            NetEventKind::RequestLost | NetEventKind::ReplyLost => return self.count_loss(event),
             _ => return,
         }
         self.bytes.fetch_add(event.bytes as u64, Ordering::Relaxed);
+    }
+
+    #[inline(never)] // keeps the path of all other messages short
+    fn count_loss(&self, event: &NetEvent<'_>) {
+        let work =
+            self.commands.load(Ordering::Relaxed) + self.direct_calls.load(Ordering::Relaxed);
+        self.retries.lock().on_loss(event, work);
     }
 }

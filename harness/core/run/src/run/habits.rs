@@ -1,4 +1,4 @@
-//! Finds a habit of the solution that makes its runs slow: a loop without a pause, or saves of very many bytes.
+//! Finds a habit of the solution that makes its runs slow: a loop or retries without a pause, or saves of very many bytes.
 //!
 //! Only counts decide that, so the remark is the same on every machine.
 
@@ -7,10 +7,13 @@ use std::panic::Location;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use labrecord::model::micros;
 use labrt::budget::{Share, Usage};
 use labrt::place::file_line;
 use labsupervisor::event::Remark;
 use labworld::Measures;
+use labworld::retries::{self, Burst};
+use labworld::text::span;
 
 use crate::explain::record::is_under_test;
 use crate::run::TestCase;
@@ -42,6 +45,7 @@ pub(crate) struct Habits {
     loops: BTreeMap<Place, Loop>,
     saved: u64,
     saved_at: Option<Place>,
+    burst: Option<Burst>,
 }
 
 struct Loop {
@@ -73,8 +77,14 @@ impl Habits {
         begins
     }
 
+    /// Keeps this burst of retries if it is the longest so far.
+    pub(crate) fn add_burst(&mut self, burst: Option<Burst>) {
+        self.burst = self.burst.take().into_iter().chain(burst).max_by_key(Burst::length);
+    }
+
     /// Adds those of another run on the same seed.
     pub(crate) fn add(&mut self, other: Habits) {
+        self.add_burst(other.burst);
         self.saved += other.saved;
         self.saved_at = self.saved_at.or(other.saved_at);
         for (spawned_at, more) in other.loops {
@@ -110,6 +120,17 @@ impl Habits {
                 file_line(place)
             ),
         });
-        polls.chain(saves).max().filter(|remark| remark.percent >= 100)
+        let retries = self.burst.as_ref().map(|burst| {
+            let Burst { caller, server, method, calls, .. } = burst;
+            Remark {
+                percent: 100 * micros(burst.length()) / micros(retries::SHORTEST),
+                line: format!(
+                    "{start} {caller} made {calls} failed {method} calls to {server} in {}, with no new command or \
+                     operation to send. After a call fails, pause before you retry.\n",
+                    span(burst.length())
+                ),
+            }
+        });
+        polls.chain(saves).chain(retries).max().filter(|remark| remark.percent >= 100)
     }
 }

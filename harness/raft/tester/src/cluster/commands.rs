@@ -35,6 +35,7 @@ impl Cluster {
         let Incarnation { node, raft, .. } = &*self.awake(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
         let (began, called_at) = (Instant::now(), labrt::sim::elapsed());
+        self.measures().count_direct_call();
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
         // Once `kill` has been called, a server may refuse a command that it has appended.
