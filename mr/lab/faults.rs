@@ -82,6 +82,8 @@ pub(crate) struct Faults {
     pub(crate) down: BTreeSet<ServerId>,
     /// The workers that any fault has hit.
     pub(crate) hit: BTreeSet<ServerId>,
+    /// When each task with a fault began, in order.
+    pub(crate) began: Vec<Duration>,
 }
 
 impl Faults {
@@ -110,7 +112,11 @@ impl Job {
     /// Arms the faults of the task that begins with this call.
     pub(crate) fn arm(&self, call: &Call, number: usize) {
         let own = self.plan.faults.iter().filter(|it| (it.phase, it.task) == (call.phase, number));
-        self.faults.lock().armed.extend(own.map(|it| (call.worker, it.when, it.effect)));
+        for fault in own {
+            let mut faults = self.faults.lock();
+            faults.armed.push((call.worker, fault.when, fault.effect));
+            faults.began.push(call.began);
+        }
         self.release(|stalled, until| match until {
             Until::TakenOver => stalled.task == call.task,
             until => until == Until::Reducing && call.phase == Phase::Reduce,

@@ -140,6 +140,9 @@ impl Job {
             let job = booting.upgrade().expect("servers start during the job");
             Arc::new(if env.me == COORDINATOR { job.coordinator() } else { job.worker(env) })
         };
+        if self.plan.has_pauses {
+            self.pause_threads();
+        }
         let group = self.world.start_group("", servers, boot);
         self.group.get_or_init(|| group);
     }

@@ -5,7 +5,7 @@
 //! - `output.rs` compares the output with that of a sequential run.
 //! - `calls.rs` records and checks the calls to `map` and `reduce`. `journal.rs` and `files.rs`
 //!   collect details for failure reports.
-//! - `faults.rs` crashes, stalls and delays workers.
+//! - `faults.rs` crashes, stalls and delays workers. `pauses.rs` pauses threads between locks.
 //! - `paths.rs` tests an input file whose path includes a directory.
 //!
 //! The tests do not assume a particular design. They observe only the calls to `map` and `reduce`,
@@ -27,6 +27,7 @@ mod mr_1A;
 mod mr_1B;
 mod output;
 mod paths;
+mod pauses;
 mod plan;
 
 use labheap as _;

@@ -147,7 +147,11 @@ fn a_fault_at_every_file_operation() {
 
 #[test]
 fn generated_runs() {
-    lab_1b("generated runs", 4).runs_per_seed(30).run(|world| {
+    lab_1b("generated runs", 4).runs_per_seed(40).run(|world| {
+        let mut races = world.dice("races");
+        if races.random() {
+            return run(world, racing_timeouts(world, &mut races));
+        }
         let mut dice = world.dice("faults");
         let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| dice.random_range(range));
         let faults =
@@ -155,6 +159,22 @@ fn generated_runs() {
         let plan = Plan::new(world, maps, reduces, workers);
         run(world, Plan { faults, demands: &[LONG_TIMEOUT, WORKERS_EXIT], ..plan });
     });
+}
+
+/// Plans a job whose timeouts race with the requests of idle workers and with late reports.
+fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
+    let [maps, reduces, workers] = [1..=3, 1..=3, 3..=5].map(|range| rng.random_range(range));
+    // A replacement starts shortly before the timeout. Until then, its requests would only cost time.
+    let crash = Crash(Duration::from_millis(9500));
+    let mut faults = Vec::new();
+    for (phase, tasks) in [(Map, maps), (Reduce, reduces)] {
+        faults.push(fault(phase, 0, AT_THE_REPORT, Late(Until::Done)));
+        // A miscounted task shows only while another is unfinished, so others fail too, and some fail again.
+        let crashed = (1..tasks + 3).filter(|_| rng.random_bool(0.7));
+        faults.extend(crashed.map(|task| fault(phase, task, IN_THE_CALL, crash)));
+    }
+    let plan = Plan { faults, has_pauses: true, ..Plan::new(world, maps, reduces, workers) };
+    Plan { demands: &[LONG_TIMEOUT, WORKERS_EXIT], ..plan }
 }
 
 fn any_fault(dice: &mut Rng, maps: usize, reduces: usize) -> Fault {

@@ -24,6 +24,8 @@ pub(crate) struct Plan {
     /// How many the calls of `reduce` in one task take together.
     pub(crate) reduce_ms: RangeInclusive<u64>,
     pub(crate) faults: Vec<Fault>,
+    /// `true` if threads are paused between locks once a faulty worker's task is overdue.
+    pub(crate) has_pauses: bool,
     /// What the test is about. Other flaws are warnings.
     pub(crate) demands: &'static [Demand],
 }
@@ -43,6 +45,7 @@ impl Plan {
             map_ms: 500..=1500,
             reduce_ms: 500..=1500,
             faults: Vec::new(),
+            has_pauses: false,
             demands: &[],
         }
     }

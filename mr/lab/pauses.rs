@@ -1,0 +1,142 @@
+//! Pauses threads that hold no lock, so that timeouts race with requests and with late reports.
+//!
+//! There are two kinds of pause. A long one lets idle workers ask for work while the thread is paused. During a short one,
+//! the tester delivers the reports that it has delayed, and pauses no other thread.
+
+use std::panic::Location;
+use std::sync::Arc;
+use std::time::Duration;
+
+use labrt::node::Node;
+use labrt::place::file_line;
+use labrt::rand::Rng;
+use labrt::sim::{self, Gap, Opening, PausePoint};
+use labrt::time;
+use labworld::choices::StoryFault;
+use parking_lot::Mutex;
+use rand::RngExt as _;
+
+use crate::job::Job;
+
+/// The shortest timeout that the lab allows.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A task may time out this long after its first call, because it was assigned a little earlier.
+const OVERDUE: Duration = Duration::from_millis(9900);
+
+/// The limit on the total length of the pauses that overlap any period of [`TIMEOUT`]. With it, a healthy worker finishes
+/// in time, however many locks and channels its requests pass.
+const BUDGET: Duration = Duration::from_secs(5);
+
+/// The longest time that an idle worker may sleep between two requests.
+const LONG: Duration = Duration::from_secs(2);
+
+/// Enough for a delayed report to arrive and be handled.
+const SHORT: Duration = Duration::from_millis(10);
+
+/// A place where one kind of thread is about to use a lock or a channel.
+struct Site {
+    spawned_at: &'static Location<'static>,
+    opening: Opening,
+    visits: u32,
+    /// The visits since a task last became overdue.
+    recent_visits: u32,
+}
+
+#[derive(Clone, Copy)]
+struct Pause {
+    ends: Duration,
+    length: Duration,
+    delivers_reports: bool,
+}
+
+struct Pauses {
+    rng: Rng,
+    sites: Vec<Site>,
+    /// The pauses that count towards the [`BUDGET`].
+    recent: Vec<Pause>,
+    /// The number of overdue tasks at the latest visit of any site.
+    overdue: usize,
+}
+
+impl Pauses {
+    /// Counts a visit, and returns the position of its site.
+    fn visit(&mut self, spawned_at: &'static Location<'static>, opening: Opening) -> usize {
+        let is_same = |site: &Site| (site.opening, site.spawned_at) == (opening, spawned_at);
+        let position = self.sites.iter().position(is_same).unwrap_or_else(|| {
+            self.sites.push(Site { spawned_at, opening, visits: 0, recent_visits: 0 });
+            self.sites.len() - 1
+        });
+        self.sites[position].visits += 1;
+        self.sites[position].recent_visits += 1;
+        position
+    }
+
+    /// Returns the pause of the running thread, if it gets one here.
+    fn draw(&mut self, point: PausePoint, overdue: usize) -> Option<Pause> {
+        if std::mem::replace(&mut self.overdue, overdue) != overdue {
+            self.sites.iter_mut().for_each(|site| site.recent_visits = 0);
+        }
+        let position = self.visit(point.spawned_at, point.opening?);
+        let Site { opening, visits, recent_visits, .. } = self.sites[position];
+        let now = sim::elapsed();
+        let is_delivering = self.recent.last().is_some_and(|p| p.delivers_reports && now < p.ends);
+        // Every request begins with a wake-up, and most must get through to overtake the paused thread.
+        if overdue == 0 || is_delivering || opening.is_wakeup && self.rng.random_bool(0.7) {
+            return None;
+        }
+
+        // Rarely visited sites are likelier to handle a timeout, and polling loops must not use up the budget.
+        let delivers_reports = self.rng.random_range(0..visits) < 3 && self.rng.random_bool(0.8);
+        let length = if delivers_reports {
+            SHORT
+        } else if self.rng.random_range(0..recent_visits) == 0 {
+            self.rng.random_range(SHORT..LONG)
+        } else {
+            return None;
+        };
+        self.recent.retain(|pause| now < pause.ends + TIMEOUT);
+        if self.recent.iter().map(|pause| pause.length).sum::<Duration>() + length > BUDGET {
+            return None;
+        }
+        let pause = Pause { ends: now + length, length, delivers_reports };
+        self.recent.push(pause);
+        Some(pause)
+    }
+}
+
+impl Job {
+    /// Pauses the solution's threads, once a task with a fault may have timed out. 1A covers jobs without timeouts.
+    pub(crate) fn pause_threads(self: &Arc<Job>) {
+        *self.world.measures().environment.lock() =
+            Some("threads are paused between locks; the replay file lists the pauses".to_owned());
+        let rng = self.world.dice("pauses");
+        let pauses = Mutex::new(Pauses { rng, sites: Vec::new(), recent: Vec::new(), overdue: 0 });
+        let job = Arc::downgrade(self);
+        sim::at_pause_points("mr/src", move |point| {
+            let (Some(job), Some(opening)) = (job.upgrade(), point.opening) else { return };
+            let now = sim::elapsed();
+            let is_overdue = |began: &Duration| *began + OVERDUE <= now;
+            let overdue = job.faults.lock().began.partition_point(is_overdue);
+            let Some(pause) = pauses.lock().draw(point, overdue) else { return };
+            if !job.world.injects(StoryFault::HOLD_UP, &describe(opening)) {
+                return;
+            }
+            *job.active_at.lock() += pause.length;
+            if pause.delivers_reports {
+                job.release(|call, _| is_overdue(&call.began));
+            }
+            drop(job); // a sleeping thread must not keep the job alive
+            time::sleep(pause.length);
+        });
+    }
+}
+
+fn describe(Opening { gap: Gap { after, before }, is_wakeup }: Opening) -> String {
+    let (server, before) = (Node::current().name(), file_line(before));
+    if is_wakeup {
+        format!("a thread of {server} is paused before {before}")
+    } else {
+        format!("a thread of {server} is paused between {} and {before}", file_line(after))
+    }
+}
