@@ -408,8 +408,24 @@ fn generated_runs() {
     lab_4c("generated runs").worth(2, premises).runs_per_seed(4).virtual_time_only().run(|world| {
         Counters::play(world, generated::shape(world), |counters| {
             generated::run(counters, &mut Callers(counters.clone()));
+            depose_quietly(counters);
         });
     });
+}
+
+/// Replaces a leader that has a pending call. No operation follows, so the call cannot wait for an entry to be applied.
+fn depose_quietly(counters: &Counters) {
+    let old = counters.expect_quiet_recovery();
+    counters.disconnect(old);
+    let stranded = counters.strand(old, 1);
+    counters.expect_one_leader();
+    counters.connect(old);
+
+    // If it has been elected again, the call may go on waiting.
+    if counters.expect_quiet_recovery() != old {
+        let when = "after its server has stopped leading, even if no other operation is submitted";
+        counters.expect_returns(&stranded, PATIENCE, when, AFTER_STEPPING_DOWN);
+    }
 }
 
 /// The same holds if leaders are short-lived, servers return from far behind and then lead, and tasks
