@@ -1,11 +1,13 @@
 //! Runs generated from a seed: configuration changes are interrupted at arbitrary points, in
 //! combination with all the other faults.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use labrt::node::Node;
 use labrt::rand::Rng;
 use labtester::kv::Lives;
-use labworld::World;
+use labworld::{Gaps, World};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use shardapi::{Config, GroupId, SHARDS, Shard};
@@ -27,6 +29,9 @@ const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
 /// How long a group is down in a recovery. Clerks that wait for it are costly, so a scripted test has the long outage.
 const OUTAGE: Duration = Duration::from_secs(3);
+
+/// The longest pause of a task between two locks: enough for a shard to move, and too short for a call to time out.
+const LONGEST_PAUSE: Duration = Duration::from_millis(40);
 
 // The probabilities of the hazards in each change. Each is absent from many changes, because one can hide another.
 
@@ -84,6 +89,7 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
         service.join(GROUPS[1]);
     }
     service.fill();
+    pause_tasks(&service);
     let writers = service.start_writers(SHARDS);
 
     let mut story = Story { service, dice, fate, old_clerks: Vec::new(), superseded: Vec::new() };
@@ -99,6 +105,18 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     story.service.finish();
     let lives = if story.dice.random_bool(0.3) { Lives::Short } else { Lives::Long };
     story.service.expect_compaction(Shard(story.dice.random_range(0..SHARDS)), lives);
+}
+
+/// Pauses the tasks of controllers and servers between any two locks.
+fn pause_tasks(service: &Sharded) {
+    let (mut rng, journal) = (service.world.dice("pauses"), Arc::clone(&service.journal));
+    let length = move || {
+        // A writer's put is timed to race with a freeze, and a pause would make it miss.
+        let is_clerk = journal.lock().awaited.contains_key(&*Node::current().name());
+        (!is_clerk).then(|| rng.random_range(Duration::ZERO..LONGEST_PAUSE))
+    };
+    let tasks = "the tasks of controllers and servers";
+    service.world.hold_up(tasks, Gaps::BetweenLocks("shardkv/src"), Box::new(length));
 }
 
 struct Story {
