@@ -164,7 +164,8 @@ impl ExtCluster {
 
     /// From now on, a leader gets a command that helps with a change only if it has committed no
     /// entry of its term.
-    pub(crate) fn withhold_commands(&self) {
+    #[doc(hidden)]
+    pub fn withhold_commands(&self) {
         self.history().withholds_commands = true;
     }
 

@@ -173,6 +173,7 @@ fn a_change_survives_its_leader() {
             delay: DelayRange::millis(5, 5),
             ..Conditions::reliable()
         });
+        cluster.withhold_commands();
         let (mut voters, mut learners) = (S[..3].to_vec(), S[3..5].to_vec());
         for trips in 0..5 {
             let leader = cluster.expect_members(&voters, &learners);
@@ -182,6 +183,8 @@ fn a_change_survives_its_leader() {
             cluster.change_voters(leader, &voters);
             cluster.sleep(Duration::from_millis(2 + 5 * trips));
             cluster.crash(leader);
+            // The next leader must complete the change before a client's command can prompt it to.
+            cluster.expect_change_to(&voters, &[]);
             cluster.expect_progress_while("the leader has crashed during a change");
             cluster.expect_members(&voters, &[]);
             cluster.reboot(leader);
