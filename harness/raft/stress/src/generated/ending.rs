@@ -38,7 +38,9 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     }
     if stage.setting.keeps_logs_short() && dice.random_bool(0.1) {
         short_lives(stage, dice);
-        expect_recovery(stage, &all, dice);
+        // No snapshot may be skipped here, or a log would be twice as long.
+        stage.cluster.expect_quiet_recovery();
+        stage.load.expect_progress(&all, dice);
         stage.cluster.expect_small_states();
     }
     // Whatever the scenes have left on a server matters when it leads.

@@ -173,6 +173,10 @@ impl Setting {
         }
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
         choose_snapshots(&mut environment, part, dice);
+        if matches!(payload, Payload::Large(_)) {
+            // If a server retries at once, the network's copies of its requests would use up the run's memory.
+            environment.conditions.duplicate = 0.0;
+        }
         if is_costly || kind.is_calm() {
             environment.chances.clear();
             environment.tried_on_disks = 0.0;

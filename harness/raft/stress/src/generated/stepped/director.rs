@@ -61,6 +61,8 @@ pub(in crate::generated) struct Director<'a> {
     pub(super) faults: &'a Shared,
     pub(super) rng: RefCell<&'a mut Rng>,
     commands: Cell<usize>,
+    /// Known only if marks never show in messages, as when commands are compressed. Requests are then told apart by size.
+    heartbeat_size: Cell<Option<usize>>,
 }
 
 impl<'a> Director<'a> {
@@ -71,7 +73,8 @@ impl<'a> Director<'a> {
             faults.suspects.watch(cluster, &faults.coverage);
         }
         let network = SteppedNetwork::new(cluster);
-        Director { cluster, network, part, faults, rng: RefCell::new(rng), commands: Cell::new(0) }
+        let (rng, (commands, heartbeat_size)) = (RefCell::new(rng), Default::default());
+        Director { cluster, network, part, faults, rng, commands, heartbeat_size }
     }
 
     pub(super) fn chance(&self, probability: f64) -> bool {
@@ -238,19 +241,22 @@ impl<'a> Director<'a> {
     ) -> Option<()> {
         let snapshot = self.cluster.persister(leader).shared_snapshot();
         let is_request = |message: &Pending<'_>| message.goes(&[leader], &[follower]);
-        let has = |message: &Pending<'_>, entry: Entry| {
-            marks::find(message.bytes).into_iter().any(|mark| mark >= entry.mark)
+        let is_long = |message: &Pending<'_>| {
+            self.heartbeat_size.get().is_some_and(|size| message.bytes.len() > size)
         };
+        let has = |message: &Pending<'_>, entry: Entry| {
+            is_long(message) || marks::find(message.bytes).iter().any(|mark| *mark >= entry.mark)
+        };
+        let has_snapshot =
+            |message: &Pending<'_>| is_long(message) || marks::contains(message.bytes, &snapshot);
         let is_wanted = |message: &Pending<'_>| {
             is_request(message)
                 && match content {
                     Content::Anything => true,
                     Content::Entry(entry) => has(message, entry),
                     Content::NothingFrom(entry) => !has(message, entry),
-                    Content::Snapshot => marks::contains(message.bytes, &snapshot),
-                    Content::EntryOrSnapshot(entry) => {
-                        has(message, entry) || marks::contains(message.bytes, &snapshot)
-                    }
+                    Content::Snapshot => has_snapshot(message),
+                    Content::EntryOrSnapshot(entry) => has(message, entry) || has_snapshot(message),
                 }
         };
 
@@ -371,11 +377,29 @@ impl<'a> Director<'a> {
         if self.part.has_commands() {
             self.commit(leader, &all)?;
             self.catch_up(leader, &all)?;
+            if !self.network.has_seen_marks.get() {
+                self.measure_heartbeat(leader)?;
+            }
         } else {
             self.heartbeat(leader)?;
             self.network.exchange(leader, &all);
         }
         self.cluster.leads(leader).then_some(leader)
+    }
+
+    /// Lets a leader whose followers are up to date send heartbeats, and records their size.
+    fn measure_heartbeat(&self, leader: ServerId) -> Option<()> {
+        let all = self.all_but(&[]);
+        self.network.exchange(leader, &all);
+        self.heartbeat(leader)?;
+        self.network.act(|message| {
+            if message.from == leader {
+                self.heartbeat_size.set(Some(message.bytes.len()));
+            }
+            LateAction::Wait
+        });
+        self.network.exchange(leader, &all);
+        Some(())
     }
 }
 

@@ -1,12 +1,12 @@
 //! A network on which a scenario delivers every message itself, one hop at a time.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use labrpc::MessageKind;
 use labrpc::harness::{LateAction, act_on_late};
 use labrt::time::Duration;
-use labtester::Cluster;
 use labtester::cluster::LinkConditions;
+use labtester::{Cluster, marks};
 use labworld::names;
 use raftapi::{ServerId, Term};
 
@@ -48,6 +48,8 @@ pub(in crate::generated) struct SteppedNetwork<'a> {
     held: Option<LinkConditions>,
     /// The calls whose messages are [`Delayed`].
     delayed: RefCell<Vec<u64>>,
+    /// `true` once a message has contained a [marked command](marks).
+    pub(super) has_seen_marks: Cell<bool>,
 }
 
 impl<'a> SteppedNetwork<'a> {
@@ -56,6 +58,7 @@ impl<'a> SteppedNetwork<'a> {
             cluster,
             held: Some(cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD)),
             delayed: RefCell::default(),
+            has_seen_marks: Cell::new(false),
         }
     }
 
@@ -162,6 +165,7 @@ impl<'a> SteppedNetwork<'a> {
     /// Decides what happens to each pending message. Returns `true` if any is delivered, once it has been handled.
     pub(super) fn act(&self, mut action_for: impl FnMut(&Pending<'_>) -> LateAction) -> bool {
         let delivered = act_on_late(self.cluster.network(), |call, message| {
+            self.has_seen_marks.update(|seen| seen || !marks::find(message.bytes).is_empty());
             match (names::server(message.from), names::server(message.to)) {
                 (Some(from), Some(to)) if !self.delayed.borrow().contains(&call) => {
                     action_for(&Pending {
@@ -247,7 +251,7 @@ impl<'a> SteppedNetwork<'a> {
         self.delayed.get_mut().clear();
         self.deliver(|_| true);
         let result = free_running();
-        *self = SteppedNetwork::new(self.cluster);
+        self.held = SteppedNetwork::new(self.cluster).held;
         result
     }
 }
