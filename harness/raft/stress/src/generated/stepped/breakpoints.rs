@@ -40,11 +40,15 @@ struct Trace {
     visits: Vec<(u64, Option<Opening>)>,
     reached: Vec<Breakpoint>,
     has_paused: bool,
+    pauses_only_one: bool,
 }
 
 impl Trace {
     fn visit(&mut self, point: PausePoint) -> Option<Breakpoint> {
         let PausePoint { task, spawned_at, opening, .. } = point;
+        if self.has_paused && self.pauses_only_one {
+            return None;
+        }
         let visit = self.visits.iter().filter(|earlier| **earlier == (task, opening)).count();
         // A loop that polls wakes up many times to no effect.
         let limit = if opening.is_some_and(|opening| opening.is_wakeup) { 1 } else { VISITS };
@@ -99,6 +103,11 @@ impl Tracer {
             }
         });
         tracer
+    }
+
+    /// Lets later tasks pass the target, once one is paused there.
+    pub(super) fn pause_only_one_task(&self) {
+        self.trace.lock().pauses_only_one = true;
     }
 
     pub(in crate::generated) fn next_hop(&self) {

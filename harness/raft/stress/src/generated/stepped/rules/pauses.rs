@@ -10,9 +10,26 @@ use crate::generated::links::{HEARTBEAT, MOMENT};
 use crate::generated::stepped::breakpoints::Tracer;
 use crate::generated::stepped::director::{Content, Director, Others};
 
+/// How many pause points of a step are tried.
+const POINTS: usize = 6;
+
 /// A task of the leader is paused while it sends. Meanwhile the log moves on, or another server takes over.
 pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Pivot);
+    if !races_with_compaction(context) {
+        return pause_sender(director, context, &cast, early_point(director));
+    }
+    // This race has a narrow window. The leader stays, so it is cheap to try several points in turn.
+    let first = director.draw(0..2);
+    let rounds = (first..POINTS).step_by(2).map(|nth| pause_sender(director, context, &cast, nth));
+    rounds.flatten().last()
+}
+
+fn races_with_compaction(context: Context) -> bool {
+    context.has(Compacted) && !context.has(EarlierTerm)
+}
+
+fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usize) -> Option<()> {
     let network = &director.network;
     let [pivot, follower, successor] = cast.heads();
     let others = director.all_but(&[follower]);
@@ -21,7 +38,11 @@ pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId
         director.commit(pivot, &others)?;
         director.compact(&[pivot]);
     }
-    let tracer = pause_during(director, pivot, |tracer| {
+    let tracer = pause_during(director, pivot, nth, |tracer| {
+        if races_with_compaction(context) {
+            // The log moves on only if another follower is still served.
+            tracer.pause_only_one_task();
+        }
         network.lose(|_| true);
         if context.path == Snapshot || director.chance(0.5) {
             jump(director.cluster, pivot, HEARTBEAT, || tracer.has_paused());
@@ -42,8 +63,12 @@ pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId
             director.deliver(&[successor], &[pivot]);
             director.commit(successor, &director.all_but(&[pivot]));
         }
-    } else {
+    } else if context.path == Snapshot || !context.has(Compacted) {
         director.commit(pivot, &others);
+    } else {
+        // The snapshot will end after the next entry of the paused task's follower, which may be any.
+        director.start(pivot, 1);
+        director.commit(pivot, &director.all_but(&[]));
     }
     if context.has(Compacted) {
         director.compact(&[pivot]);
@@ -74,9 +99,13 @@ pub(super) fn receiver(director: &Director<'_>, context: Context, leader: Server
     let tracer = if context.has(Compacted) {
         director.network.release(first)?;
         let applied = director.applied(pivot);
-        pause_during(director, pivot, |_| director.compact_to(pivot, applied))
+        pause_during(director, pivot, early_point(director), |_| {
+            director.compact_to(pivot, applied)
+        })
     } else {
-        pause_during(director, pivot, |_| _ = director.network.release(first))
+        pause_during(director, pivot, early_point(director), |_| {
+            _ = director.network.release(first)
+        })
     };
     director.network.release(second)?;
     tracer.resume();
@@ -84,14 +113,18 @@ pub(super) fn receiver(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// Pauses a server's tasks at one of the first points that they reach after `trigger`.
+/// Most steps have only a few pause points, so the earliest are drawn most often.
+fn early_point(director: &Director<'_>) -> usize {
+    director.draw(0..POINTS).min(director.draw(0..POINTS))
+}
+
+/// Pauses a server's tasks at the `nth` point that they reach after `trigger`.
 fn pause_during(
     director: &Director<'_>,
     server: ServerId,
+    nth: usize,
     trigger: impl FnOnce(&Tracer),
 ) -> Tracer {
-    // Most steps have only a few such points, so the earliest are tried most often.
-    let nth = director.draw(0..6).min(director.draw(0..6));
     let tracer = Tracer::at_nth(director.cluster, server, nth);
     trigger(&tracer);
     director.cluster.sleep(MOMENT);
