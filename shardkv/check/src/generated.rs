@@ -1,11 +1,13 @@
 //! Runs generated from a seed: configuration changes are interrupted at arbitrary points, in
 //! combination with all the other faults.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use labrt::node::Node;
 use labrt::rand::Rng;
+use labrt::sim;
 use labtester::kv::Lives;
 use labworld::{Gaps, World};
 use rand::RngExt;
@@ -32,6 +34,9 @@ const OUTAGE: Duration = Duration::from_secs(3);
 
 /// The longest pause of a task between two locks: enough for a shard to move, and too short for a call to time out.
 const LONGEST_PAUSE: Duration = Duration::from_millis(40);
+
+/// The pauses of one node take at most a tenth of each such period, so that no number of locks makes it miss a deadline.
+const PAUSE_PERIOD: Duration = Duration::from_secs(5);
 
 // The probabilities of the hazards in each change. Each is absent from many changes, because one can hide another.
 
@@ -110,10 +115,18 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
 /// Pauses the tasks of controllers and servers between any two locks.
 fn pause_tasks(service: &Sharded) {
     let (mut rng, journal) = (service.world.dice("pauses"), Arc::clone(&service.journal));
+    let mut spent = BTreeMap::<_, Duration>::new();
     let length = move || {
+        let node = Node::current().name();
         // A writer's put is timed to race with a freeze, and a pause would make it miss.
-        let is_clerk = journal.lock().awaited.contains_key(&*Node::current().name());
-        (!is_clerk).then(|| rng.random_range(Duration::ZERO..LONGEST_PAUSE))
+        if journal.lock().awaited.contains_key(&*node) {
+            return None;
+        }
+        let length = rng.random_range(Duration::ZERO..LONGEST_PAUSE);
+        let period = sim::elapsed().as_secs() / PAUSE_PERIOD.as_secs();
+        let spent = spent.entry((node, period)).or_default();
+        *spent += length;
+        (*spent <= PAUSE_PERIOD / 10).then_some(length)
     };
     let tasks = "the tasks of controllers and servers";
     service.world.hold_up(tasks, Gaps::BetweenLocks("shardkv/src"), Box::new(length));
