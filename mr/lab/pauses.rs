@@ -122,6 +122,7 @@ impl Job {
             if !job.world.injects(StoryFault::HOLD_UP, &describe(opening)) {
                 return;
             }
+            job.faults.lock().has_paused = true;
             *job.active_at.lock() += pause.length;
             if pause.delivers_reports {
                 job.release(|call, _| is_overdue(&call.began));

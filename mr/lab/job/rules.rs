@@ -55,7 +55,9 @@ impl Job {
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
-        let is_hit = self.faults.lock().hit.contains(&worker);
+        let faults = self.faults.lock();
+        let is_hit = faults.hit.contains(&worker) || faults.has_paused;
+        drop(faults);
         // Once the output is complete, an error is as good a way to exit as any. But the job may still need a worker.
         let Some(error) = result.err().filter(|_| is_hit || self.difference().is_some()) else {
             let event = format!("{worker} exited");
