@@ -84,7 +84,7 @@ pub(crate) struct Faults {
     pub(crate) hit: BTreeSet<ServerId>,
     /// When each task with a fault began, in order.
     pub(crate) began: Vec<Duration>,
-    /// `true` once a thread has been paused. Any worker may have waited for it, and so have an outdated task.
+    /// `true` once a thread has been paused.
     pub(crate) has_paused: bool,
 }
 

@@ -26,6 +26,11 @@ impl Files {
         }
     }
 
+    /// Returns `true` if the last file of a worker has been written or removed in this job.
+    pub(crate) fn last_has_changed(&self, worker: ServerId) -> bool {
+        self.used.get(&worker).is_some_and(|path| self.changes.contains_key(path))
+    }
+
     /// Returns a sentence about the last file of a worker.
     pub(crate) fn last_of(&self, worker: ServerId) -> String {
         let Some(path) = self.used.get(&worker) else {
