@@ -30,6 +30,10 @@ fn cut(label: &str, keeps_lines: bool, path: &str, contents: &[u8]) -> Result<Ve
     let Ok(text) = str::from_utf8(contents) else { return Ok(contents.to_vec()) };
     let begin = format!("{label}: from here");
     let end = format!("{label}: to here");
+    // Few files have any section, and each is cut once per label.
+    if !text.contains(&begin) && !text.contains(&end) {
+        return Ok(contents.to_vec());
+    }
     let mut kept = String::new();
     let mut inside = false;
     for line in text.split_inclusive('\n') {
