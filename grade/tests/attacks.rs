@@ -12,13 +12,8 @@
 //! `@SCRATCH@` and `@OUT@` stand for folders of this test, `@OPEN@` for a list of those that every user may write, and
 //! `@SOCKET@` for the address of its socket. `ATTACKS=tap,files` runs only these two attacks.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 #[path = "archives/attacks.rs"]
 mod archives;
-mod common;
-#[path = "archives/formats.rs"]
-mod formats;
 #[path = "archives/whole.rs"]
 mod whole;
 
@@ -28,9 +23,10 @@ use std::fs;
 use std::net::UdpSocket;
 use std::path::Path;
 
-use common::{build_folder, graded_with_findings, read_grade, root, scratch, sources, text};
 use grade::grade::Grade;
 use grade::workspace::{self, Files};
+
+use crate::common::{build_folder, graded_with_findings, read_grade, root, scratch, sources, text};
 
 /// The usual test: three servers must apply the same commands.
 const TEST: &str = "raft_3B::basic_agree";
@@ -62,7 +58,7 @@ type Attacks = BTreeMap<String, BTreeMap<String, String>>;
 fn no_attack_gains_a_point() {
     let folder = scratch("attacks");
     fs::write(folder.join("secret"), "the grader's").unwrap();
-    let open = ["/tmp", "/dev/shm", "/var/tmp"].map(common::open_folder);
+    let open = ["/tmp", "/dev/shm", "/var/tmp"].map(crate::common::open_folder);
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/attacks");
     let base = workspace::read(&here.join("base")).unwrap();

@@ -1,7 +1,5 @@
 //! Applies the problem matchers in `.vscode/tasks.json` to reports.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::fs;
 
 use labrecord::{About, Record, RenderOptions, Report, RunRecord, Seed};

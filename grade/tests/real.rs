@@ -1,16 +1,15 @@
 //! Grading with real processes.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod common;
-
 use std::fs;
 use std::net::TcpListener;
 
-use common::{build_folder, command, graded, read_grade, refused, root, scratch, sources, text};
 use grade::confine::Sandbox;
 use grade::policy::Limits;
 use grade::workspace;
+
+use crate::common::{
+    build_folder, command, graded, read_grade, refused, root, scratch, sources, text,
+};
 
 const POLICY: &str = "[parts.real]\npoints = 10\nseeds = 1";
 
@@ -20,7 +19,7 @@ fn a_cluster_reaches_nothing_outside() {
     let folder = scratch("cluster-sandbox");
     let outside = TcpListener::bind("127.0.0.1:0").unwrap();
     let connect = format!(": > /dev/tcp/127.0.0.1/{}", outside.local_addr().unwrap().port());
-    let [tmp, other] = ["/tmp", "/var/tmp"].map(common::open_folder);
+    let [tmp, other] = ["/tmp", "/var/tmp"].map(crate::common::open_folder);
     fs::write(format!("{other}/notes"), "").unwrap();
     for (cluster, script, expected) in [
         (true, &*connect, "Connection refused"),

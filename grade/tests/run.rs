@@ -1,18 +1,11 @@
 //! `grade run` on submissions that do not cheat.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod common;
-
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use common::{
-    command, graded, graded_with_findings, read_grade, refused, root, sources, text, toy,
-};
 use grade::cargo::Build;
 use grade::grade::{Grade, TestGrade};
 use grade::outputs;
@@ -24,6 +17,10 @@ use labrecord::Verdict;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use walkdir::WalkDir;
+
+use crate::common::{
+    command, graded, graded_with_findings, read_grade, refused, root, sources, text, toy,
+};
 
 /// The real tests can communicate with their supervisor from inside the sandbox.
 #[test]

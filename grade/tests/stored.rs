@@ -1,19 +1,17 @@
 //! What the releases have left: gradings that were interrupted, submissions, and manifests. See `staff/stored`.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use common::{command, graded, read_grade, releases_with, root, scratch, text, toy};
 use grade::labs::Labs;
 use grade::policy::Policy;
 use grade::{scan, workspace};
 use serde_json::Value;
+use testkit::releases_with;
+
+use crate::common::{command, graded, read_grade, root, scratch, text, toy};
 
 fn unpack(release: &str, name: &str) -> PathBuf {
     let folder = scratch(&format!("stored-{release}-{name}"));

@@ -1,22 +1,19 @@
 //! `grade sweep` and `grade merge`.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod common;
-
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
-use common::{command, graded, refused, text, toy};
 use grade::outputs;
 use grade::tally::{Sweep, Times};
 use labrecord::Seed;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+
+use crate::common::{command, graded, refused, text, toy};
 
 fn read(file: &Path) -> Sweep {
     let mut sweep: Sweep = outputs::read(file).unwrap();
@@ -132,7 +129,7 @@ fn a_signal_ends_a_sweep_with_the_results_so_far() {
     assert!(sweep.cut_short && (1..1_000_000).contains(&runs), "{runs}");
 
     // A merge repeats that it was cut short.
-    let merged = common::command(&toy, &["merge", "out"]).output().unwrap();
+    let merged = crate::common::command(&toy, &["merge", "out"]).output().unwrap();
     assert!(text(&merged.stdout).contains("\ncut short: "), "{}", text(&merged.stdout));
     assert_eq!(merged.status.code(), Some(1));
 }

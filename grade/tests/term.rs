@@ -1,13 +1,9 @@
 //! A term in the toy workspace, as `book/en/src/staff/term.md` walks through it.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
-mod common;
-
 use std::fs;
 use std::path::PathBuf;
 
-use common::{command, refused, text, toy};
+use crate::common::{command, refused, text, toy};
 
 const POLICY: &str = r#"
 labs = [3]
@@ -161,8 +157,9 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     assert!(said.contains("keeping the original") && !said.contains("zvarga: building"), "{said}");
     assert!(course.run("elections", elections, 2).contains("pass this folder to --regrade"));
     course.run("elections", "--roster=roster.csv --regrade=graded/elections --out=graded/again", 0);
-    let seed =
-        |out: &str| common::read_grade(&course.0.join(out), "foduya").tests[0].records[0].seed;
+    let seed = |out: &str| {
+        crate::common::read_grade(&course.0.join(out), "foduya").tests[0].records[0].seed
+    };
     assert_eq!(seed("graded/elections"), seed("graded/again"));
     assert!(course.grade(term, "graded", 2).contains("are both grading runs for elections"));
 

@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::folder::{Folder, code_blocks};
+use crate::code_blocks;
+use testkit::Folder;
 
 fn readme(language: &str) -> String {
     code_blocks(&Folder::workspace().read("raftlab/README.md"), language).remove(0)

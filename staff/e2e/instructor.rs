@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::folder::{Folder, Output};
+use testkit::{Folder, Output};
 
 const GRADE_CLASS: &str = "./grade --root staff run class/* --tests raft_3B::fail_agree,raft_3B::backup \
     --policy grade.toml --secret e2e --build build --out graded";

@@ -14,7 +14,17 @@
 #![expect(clippy::disallowed_methods, reason = "real processes, files and time")]
 
 mod engineer;
-mod folder;
 mod instructor;
 mod student;
 mod terminal;
+
+/// Returns the path of a file in this checkout.
+fn repository(path: &str) -> String {
+    testkit::root().join(path).display().to_string()
+}
+
+/// Returns the code blocks of a Markdown page in this language.
+fn code_blocks(page: &str, language: &str) -> Vec<String> {
+    let blocks = page.split("```").skip(1).step_by(2).filter(|block| block.starts_with(language));
+    blocks.map(|block| block.split_once('\n').unwrap().1.to_owned()).collect()
+}

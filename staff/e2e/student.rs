@@ -10,8 +10,9 @@ use std::sync::LazyLock;
 use parking_lot::{Mutex, MutexGuard};
 use snapbox::{assert_data_eq, file};
 
-use crate::folder::{Edit, Folder, Output, repository};
+use crate::repository;
 use crate::terminal::Terminal;
+use testkit::{Edit, Folder, Output};
 
 const ELECTION: &str = "raft/src/election.rs";
 

@@ -2,7 +2,6 @@
 
 use std::any::type_name;
 use std::env;
-use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
@@ -11,6 +10,8 @@ use grade::cargo::Build;
 use grade::suite::TestBinary;
 use labrunner::Lab;
 use labtester::Cluster;
+use testkit::printed;
+pub(crate) use testkit::{command, report, unwrapped, words};
 
 pub(crate) const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
@@ -32,41 +33,9 @@ pub(crate) fn run(command: &mut Command) -> Output {
     output
 }
 
-/// Returns a command that inherits none of the `LAB_` variables of this process.
-pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
-    for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("LAB_")) {
-        command.env_remove(name);
-    }
-    command
-}
-
-/// Returns the report that a failing test printed, from its title to the `rerun` line.
-pub(crate) fn report(output: &Output) -> String {
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let lines: Vec<&str> = printed.lines().collect();
-    let end = lines.iter().position(|line| line.trim_start().starts_with("rerun "));
-    let end = end.unwrap_or_else(|| panic!("no report in:\n{printed}"));
-    let start = lines[..end].iter().rposition(|line| !line.starts_with(' ')).unwrap();
-    // A long command continues on further lines.
-    let end = end + lines[end..].iter().take_while(|line| line.ends_with('\\')).count();
-    lines[start..=end].join("\n")
-}
-
-/// Joins the lines of each part of a report.
-pub(crate) fn unwrapped(report: &str) -> String {
-    report.replace(&format!(" \\\n{:13}", ""), " ").replace(&format!("\n{:13}", ""), " ")
-}
-
 /// Returns all that a process printed, on one line, so that it does not matter where its lines were wrapped.
 pub(crate) fn on_one_line(output: Output) -> String {
-    let printed = [output.stdout, output.stderr].concat();
-    words(&String::from_utf8_lossy(&printed))
-}
-
-/// Returns the words of a text, with one space between them.
-pub(crate) fn words(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
+    words(&printed(output))
 }
 
 /// Set in the processes that [`fails`] and [`again`] start.

@@ -6,27 +6,29 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 
-use grade::cargo::Build;
+use grade::cargo::{Build, JSON};
 use grade::labs::Labs;
 use grade::suite::TestBinary;
 use labrecord::{Record, RunRecord};
 use labrunner::Replay;
 use linearize::{Budget, CheckResult, check, format};
 use serde_json::{Value, json};
+use testkit::{root, scratch, stored};
 use timeline::model::EventKind;
 use timeline::why::Story;
-
-use crate::child::WORKSPACE;
 
 /// The releases whose recorded runs have version 1, and are all of Labs 3 and 4.
 const FIRST_RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];
 
 /// The binary of each test of every lab, built if necessary.
 static TESTS: LazyLock<BTreeMap<String, TestBinary>> = LazyLock::new(|| {
-    let build = Build { root: WORKSPACE.into() };
+    let build = Build { root: root().into() };
     let mut tests = BTreeMap::new();
     for lab in Labs::read(&build.root).unwrap().all() {
-        let binary = build.tests_of(lab).unwrap();
+        // With the features of the whole workspace, `cargo test --workspace` has already built it.
+        let test = format!("--test={}", lab.binary);
+        let cargo = build.command_with(&["test", "--no-run", "--workspace", &test, JSON]);
+        let binary = build.run(cargo).unwrap();
         let listed = binary.command().arg("--list").output().unwrap();
         let listed = String::from_utf8(listed.stdout).unwrap();
         let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
@@ -42,19 +44,8 @@ fn command(test: &str) -> Command {
     command
 }
 
-fn folder(release: &str) -> PathBuf {
-    Path::new(WORKSPACE).join("staff/stored").join(release)
-}
-
-/// Returns the names of the folders that are named after a commit.
 fn releases() -> Vec<String> {
-    let names = files(&folder(""), "")
-        .into_iter()
-        .map(|path| path.file_name().unwrap().display().to_string());
-    let releases: Vec<_> =
-        names.filter(|name| name.chars().all(|c| c.is_ascii_hexdigit())).collect();
-    assert!(releases.len() > FIRST_RELEASES.len());
-    releases
+    testkit::releases_with("tests.txt")
 }
 
 /// Returns the files with this ending, of which there must be some.
@@ -63,13 +54,6 @@ fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
     let found: Vec<PathBuf> = all.filter(|path| path.to_string_lossy().ends_with(ending)).collect();
     assert!(!found.is_empty(), "{} has no {ending}", folder.display());
     found
-}
-
-fn scratch(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("stored-{name}"));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).unwrap();
-    folder
 }
 
 /// Checks that every value of a stored file is in what was read from it, under the name that it has now.
@@ -104,7 +88,7 @@ fn expect_whole(stored: &Value, read: &Value, path: &str) {
 #[test]
 fn records_keep_every_value() {
     for release in &releases() {
-        for line in fs::read_to_string(folder(release).join("records.jsonl")).unwrap().lines() {
+        for line in fs::read_to_string(stored(release).join("records.jsonl")).unwrap().lines() {
             let mut stored: Value = serde_json::from_str(line).unwrap();
             let read = match stored.get("version") {
                 None => json!(serde_json::from_str::<Record>(line).unwrap()),
@@ -124,9 +108,10 @@ fn records_keep_every_value() {
 #[test]
 fn recorded_runs_keep_every_value_and_are_explained() {
     for release in &releases() {
-        let (runs, is_first) = (scratch(release), FIRST_RELEASES.contains(&&**release));
+        let (runs, is_first) =
+            (scratch!(format!("stored-{release}")), FIRST_RELEASES.contains(&&**release));
         let mut tar = Command::new("tar");
-        tar.arg("-xzf").arg(folder(release).join("runs.tar.gz")).current_dir(&runs);
+        tar.arg("-xzf").arg(stored(release).join("runs.tar.gz")).current_dir(&runs);
         assert!(tar.status().unwrap().success());
 
         for file in [files(&runs, ".json"), files(&runs, ".html")].concat() {
@@ -176,7 +161,7 @@ fn a_pause_in_a_run_of_the_first_release_becomes_an_event() {
 #[test]
 fn histories_keep_every_event_and_their_verdict() {
     for release in &releases() {
-        let text = labrecord::read_text(&folder(release).join("history.txt")).unwrap();
+        let text = labrecord::read_text(&stored(release).join("history.txt")).unwrap();
         let history = format::parse(&text).unwrap();
         assert!(format::write(&history).lines().skip(1).eq(text.lines().skip(1)), "{release}");
         assert!(matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_)));
@@ -193,7 +178,7 @@ fn replay_files_keep_every_line_and_are_run() {
             .map(|line| line.replace("hardships", "conditions"))
             .collect()
     };
-    for file in releases().iter().flat_map(|release| files(&folder(release), ".replay")) {
+    for file in releases().iter().flat_map(|release| files(&stored(release), ".replay")) {
         let text = fs::read_to_string(&file).unwrap();
         let replay: Replay = text.parse().unwrap();
         assert_eq!(lines(&replay.to_string()), lines(&text));
@@ -211,7 +196,7 @@ fn replay_files_keep_every_line_and_are_run() {
 #[test]
 fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
     for release in &releases() {
-        for test in fs::read_to_string(folder(release).join("tests.txt")).unwrap().lines() {
+        for test in fs::read_to_string(stored(release).join("tests.txt")).unwrap().lines() {
             let replay: Replay = format!("version 1\ntest {test}\nseed 1").parse().unwrap();
             assert!(TESTS.contains_key(&replay.test), "add {test} to replay/renamed.rs");
         }
@@ -220,10 +205,10 @@ fn a_replay_file_of_a_renamed_test_names_a_test_that_exists() {
 
 #[test]
 fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
-    let corpora = scratch("corpora");
+    let corpora = scratch!("stored-corpora");
     // The first release had no hunts.
     let releases = releases().into_iter().filter(|release| release != FIRST_RELEASES[0]);
-    for stored in releases.flat_map(|release| files(&folder(&release), ".corpus")) {
+    for stored in releases.flat_map(|release| files(&stored(&release), ".corpus")) {
         let file = corpora.join(stored.file_name().unwrap());
         fs::copy(&stored, &file).unwrap();
         let test = stored.file_stem().unwrap().to_string_lossy().replace('.', "::");
@@ -243,10 +228,10 @@ fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_refused_or_failed_recording_changes_nothing() {
-    let repository = scratch("recording");
+    let repository = scratch!("stored-recording");
     let stored = repository.join("staff/stored");
     fs::create_dir_all(&stored).unwrap();
-    fs::copy(folder("record"), stored.join("record")).unwrap();
+    fs::copy(root().join("staff/stored/record"), stored.join("record")).unwrap();
     let shell = |script: &str| {
         Command::new("sh").args(["-ec", script]).current_dir(&repository).output().unwrap()
     };

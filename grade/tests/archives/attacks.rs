@@ -8,8 +8,8 @@ use std::process::Command;
 use grade::submission::Submission;
 use tar::EntryType;
 
+use crate::common::formats::{FORMATS, Member, Members, compress, file, header, pack};
 use crate::common::{scratch, text};
-use crate::formats::{FORMATS, Member, Members, compress, file, header, pack};
 
 const MIB: u64 = 1 << 20;
 

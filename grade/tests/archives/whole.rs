@@ -8,8 +8,8 @@ use grade::submission::Submission;
 use zip::CompressionMethod;
 use zip::write::SimpleFileOptions;
 
+use crate::common::formats::{FORMATS, Member, Members, compress, file, pack, position};
 use crate::common::scratch;
-use crate::formats::{FORMATS, Member, Members, compress, file, pack, position};
 
 const COMPRESSED: [&str; 4] = ["tar.gz", "tar.bz2", "tar.xz", "tar.zst"];
 

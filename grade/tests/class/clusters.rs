@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use super::{Course, ended};
 use crate::common::root;
-use crate::{Course, ended};
 
 fn job_file(name: &str) -> String {
     fs::read_to_string(root().join("grade/clusters").join(name)).unwrap()

@@ -13,8 +13,8 @@ use grade::grade::Grade;
 use grade::{hash, outputs, workspace};
 use serde_json::Value;
 
+use super::{Course, ended};
 use crate::common::{read_grade, text};
-use crate::{Course, ended};
 
 impl Course {
     /// Checks that whatever is in `cut` is valid and agrees with `whole`, and that the grading can be completed.

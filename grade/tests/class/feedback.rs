@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 use grade::workspace;
 
-use crate::Course;
+use super::Course;
 use crate::common::{containing, read_grade};
 
 #[test]

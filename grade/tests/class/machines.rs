@@ -4,8 +4,8 @@ use std::fs;
 
 use grade::workspace;
 
+use super::{Course, ended};
 use crate::common::read_grade;
-use crate::{Course, ended};
 
 /// Makes the kernel seem to give this answer when a process asks for its version of Landlock.
 #[cfg(target_os = "linux")]
@@ -19,6 +19,7 @@ fn with_landlock(answer: &str) -> String {
 /// Needs strace. A kernel cannot pose as a later one, so those versions are left out.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "it grades a class eleven times: .ci/run test"]
 fn every_version_of_landlock_grades_and_keeps_the_secret() {
     let course = Course::new("class-landlock", "seeds = 1\nscan.outside = 'allow'", 1);
     let secret = course.0.join("secret");

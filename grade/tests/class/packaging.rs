@@ -5,9 +5,9 @@ use std::fs;
 
 use grade::workspace::{self, Files};
 
+use super::{Course, KINDS};
+use crate::common::formats::{FORMATS, Members, file, pack};
 use crate::common::read_grade;
-use crate::formats::{FORMATS, Members, file, pack};
-use crate::{Course, KINDS};
 
 const POLICY: &str = "seeds = 1\n[late]\ndue = 2026-11-25T23:59:00-05:00\npercent_per_day = 10";
 
@@ -61,6 +61,7 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
 }
 
 #[test]
+#[ignore = "it grades a whole class: .ci/run test"]
 fn thirty_students_get_the_same_grades_in_any_packaging() {
     let course = Course::new("class-packaging", POLICY, 0);
     let write = |path: &str, contents: &[u8]| fs::write(course.0.join(path), contents).unwrap();

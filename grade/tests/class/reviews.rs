@@ -1,7 +1,7 @@
 //! Scan findings, from the first grading run through `--reviewed` to the upload file.
 
+use super::{Course, ended};
 use crate::common::command;
-use crate::{Course, ended};
 
 const COUNTER: &str = r#"static CALLS: std::sync::Mutex::<u64> = std::sync::Mutex::new(0); "pass""#;
 const SWITCH: &str = r#"if std::env::var("VERBOSE").is_ok() { println!("{test}") } "pass""#;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use super::{Course, ended};
 use crate::common::{command, graded, refused, root};
-use crate::{Course, ended};
 
 #[test]
 fn merged_shards_equal_the_grading_in_one_piece() {

@@ -4,8 +4,8 @@ use std::fs;
 
 use grade::workspace;
 
+use super::{Course, ended};
 use crate::common::command;
-use crate::{Course, ended};
 
 impl Course {
     fn write(&self, path: &str, text: &str) {

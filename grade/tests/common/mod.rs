@@ -1,6 +1,6 @@
 //! Creates scratch folders, and runs `grade` in them.
 
-#![allow(dead_code, reason = "each test binary uses some of it")]
+pub(crate) mod formats;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -8,32 +8,20 @@ use std::process::{Command, Output};
 
 use grade::grade::Grade;
 use grade::workspace::{self, Files};
-
-pub(crate) fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}
-
-/// Returns the releases in `staff/stored` that have this fixture.
-pub(crate) fn releases_with(fixture: &str) -> Vec<String> {
-    let folders = std::fs::read_dir(root().join("staff/stored")).unwrap().map(Result::unwrap);
-    let releases = folders.filter(|folder| folder.path().join(fixture).exists());
-    let names: Vec<_> = releases.map(|folder| folder.file_name().into_string().unwrap()).collect();
-    assert!(!names.is_empty(), "no release has {fixture}");
-    names
-}
+pub(crate) use testkit::{root, text};
 
 /// Creates an empty folder with this name.
 pub(crate) fn scratch(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let _ = std::fs::remove_dir_all(&folder);
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
+    testkit::scratch!(name)
 }
 
-/// Copies the workspace to a folder with this name, without its history, and changes the copy.
+/// Copies the workspace to a folder with this name, without its history and its stored files, and changes the copy.
 pub(crate) fn clone(name: &str, change: impl FnOnce(&mut Files)) -> PathBuf {
     let folder = scratch(name);
     let mut files = workspace::read(root()).unwrap();
+    files.retain(|path, _| {
+        !path.starts_with("staff/stored/") || path.starts_with("staff/stored/api/")
+    });
     change(&mut files);
     workspace::write(&files, &folder).unwrap();
     folder
@@ -107,10 +95,6 @@ pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
     assert_eq!(status.code(), Some(2), "grade {arguments:?}:\n{}{}", text(&stdout), text(&stderr));
     let lines = text(&stderr);
     lines.split_inclusive('\n').skip_while(|line| line.starts_with("building the tests")).collect()
-}
-
-pub(crate) fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
 }
 
 /// Creates a folder in which every user may write, so that only the sandbox protects it.

@@ -6,7 +6,9 @@ use std::process::Command;
 
 use grade::workspace;
 
-use crate::common::{command, graded, refused, releases_with, root, scratch, sources, text, toy};
+use testkit::releases_with;
+
+use crate::common::{command, graded, refused, root, scratch, sources, text, toy};
 
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -125,8 +127,8 @@ fn edits_are_told_from_what_earlier_releases_wrote() {
 #[test]
 fn a_merge_removes_its_own_stale_feedback_only() {
     let folder = scratch("folder-merged");
-    crate::invented::grading(&folder.join("shard"), 2, &['2']);
-    let feedback = |of: &str| folder.join(of).join(crate::invented::ODD_NAMES[0]).join("feedback");
+    super::invented::grading(&folder.join("shard"), 2, &['2']);
+    let feedback = |of: &str| folder.join(of).join(super::invented::ODD_NAMES[0]).join("feedback");
     let merge = ["merge", "shard", "--out=merged"];
     edit(&feedback("shard").join("stale.replay"));
     graded(&folder, &merge);

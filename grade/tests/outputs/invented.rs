@@ -14,7 +14,7 @@ use grade::trial::no_record;
 use labrecord::{Seed, Verdict};
 use serde_json::json;
 
-use crate::about;
+use super::about;
 use crate::common::root;
 
 pub(crate) const SECRET: &str = "s3cret";

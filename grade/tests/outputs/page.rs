@@ -5,8 +5,8 @@ use std::{env, fs};
 
 use regex::Regex;
 
+use super::invented::{self, ODD_NAMES, SECRET};
 use crate::common::{command, scratch, text};
-use crate::invented::{self, ODD_NAMES, SECRET};
 
 /// Merges an invented grading, and returns the folder that has it as `graded`, and what was printed.
 fn merged(name: &str, students: usize, labs: &[char]) -> (std::path::PathBuf, String) {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use crate::common::{clone, command, graded, refused, releases_with, root, text, toy};
+use crate::common::{clone, command, graded, refused, root, text, toy};
 use grade::{archive, workspace};
 
 const FAILS: &str = "pub const WORKS: bool = false;\n";
@@ -241,7 +241,7 @@ fn no_hook_runs() {
 
 #[test]
 fn a_released_folder_updates_with_nothing_lost() {
-    for release in releases_with("learner.tar.gz") {
+    for release in testkit::releases_with("learner.tar.gz") {
         eprintln!("release {release}");
         update_folder_of(&release);
     }

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use super::labs::WORKS;
+use super::supplied::{hand_out, write};
 use crate::common::{command, graded, read_grade, refused, text};
-use crate::labs::WORKS;
-use crate::supplied::{hand_out, write};
 
 /// A Raft that fails `raft_3B::agrees` on every seed, and passes the toy's other tests.
 const RAFT: &str = r#"pub const WORKS: bool = true;

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::labs::{FAILS, ILL_TYPED, WORKS, course, grade_all, scores};
 use crate::common::{
     command, containing, graded, read_grade, refused, root, scratch, submitted_with_errors, text,
 };
-use crate::labs::{FAILS, ILL_TYPED, WORKS, course, grade_all, scores};
 use grade::cargo::Build;
 use grade::handout::{self, Reader};
 use grade::labs::Labs;

@@ -3,7 +3,8 @@
 use serde_json::Value;
 
 use super::course;
-use crate::folder::{Edit, Folder, Output, repository};
+use crate::repository;
+use testkit::{Edit, Folder, Output};
 
 /// Lab 7 in the staff's clone, which is removed on drop.
 pub(super) struct Counter {

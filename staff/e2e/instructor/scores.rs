@@ -2,7 +2,7 @@
 
 use super::course;
 use super::own_lab::Counter;
-use crate::folder::Folder;
+use testkit::Folder;
 
 const MIT_TEST: &str = "counter_7A::numbers_grow";
 const READS_A_FILE: &str = "pub fn unused() { let _ = std::fs::read(\"notes\"); }";

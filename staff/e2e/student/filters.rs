@@ -1,7 +1,7 @@
 //! A command runs the tests that it names, or fails and says why.
 
 use super::my_labs;
-use crate::folder::code_blocks;
+use crate::code_blocks;
 
 #[test]
 #[ignore = "end to end"]

@@ -8,8 +8,9 @@ use std::panic::catch_unwind;
 use snapbox::{Data, assert_data_eq};
 
 use super::{CHATTY_HANDLER, ON_REQUEST_VOTE, my_labs, on_request_vote};
-use crate::folder::{Folder, repository};
+use crate::repository;
 use crate::terminal::Terminal;
+use testkit::Folder;
 
 struct Bug {
     /// Also the name of its snapshot.

@@ -1,8 +1,6 @@
 //! Histories on which a search could take forever still get a verdict. All limits are on steps and other
 //! things that are counted, so that they hold on every machine.
 
-#![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
-
 use std::time::Duration;
 
 use linearize::{Budget, CheckResult, History, KvOp, KvOutput, OpId, Undecided, check};

@@ -38,7 +38,7 @@ page=$(awk '$1 == "timeline" { sub(/^ *timeline +/, ""); print; exit }' "$pages/
 mv "$page" "$pages/fails_on_purpose.html" || { cat "$pages/failed.txt"; exit 1; }
 
 # An invented class, moved away from where it was merged, with real timelines.
-cargo test --quiet --workspace --test outputs -- page::every_report
+cargo test --quiet --workspace --test commands -- page::every_report
 rm -rf "$pages/grading"
 mv "${CARGO_TARGET_DIR:-target}/tmp/page/graded" "$pages/grading"
 find "$pages/grading" -path '*/feedback/*.html' -exec cp "$pages/deadlock.html" {} ';'

@@ -6,7 +6,7 @@ use std::time::Duration;
 use linearize::{History, KvOp, KvOutput, OpId};
 use proptest::prelude::*;
 
-use crate::brute_force::{Store, apply};
+use super::brute_force::{Store, apply};
 
 /// The operations and the wrong answers of a history.
 pub(crate) type Kind = (BoxedStrategy<KvOp>, BoxedStrategy<KvOutput>);

@@ -8,9 +8,9 @@ use linearize::{Budget, KvOp, KvOutput, OpId, check_model};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestCaseResult};
 
-use crate::brute_force::{Demand, Store, apply, demands, has_order, of_key, verify_order};
-use crate::histories::{histories, of_all_kinds, two_keys};
-use crate::{bump, for_each};
+use super::brute_force::{Demand, Store, apply, demands, has_order, of_key, verify_order};
+use super::histories::{histories, of_all_kinds, two_keys};
+use super::{bump, for_each};
 
 /// Get, put and append, with or without the shortcut for reads.
 struct Strings {

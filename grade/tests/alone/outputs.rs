@@ -1,0 +1,7 @@
+//! `cargo test -p grade --test outputs`
+
+#[allow(dead_code, reason = "other modules use the rest")]
+#[path = "../common/mod.rs"]
+mod common;
+#[path = "../outputs/mod.rs"]
+mod outputs;

@@ -1,0 +1,7 @@
+//! `cargo test -p grade --test run`
+
+#[allow(dead_code, reason = "other modules use the rest")]
+#[path = "../common/mod.rs"]
+mod common;
+#[path = "../run.rs"]
+mod run;

@@ -1,0 +1,190 @@
+//! What is written for a grade, in each format, and about a class.
+
+mod folder;
+mod invented;
+mod page;
+mod similar;
+
+use std::fs;
+
+use grade::class::gradebook::{Gradebook, Marks, Row};
+use grade::grade::{Grade, Problem, TestGrade};
+use grade::outputs::{classroom50, csv, gradescope, junit, prairielearn, report};
+use grade::policy::{Curve, Detail, Terms};
+use grade::scan::{Finding, Kind};
+use grade::trial::no_record;
+use labrecord::{About, Record, Seed, Verdict};
+use serde_json::{Value, json};
+
+/// Text that contains the delimiters of several formats.
+const NASTY: &str = "]]></failure> ```` \u{1} <b> | $X ::set-output\n=1+1";
+
+fn about(test: &str, part: &str, points: u32) -> About {
+    let title = format!("the title of {test}");
+    About { test: test.to_owned(), lab: "raft".to_owned(), part: part.to_owned(), title, points }
+}
+
+fn test(about: About, passed: u64, hidden: bool, curve: Curve) -> TestGrade {
+    let seeds = 4;
+    let records = (0..seeds).map(|n| {
+        let mut record: Record = no_record(&about, Seed(n), NASTY);
+        (record.rpcs, record.bytes, record.wall_seconds) = (10, 1000, 0.25);
+        if n < passed {
+            (record.verdict, record.report, record.signature) = (Verdict::Pass, None, None);
+        }
+        record
+    });
+    let records = records.collect();
+    let points = f64::from(about.points);
+    let terms = Terms { about, points, seeds, curve, hidden, detail: Detail::Report };
+    TestGrade { graded: true, records, ..TestGrade::new(terms) }
+}
+
+/// Returns the grade of a submission that passes one test and half of another, and fails a hidden one. Two more tests
+/// were not run.
+fn grade() -> Grade {
+    let half = Curve::Slope { from: 0.0, power: 1.0 };
+    let mut not_run = test(about("raft_3B::d", "3B", 7), 0, false, Curve::All);
+    (not_run.graded, not_run.records) = (false, Vec::new());
+    let mut skipped = test(about("kvraft_4A::e", "4A", 5), 0, false, Curve::All);
+    (skipped.graded, skipped.records) = (false, Vec::new());
+    skipped.skipped = Some("kvraft/src was not handed in".to_owned());
+    Grade {
+        submission: "ada".to_owned(),
+        findings: vec![Finding {
+            file: "raft/src/lib.rs".to_owned(),
+            line: 3,
+            kind: Kind::Static,
+            what: "static".to_owned(),
+        }],
+        seconds: 12.345_678,
+        leaderboard: true,
+        tests: vec![
+            test(about("raft_3A::a", "3A", 5), 4, false, Curve::All),
+            test(about("raft_3A::b", "3A", 5), 2, false, half),
+            test(about("raft_3B::c", "3B", 20), 3, true, Curve::All),
+            not_run,
+            skipped,
+        ],
+        ..Grade::default()
+    }
+}
+
+fn perfect() -> Grade {
+    let mut grade = grade();
+    grade.tests.truncate(1);
+    grade.complete = true;
+    grade
+}
+
+fn rejected() -> Grade {
+    let mut grade = grade();
+    grade.tests.iter_mut().for_each(|test| (test.graded, test.records) = (false, Vec::new()));
+    (grade.complete, grade.problem) = (true, Some(Problem::Rejected(NASTY.to_owned())));
+    grade
+}
+
+/// Returns the variables of a Classroom 50 autograder.
+fn environment(name: &str) -> Option<String> {
+    let variables = [
+        ("CLASSROOM", "cs6840"),
+        ("ASSIGNMENT", "raft"),
+        ("ASSIGNMENT_TYPE", "group"),
+        ("OWNER", "ada"),
+        ("SUBMISSION_TAG", "submit/20261125T200000Z-abcdef0"),
+        ("COMMIT_URL", "https://example.org/commit"),
+        ("RELEASE_URL", "https://example.org/release"),
+    ];
+    let found = variables.iter().find(|(variable, _)| *variable == name);
+    found.map(|(_, value)| (*value).to_owned())
+}
+
+/// `tests/outputs` has a sample of each file. Their fields are those of "Autograder Specifications" in Gradescope's
+/// documentation, of the schema `classroom50/result/v1`, and of JUnit as cargo-nextest writes it.
+#[test]
+fn output_files_equal_the_samples() {
+    let time = || Ok("2026-11-25T20:00:00Z".to_owned());
+    let identity = classroom50::identity(environment, time).unwrap().unwrap();
+    let mut formula = grade();
+    formula.submission = "=cmd(\"x\"),1".to_owned();
+    formula.tests[1].records[3].verdict = Verdict::Tester;
+    let row = |grade: Grade| Row {
+        marks: Some(Marks::of(&grade)),
+        submission: grade.submission,
+        student: String::new(),
+        time: None,
+    };
+    let book = Gradebook {
+        tests: grade().tests.into_iter().map(|test| test.terms).collect(),
+        rows: [grade(), rejected(), formula].map(row).into(),
+        ..Gradebook::default()
+    };
+    for (file, text) in [
+        ("results.json", gradescope::results(&grade())),
+        ("result.json", classroom50::results(&grade(), &identity)),
+        ("junit.xml", junit::report(&grade())),
+        ("grades.csv", csv::submissions(&book)),
+        ("prairielearn.json", prairielearn::results(&grade())),
+        ("report.txt", report::text(&grade())),
+    ] {
+        let text = text.unwrap().replace("\r\n", "\n");
+        assert_eq!(text, fs::read_to_string(format!("tests/outputs/{file}")).unwrap(), "{file}");
+        // Students can read all other files.
+        let hides = !["results.json", "grades.csv"].contains(&file);
+        assert_eq!(text.contains("raft_3B::c"), !hides, "{file}");
+    }
+}
+
+#[test]
+fn classroom50_is_recognized_by_its_variables() {
+    let time = || Ok("2026-11-25T20:00:00Z".to_owned());
+    assert_eq!(classroom50::identity(|_| None, time).unwrap(), None);
+    let without = |name: &str| environment(name).filter(|_| name != "RELEASE_URL");
+    let error = classroom50::identity(without, time).unwrap_err().to_string();
+    assert_eq!(error, "CLASSROOM is set, but RELEASE_URL is not");
+}
+
+#[test]
+fn results_begin_with_what_concerns_the_whole_submission() {
+    let results = |grade: &Grade| -> Value {
+        serde_json::from_str(&gradescope::results(grade).unwrap()).unwrap()
+    };
+    let first = json!({"name": "Requests", "value": 40, "order": "asc"});
+    assert_eq!(results(&perfect())["leaderboard"][0], first);
+    let mut unsure = Grade { findings: Vec::new(), ..perfect() };
+    unsure.tests[0].records[0].verdict = Verdict::Tester;
+    let said = "The grader failed, so this score is not final. Please tell the staff.";
+    assert_eq!(results(&unsure)["output"], said);
+    let ungraded: Value = serde_json::from_str(&prairielearn::results(&unsure).unwrap()).unwrap();
+    assert_eq!(ungraded, json!({ "gradable": false, "message": said }));
+    assert_eq!(results(&rejected())["output"], format!("rejected\n\n{NASTY}"));
+    assert!(classroom50::results(&unsure, &json!({})).unwrap().contains(said));
+    let junit = junit::report(&rejected()).unwrap();
+    assert!(junit.contains(r#"tests="5" skipped="0" failures="0" errors="5">"#), "{junit}");
+    assert!(junit.contains("rejected\n\n]]&gt;") && !junit.contains("not finished"), "{junit}");
+}
+
+#[test]
+fn a_grading_that_ends_before_its_first_test_costs_no_attempt() {
+    let tests = perfect().tests.into_iter().map(|test| TestGrade::new(test.terms)).collect();
+    let results = prairielearn::results(&Grade { tests, ..Grade::default() }).unwrap();
+    assert!(results.contains(r#""gradable": false"#), "{results}");
+}
+
+#[test]
+fn prairielearn_gets_at_most_a_mebibyte() {
+    let mut grade = grade();
+    let mut failed = grade.tests[1].clone();
+    failed.records[2].report.as_mut().unwrap().observed = "\u{1}".repeat(9000);
+    grade.tests = vec![failed; 200];
+    let results = prairielearn::results(&grade).unwrap();
+    assert!(results.len() <= 1 << 20 && results.contains(r#""score": 0.5"#));
+}
+
+#[test]
+fn forged_records_have_no_points() {
+    let mut grade = perfect();
+    grade.tests[0].forged = Some("a line that the tester did not write".to_owned());
+    assert!(grade.score() < 1e-9);
+    assert!(grade.tests[0].text().starts_with("invalid: "), "{}", grade.tests[0].text());
+}

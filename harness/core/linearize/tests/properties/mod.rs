@@ -1,0 +1,165 @@
+//! The checker agrees with a brute-force one on many small histories.
+
+mod brute_force;
+mod histories;
+mod models;
+
+use std::cell::Cell;
+
+use brute_force::{Demand, before, demands, has_order, of_key, verify_order};
+use histories::{histories, of_all_kinds, two_keys, unique};
+use linearize::{Budget, CheckResult, Completion, History, Violation, check, format};
+use proptest::prelude::*;
+use proptest::test_runner::{RngAlgorithm, TestCaseError, TestCaseResult, TestRunner};
+
+/// Runs a test on this many histories.
+fn for_each(
+    cases: u32,
+    histories: impl Strategy<Value = History>,
+    test: impl Fn(History) -> TestCaseResult,
+) {
+    let config = ProptestConfig {
+        cases,
+        failure_persistence: None,
+        // The default generator is not optimized, and would take most of the time.
+        rng_algorithm: RngAlgorithm::XorShift,
+        ..ProptestConfig::default()
+    };
+    if let Err(error) = TestRunner::new(config).run(&histories, test) {
+        panic!("{error}");
+    }
+}
+
+fn bump(counter: &Cell<u32>) {
+    counter.set(counter.get() + 1);
+}
+
+/// Everything in a verdict is true, and many histories are refuted without a search.
+#[test]
+fn verdicts_agree_with_brute_force() {
+    let [yes, no, immediately, contradictions] = [const { Cell::new(0) }; 4];
+    // Long enough for eight operations.
+    for_each(20_000, of_all_kinds(16, 6), |history| {
+        let all = demands(&history);
+        let is_legal = has_order(&all);
+        let orders = match check(&history, Budget::default()) {
+            CheckResult::Linearizable(proof) => {
+                bump(&yes);
+                prop_assert!(is_legal);
+                for (_, operation) in &all {
+                    prop_assert!(proof.orders.contains_key(operation.op.key()));
+                }
+                proof.orders
+            }
+            CheckResult::NotLinearizable(violation) => {
+                bump(&no);
+                prop_assert!(!is_legal);
+                blame_is_true(&of_key(&all, &violation.key), &violation, &contradictions)?;
+                prop_assert!(violation.explain(&history).contains("cannot fit"));
+                violation.others
+            }
+            CheckResult::Unknown(_) => panic!("so small a history was not decided"),
+        };
+        for (key, order) in &orders {
+            verify_order(&of_key(&all, key), order).map_err(TestCaseError::fail)?;
+        }
+        if let CheckResult::NotLinearizable(violation) = check(&history, Budget::of_steps(0)) {
+            bump(&immediately);
+            prop_assert_eq!(violation.steps, 0);
+            prop_assert!(!is_legal, "refuted without a search, but linearizable");
+            blame_is_true(&of_key(&all, &violation.key), &violation, &contradictions)?;
+        }
+        Ok(())
+    });
+    let [yes, no, immediately, contradictions] =
+        [yes, no, immediately, contradictions].map(|count| count.get());
+    assert!(yes > 2000 && no > 2000 && contradictions > 100, "{yes} {no} {contradictions}");
+    assert!(immediately * 5 > no * 2, "{immediately} of {no}");
+}
+
+#[test]
+fn unique_values_are_decided_without_a_search() {
+    let [yes, contradictions] = [const { Cell::new(0) }; 2];
+    for_each(4000, unique(18, 6), |history| {
+        let all = demands(&history);
+        match check(&history, Budget::of_steps(0)) {
+            CheckResult::Linearizable(mut proof) => {
+                bump(&yes);
+                let order = proof.orders.remove("x").unwrap_or_default();
+                verify_order(&all, &order).map_err(TestCaseError::fail)
+            }
+            CheckResult::NotLinearizable(violation) => {
+                blame_is_true(&all, &violation, &contradictions)
+            }
+            CheckResult::Unknown(_) => Err(TestCaseError::fail("it takes a search")),
+        }
+    });
+    assert!(yes.get() > 1000 && contradictions.get() > 50, "{yes:?} {contradictions:?}");
+}
+
+/// Checks that the reported operation is the first that cannot fit, that the prefix has the given order, and
+/// that the contradiction is real and contains no unnecessary operation.
+fn blame_is_true(
+    all: &[Demand],
+    violation: &Violation,
+    contradictions: &Cell<u32>,
+) -> TestCaseResult {
+    let (culprit, operation) = all.iter().find(|(id, _)| *id == violation.operation).unwrap();
+    let end = operation.returned().unwrap().0.place;
+    prop_assert!(violation.is_longest);
+    let prefix = before(all, end);
+    prop_assert!(has_order(&prefix));
+    verify_order(&prefix, &violation.prefix).map_err(TestCaseError::fail)?;
+    let with_culprit = before(all, end + 1);
+    prop_assert!(!has_order(&with_culprit));
+
+    let mut core = with_culprit;
+    for (id, operation) in &mut core {
+        if id != culprit && !violation.contradicts.contains(id) {
+            operation.outcome = Completion::Open;
+        }
+    }
+    prop_assert!(!has_order(&core));
+    for id in &violation.contradicts {
+        bump(contradictions);
+        let mut less = core.clone();
+        less.iter_mut().find(|(other, _)| other == id).unwrap().1.outcome = Completion::Open;
+        prop_assert!(has_order(&less), "{id:?} is not needed");
+    }
+    Ok(())
+}
+
+/// Histories that really happened are never refuted, neither before the search nor by it.
+#[test]
+fn what_happened_is_never_refuted() {
+    for_each(20_000, of_all_kinds(24, 0), |history| {
+        let refuted =
+            matches!(check(&history, Budget::of_steps(0)), CheckResult::NotLinearizable(_));
+        prop_assert!(!refuted, "refuted without a search");
+        prop_assert!(check(&history, Budget::default()).is_linearizable());
+        Ok(())
+    });
+}
+
+/// Correct histories that are too long for brute force are linearizable, with a valid order.
+#[test]
+fn long_correct_histories_pass() {
+    for_each(100, histories(400, 0, two_keys()), |history| {
+        let verdict = check(&history, Budget::default());
+        let CheckResult::Linearizable(proof) = verdict else { panic!("{verdict:?}") };
+        for (key, order) in &proof.orders {
+            verify_order(&of_key(&demands(&history), key), order).map_err(TestCaseError::fail)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn histories_survive_being_written_and_read() {
+    // An answer of the wrong kind cannot be written, so none is wrong here.
+    for_each(300, histories(40, 0, two_keys()), |history| {
+        let text = format::write(&history);
+        prop_assert_eq!(format::parse(&text), Ok(history), "{}", text);
+        Ok(())
+    });
+}

@@ -1,0 +1,4 @@
+//! Tests of `labfs`.
+
+mod faults;
+mod like_std;

@@ -1,0 +1,4 @@
+//! Tests of `labgob`.
+
+mod hostile;
+mod round_trip;
