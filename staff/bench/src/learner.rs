@@ -40,7 +40,8 @@ pub(crate) const PARTS: [(&str, &str); 6] = [
     ("4B", "kvraft"),
 ];
 
-/// An edit adds a statement to this function, which every Raft and every service has.
+/// An edit adds a line to this function, which every Raft and every service has. As after most edits, the line numbers of
+/// all later code change.
 const EDITED: &str = "pub fn kill(&self) {";
 
 /// A default hand-out in a temporary folder.
@@ -77,7 +78,7 @@ impl Folder {
             let path = entry?.path();
             let text = fs::read_to_string(&path)?;
             if text.contains(EDITED) {
-                let edited = format!("{EDITED} std::hint::black_box({});", self.edits);
+                let edited = format!("{EDITED}\nstd::hint::black_box({});", self.edits);
                 fs::write(&path, text.replace(EDITED, &edited))?;
                 has_changed = true;
             }

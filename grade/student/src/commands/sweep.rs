@@ -19,7 +19,7 @@ use self::files::{check_free, open_log, write_line};
 use crate::hash;
 use crate::print::{phase, print};
 use crate::scoring;
-use crate::testing::cargo::{Build, OPTIMIZED};
+use crate::testing::cargo::{Build, OPTIMIZED, whole_crates};
 use crate::testing::parallel;
 use crate::testing::process::{Limits, stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
@@ -190,7 +190,7 @@ fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, Pin
     let mut suite = Vec::new();
     let mut binaries = BTreeMap::new();
     for lab in labs.binaries() {
-        let binary = build.tests_of(lab)?.pin()?;
+        let binary = build.tests_for_many_runs(lab, labs)?.pin()?;
         for about in binary.describe(&binary.graded_and_stress()?, lab, labs)? {
             binaries.insert(about.test.clone(), binary.clone());
             suite.push(about);
@@ -227,7 +227,7 @@ fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
         }
         let mut cargo = build.command_for(host);
         if seconds >= 60 {
-            cargo.args(OPTIMIZED);
+            cargo.args(OPTIMIZED).args(whole_crates(&labs));
         }
         let mut command = build.run_with_progress(cargo)?.command();
         command.args(&tests).args(["--exact", "--nocapture"]);

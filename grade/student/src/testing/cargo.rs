@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use indicatif::ProgressBar;
 pub use labworkspace::cargo::{program, run, target};
 use labworkspace::files::text::counted;
-use labworkspace::labs::{Lab, Labs};
+use labworkspace::labs::{Lab, Labs, crates_of};
 use serde_json::Value;
 
 use super::suite::TestBinary;
@@ -67,6 +67,13 @@ impl Build {
     /// Builds the graded tests of a lab.
     pub fn tests_of(&self, lab: &Lab) -> Result<TestBinary> {
         self.run_for(lab, self.command_for(lab))
+    }
+
+    /// Like [`tests_of`](Self::tests_of), with [`whole_crates`].
+    pub(crate) fn tests_for_many_runs(&self, lab: &Lab, labs: &Labs) -> Result<TestBinary> {
+        let mut cargo = self.command_for(lab);
+        cargo.args(whole_crates(labs));
+        self.run_for(lab, cargo)
     }
 
     /// Like [`tests`](Self::tests), but [`OPTIMIZED`].
@@ -179,6 +186,13 @@ impl Build {
 pub fn arguments(lab: &Lab) -> Vec<String> {
     let manifest = format!("--manifest-path={}/Cargo.toml", lab.tests);
     vec!["test".to_owned(), "--no-run".to_owned(), manifest, format!("--test={}", lab.binary)]
+}
+
+/// Returns the arguments of cargo that optimize each of the students' crates as a whole. That builds more slowly than for
+/// `cargo test`, and runs faster. Cargo keeps both builds.
+pub(crate) fn whole_crates(labs: &Labs) -> impl Iterator<Item = String> {
+    let crates = crates_of(labs.all()).into_iter();
+    crates.map(|name| format!("--config=profile.dev.package.{name}.codegen-units=1"))
 }
 
 /// Reads cargo's messages to their end, and shows how many crates it has compiled so far.
