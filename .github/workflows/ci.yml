@@ -9,7 +9,20 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        # Every stage of .ci/run. Those of one job share a build.
+        stages:
+          - test packages
+          - e2e
+          - lint portability
+          - determinism seeds browser
+          - solutions mutants
+          - book handout
+    env:
+      CARGO_INCREMENTAL: "0"
     steps:
       - uses: actions/checkout@v6
       - name: The toolchain that the workspace declares
@@ -20,10 +33,10 @@ jobs:
         uses: actions/cache@v5
         with:
           path: ~/.cargo/raftlab-tools
-          key: cargo-${{ hashFiles('.ci/run') }}
+          key: cargo-${{ matrix.stages }}-${{ hashFiles('.ci/run') }}
       - name: Tools that are installed
         run: sudo apt-get update -qq && sudo apt-get install -y -qq gdb strace shellcheck mypy pyflakes3
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.stages }}
   # What students and instructors run on a Mac. The sandbox there has only resource limits.
   macos:
     runs-on: macos-15
@@ -37,7 +50,7 @@ jobs:
       - name: The graded tests
         run: cargo test --locked
       - name: The runtime, with its watchdog
-        run: cargo test --locked -p labrt
+        run: cargo test --locked -p labrt -p library-tests
       - name: Grading
         run: |
           cargo test --locked -p grade --lib --test run --test outputs
@@ -53,7 +66,7 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal --component clippy --component rustfmt
       - run: rustup default 1.95
       - run: cargo test --locked
-      - run: cargo test --locked -p labrt
+      - run: cargo test --locked -p labrt -p library-tests
       - run: cargo doctor
       - run: cargo learn ../my-labs --labs 3
       - run: cargo submit

@@ -1,4 +1,4 @@
-# The checks that are too slow for .ci/run. They must pass before a release.
+# The checks that are too slow for .ci/run, or that depend on the date. They must pass before a release.
 name: Slow checks
 on:
   schedule:
@@ -29,6 +29,10 @@ jobs:
       matrix:
         command:
           - make soak
+          - make sweep RUNS=30 ONLY="1A 1B 2A 2B 3A 3B 3C 3D 4A 4B 4C 4D 5A 5B 5C 6A 6B 6C 6D"
+          - make determinism
+          - make released-solution
+          - .ci/newest-rust
           - make attacks
           - make newcomer
           - make packages
