@@ -96,16 +96,13 @@ pub(super) fn receiver(director: &Director<'_>, context: Context, leader: Server
     director.await_snapshot(link, Others::Arrive)?;
     let second = director.network.delay(&[leader], &[pivot])?;
 
+    let nth = early_point(director);
     let tracer = if context.has(Compacted) {
         director.network.release(first)?;
         let applied = director.applied(pivot);
-        pause_during(director, pivot, early_point(director), |_| {
-            director.compact_to(pivot, applied)
-        })
+        pause_during(director, pivot, nth, |_| director.compact_to(pivot, applied))
     } else {
-        pause_during(director, pivot, early_point(director), |_| {
-            _ = director.network.release(first)
-        })
+        pause_during(director, pivot, nth, |_| _ = director.network.release(first))
     };
     director.network.release(second)?;
     tracer.resume();
