@@ -64,7 +64,6 @@ fn elements_without_bytes_are_counted() {
 
 /// Decoding deeply nested values must not overflow the stack. The stack here has 256 KiB, as a task's does.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a stack of a chosen size, outside any simulation")]
 fn deep_values_are_refused_before_the_stack_is_full() {
     #[derive(Deserialize, Serialize)]
     struct List(Option<Box<List>>);
