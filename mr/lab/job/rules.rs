@@ -56,8 +56,10 @@ impl Job {
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
         // While its task was in a paused reply, a late report may have completed that task, whose inputs were then removed.
-        let is_outdated =
-            self.faults.lock().has_paused && self.files.lock().last_has_changed(worker);
+        let is_missing = result.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+        let is_outdated = is_missing
+            && self.faults.lock().has_paused
+            && self.files.lock().last_has_changed(worker);
         let is_hit = self.faults.lock().hit.contains(&worker) || is_outdated;
         // Once the output is complete, an error is as good a way to exit as any. But the job may still need a worker.
         let Some(error) = result.err().filter(|_| is_hit || self.difference().is_some()) else {
