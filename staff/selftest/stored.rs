@@ -44,8 +44,14 @@ fn command(test: &str) -> Command {
     command
 }
 
+/// Returns the names of the folders that are named after a commit. `order.txt` must list exactly these.
 fn releases() -> Vec<String> {
-    testkit::releases_with("tests.txt")
+    let mut releases = testkit::releases_with("");
+    releases.retain(|name| name.chars().all(|c| c.is_ascii_hexdigit()));
+    assert!(releases.len() > FIRST_RELEASES.len());
+    let order = fs::read_to_string(stored("order.txt")).unwrap();
+    assert_eq!(order.lines().collect::<BTreeSet<_>>(), releases.iter().map(|it| &**it).collect());
+    releases
 }
 
 /// Returns the files with this ending, of which there must be some.

@@ -5,6 +5,7 @@ pub(crate) mod formats;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use grade::grade::Grade;
 use grade::workspace::{self, Files};
@@ -99,7 +100,9 @@ pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
 
 /// Creates a folder in which every user may write, so that only the sandbox protects it.
 pub(crate) fn open_folder(parent: &str) -> String {
-    let folder = format!("{parent}/raftlab-test-{}", std::process::id());
+    static CREATED: AtomicU32 = AtomicU32::new(0);
+    let number = CREATED.fetch_add(1, Ordering::Relaxed);
+    let folder = format!("{parent}/raftlab-test-{}-{number}", std::process::id());
     std::fs::create_dir(&folder).unwrap();
     std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o777)).unwrap();
     folder
