@@ -55,7 +55,7 @@ impl Job {
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
-        // While its task was in a paused reply, a late report may have completed that task, whose inputs were then removed.
+        // The reply that assigned the task may have been paused. A late report can then complete it, and its inputs go away.
         let is_missing = result.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
         let is_outdated = is_missing
             && self.faults.lock().has_paused
