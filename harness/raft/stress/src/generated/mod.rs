@@ -51,6 +51,7 @@ use self::setting::Setting;
 pub use self::setting::{Part, pick};
 pub use self::stage::Load;
 use self::stage::Stage;
+#[doc(hidden)]
 pub use self::stepped::RULES_TESTED;
 use crate::torture::injector::FaultInjector;
 #[doc(hidden)]
@@ -83,6 +84,7 @@ pub fn raft(cluster: &Cluster, part: Part) {
 }
 
 /// Returns `true` if the current run of this part consists of directed scenarios.
+#[doc(hidden)]
 pub fn is_directed(part: Part) -> bool {
     stepped::Case::of(seed(), part).is_some()
 }
