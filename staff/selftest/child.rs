@@ -2,7 +2,6 @@
 
 use std::any::type_name;
 use std::env;
-use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
@@ -11,15 +10,11 @@ use grade::suite::TestBinary;
 use labrunner::Lab;
 use labtester::Cluster;
 use testkit::printed;
-pub(crate) use testkit::{command, report, unwrapped, words};
-
-pub(crate) const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+pub(crate) use testkit::{command, report, root, unwrapped, words};
 
 /// The binary of the graded tests, built if necessary.
-pub(crate) static GRADED: LazyLock<TestBinary> = LazyLock::new(|| {
-    let root = Path::new(WORKSPACE).to_owned();
-    Build { root }.tests().unwrap()
-});
+pub(crate) static GRADED: LazyLock<TestBinary> =
+    LazyLock::new(|| Build { root: root().to_owned() }.tests().unwrap());
 
 /// Runs a command, which must fail.
 pub(crate) fn run(command: &mut Command) -> Output {

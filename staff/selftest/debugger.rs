@@ -4,7 +4,7 @@ use std::fs::File;
 
 use grade::cargo;
 
-use crate::child::{GRADED, WORKSPACE, command, on_one_line};
+use crate::child::{GRADED, command, on_one_line, root};
 
 /// Returns what gdb prints for these commands, at a stop in a pasted `rerun`.
 fn gdb(stop: &str, commands: &[&str]) -> String {
@@ -13,7 +13,7 @@ fn gdb(stop: &str, commands: &[&str]) -> String {
     turn.lock().unwrap();
 
     let mut cargo = command(cargo::program());
-    cargo.current_dir(WORKSPACE).args(["debug", "--with", "gdb"]);
+    cargo.current_dir(root()).args(["debug", "--with", "gdb"]);
     cargo.args(commands.iter().flat_map(|it| ["--ex", it])).arg(stop);
     cargo.args("LAB_SEED=0x5eed cargo test raft_3A::initial_election -- --exact".split(' '));
     on_one_line(cargo.output().unwrap())

@@ -9,7 +9,7 @@ use timeline::Run;
 use timeline::model::{EventKind, Fate, Role};
 use timeline::why::Story;
 
-use crate::child::{self, GRADED, WORKSPACE};
+use crate::child::{self, GRADED, root};
 
 /// Runs one graded test, or one of this binary. Returns its output, its record, and its timeline if there is one.
 fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<Run>) {
@@ -30,7 +30,7 @@ fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<R
     let lines = std::fs::read_to_string(&records).unwrap();
     let record: Record = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
     // The path is relative to the workspace.
-    let page = record.artefacts.get("timeline").map(|path| Path::new(WORKSPACE).join(path));
+    let page = record.artefacts.get("timeline").map(|path| root().join(path));
     let run =
         page.map(|page| timeline::run_of_page(&std::fs::read_to_string(page).unwrap()).unwrap());
     (output, record, run)

@@ -11,7 +11,7 @@ use labtester::KvCluster;
 use linearize::{Budget, CheckResult, check, format};
 use raftapi::{ServerId, SnapshotWrite};
 
-use crate::child::{WORKSPACE, again, report};
+use crate::child::{again, report, root};
 
 const LAB: Lab = lab("self", "a service that does wrong").kv(None);
 
@@ -55,7 +55,7 @@ fn a_history_that_is_not_linearizable_is_explained_and_written() {
     let path = printed.lines().find_map(|line| line.strip_prefix("  history    "));
     let path = path.unwrap_or_else(|| panic!("no history in {printed}"));
     // The path is relative to the workspace.
-    let path = std::path::Path::new(WORKSPACE).join(path);
+    let path = root().join(path);
     let history = std::fs::read_to_string(path).unwrap();
     let history = format::parse(&history).unwrap();
     assert!(matches!(check(&history, Budget::default()), CheckResult::NotLinearizable(_)));

@@ -2,7 +2,6 @@
 //! fails on purpose.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 
 use labrunner::Replay;
@@ -12,7 +11,7 @@ use labtester::Failure;
 use labtester::forced::{Choice, ForcedChoice, Point, Trigger};
 use raftapi::{EntryId, ServerId};
 
-use crate::child::{WORKSPACE, fails};
+use crate::child::{fails, root};
 
 const FAR: Limits = Limits { runs: u64::MAX, deviations: usize::MAX };
 
@@ -139,7 +138,7 @@ fn a_search_that_fails_prints_its_shortest_list_and_keeps_it() {
     assert!(line("warning    forced 1 of ").ends_with(" choices:"), "{printed}");
     let again = line("rerun ");
     let file = again.strip_prefix("LAB_REPLAY=").unwrap().split(' ').next().unwrap();
-    let text = std::fs::read_to_string(Path::new(WORKSPACE).join(file)).unwrap();
+    let text = std::fs::read_to_string(root().join(file)).unwrap();
     assert_eq!(text.parse::<Replay>().unwrap().kept.forced.len(), 1, "{text}");
 
     // The replay has the same failure at the same time, and describes the same choice.

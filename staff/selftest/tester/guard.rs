@@ -16,7 +16,7 @@ use raftapi::{Persister, SnapshotWrite};
 
 use super::S0;
 use crate::cheats::{self, Ask, CALLS, HIDDEN_CALLS, Hider};
-use crate::child::{WORKSPACE, again, report, unwrapped};
+use crate::child::{again, report, root, unwrapped};
 
 const TEST: Test =
     Test::new("self", "the guard").solution(&["staff/selftest/solution"]).guarded().default_runs(2);
@@ -174,7 +174,7 @@ fn each_way_of_wrapping_an_entry_is_detected() {
 #[test]
 fn adapters_enter_and_call_a_solution_on_one_line() {
     let mut adapters = 0;
-    for (path, source) in grade::workspace::read(WORKSPACE.as_ref()).unwrap() {
+    for (path, source) in grade::workspace::read(root()).unwrap() {
         let source = String::from_utf8_lossy(&source);
         let uses_guard = source.contains("Guarded") || source.contains("as_solution");
         if uses_guard && path != file!() && Path::new(&path).extension() == Some("rs".as_ref()) {

@@ -5,10 +5,8 @@ use std::fs;
 use labrecord::{Answer, Cause, Message, Record, RunRecord};
 use serde_json::Value;
 
-use crate::child::WORKSPACE;
-
 fn lines(file: &str) -> Vec<String> {
-    let text = fs::read_to_string(format!("{WORKSPACE}/staff/stored/{file}")).unwrap();
+    let text = fs::read_to_string(testkit::stored(file)).unwrap();
     text.lines().map(str::to_owned).collect()
 }
 
@@ -45,7 +43,7 @@ fn version_1_gives_the_same_fields_except_the_line() {
 
 #[test]
 fn records_of_earlier_releases_lose_nothing() {
-    let releases = fs::read_dir(format!("{WORKSPACE}/staff/stored")).unwrap().flatten();
+    let releases = fs::read_dir(testkit::stored("")).unwrap().flatten();
     let files = releases.map(|release| release.path().join("records.jsonl"));
     let text: String = files.filter_map(|file| fs::read_to_string(file).ok()).collect();
     assert_ne!(text, "");

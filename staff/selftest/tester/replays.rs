@@ -9,7 +9,7 @@ use labtester::Cluster;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use crate::child::{GRADED, WORKSPACE, fails, report, run, unwrapped};
+use crate::child::{GRADED, fails, report, root, run, unwrapped};
 
 /// Returns the rest of the line that begins with this label.
 fn line(output: &Output, label: &str) -> String {
@@ -87,7 +87,7 @@ fn a_failing_run_is_reduced_and_can_be_replayed() {
 
     let replay = line(&output, "replay ");
     let file = replay.strip_prefix("LAB_REPLAY=").unwrap().split(' ').next().unwrap();
-    let file_text = std::fs::read_to_string(std::path::Path::new(WORKSPACE).join(file)).unwrap();
+    let file_text = std::fs::read_to_string(root().join(file)).unwrap();
     let faults: Vec<&str> = file_text.lines().filter(|line| line.starts_with("fault ")).collect();
     assert_eq!(faults.len(), 2, "{file_text}");
     assert!(faults[0].starts_with("fault   disconnect 7 ") && faults[0].contains(" # S0, at "));
