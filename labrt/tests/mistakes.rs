@@ -165,6 +165,55 @@ fn mistakes_are_explained() {
     }
 }
 
+/// A waiting writer blocks new readers, and waits for every reader that holds the lock.
+#[test]
+fn deadlocks_of_readers_and_writers_are_explained() {
+    fn spawn(name: &str, task: impl FnOnce() + Send + 'static) {
+        thread::Builder::new().name(name.into()).spawn(task).expect("tasks start");
+        time::sleep(Duration::from_millis(1));
+    }
+    let mistakes: [(&str, fn()); 4] = [
+        ("recursive-read", || {
+            let lock = Arc::new(RwLock::new(()));
+            let written = lock.clone();
+            let _first = lock.read();
+            spawn("writer", move || drop(written.write()));
+            let _second = lock.read();
+        }),
+        // The waiting writer is not the cause here, so the message leaves it out.
+        ("read-while-writing", || {
+            let lock = Arc::new(RwLock::new(()));
+            let written = lock.clone();
+            let _first = lock.write();
+            spawn("writer", move || drop(written.write()));
+            let _second = lock.read();
+        }),
+        ("cycle-through-a-writer", || {
+            let locks = Arc::new((RwLock::new(()), Mutex::new(())));
+            let (written, read) = (locks.clone(), locks.clone());
+            let _first = locks.0.read();
+            spawn("writer", move || drop(written.0.write()));
+            spawn("reader", move || drop((read.1.lock(), read.0.read())));
+            let _second = locks.1.lock();
+        }),
+        ("cycle-through-a-later-reader", || {
+            let locks = Arc::new((RwLock::new(()), Mutex::new(())));
+            let (slept, read) = (locks.clone(), locks.clone());
+            let _first = locks.1.lock();
+            spawn("bystander", move || {
+                let _guard = slept.0.read();
+                time::sleep(Duration::from_secs(1));
+            });
+            spawn("reader", move || drop((read.0.read(), read.1.lock())));
+            let _second = locks.0.write();
+        }),
+    ];
+    for (name, mistake) in mistakes {
+        let config = Config { preempt: Preempt::Probability(0.0), ..Config::with_seed(1) };
+        expect_failure(config, FailureKind::Deadlock, name, mistake);
+    }
+}
+
 /// A failure has the payload and the message of its own panic, not of one that was caught before.
 #[test]
 fn a_panic_arrives_as_it_was() {

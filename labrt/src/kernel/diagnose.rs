@@ -7,6 +7,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use super::Kernel;
+use super::locks::Blocker;
 use super::nodes::NodeId;
 use super::tasks::State;
 use super::waits::Key;
@@ -20,6 +21,15 @@ const LISTED: usize = 5;
 
 /// A task that waits this long for a lock misses a heartbeat.
 const LONG_WAIT: Duration = Duration::from_millis(100);
+
+/// An edge of the wait-for graph: a task waits for a lock because of another task.
+#[derive(Clone, Copy)]
+struct Edge {
+    waiter: u32,
+    lock: Key,
+    wanted_at: &'static Location<'static>,
+    blocker: Blocker,
+}
 
 impl Kernel {
     /// Returns the tasks that live on a node, oldest first.
@@ -184,53 +194,96 @@ impl Kernel {
     /// would complete a cycle of waiting tasks, or the lock is held from outside the simulation.
     pub(crate) fn lock_trouble(
         &self,
-        mut lock: Key,
-        mut wanted_at: &'static Location<'static>,
+        lock: Key,
+        wanted_at: &'static Location<'static>,
     ) -> Option<String> {
         let me = self.current?;
-        let mut cycle = Vec::new();
-        let mut waiting = me;
-        loop {
-            let Some((owner, taken_at)) = self.owner_of(lock, me) else {
-                return cycle.is_empty().then(|| {
-                    "waits for a lock that is held from outside this simulation: by an OS thread, by \
-                     another simulation, or by a guard that was forgotten"
-                        .to_owned()
-                });
-            };
-            let is_stuck = owner == me || self.task(owner).state == State::Parked;
-            if !is_stuck || cycle.len() > self.tasks.len() {
-                return None; // nearly always: the owner can run, and will release the lock
-            }
-            cycle.push((waiting, file_line(wanted_at), file_line(taken_at)));
-            if owner == me {
-                break;
-            }
-            let wait = &self.task(owner).wait;
-            (waiting, wanted_at, lock) = (owner, wait.location?, *wait.keys.first()?);
+        if !self.is_blocked(me, lock) {
+            return Some(
+                "waits for a lock that is held from outside this simulation: by an OS thread, by \
+                 another simulation, or by a guard that was forgotten"
+                    .to_owned(),
+            );
         }
-        if let [(_, wanted_at, taken_at)] = &cycle[..] {
-            return Some(format!(
-                "waits at {wanted_at} for a lock that it already holds, taken at {taken_at}"
-            ));
-        }
-        let mut story =
-            "waits for a lock forever, because tasks wait for each other's locks:".to_owned();
-        for (task, wanted_at, taken_at) in cycle {
-            let task = self.task_info(task);
-            let _ =
-                write!(story, "\n  {task} waits at {wanted_at} for the lock taken at {taken_at}");
-        }
-        Some(story)
+        self.find_cycle(me, lock, wanted_at).map(|cycle| self.describe_cycle(&cycle))
     }
 
-    /// Returns a task that holds the lock, and where it acquired it. Prefers the task `first` if several readers
-    /// hold the lock.
-    fn owner_of(&self, lock: Key, first: u32) -> Option<(u32, &'static Location<'static>)> {
-        iter::once(first).chain((0..).take(self.tasks.len())).find_map(|slot| {
-            let held = self.held_by(slot).find(|held| held.lock == lock)?;
-            Some((slot, held.taken_at))
-        })
+    /// Returns the shortest cycle that the task `me` would complete by waiting for `lock`, starting with that wait.
+    ///
+    /// This is a breadth-first search, because a writer waits for every reader, and any of them may be in the cycle.
+    fn find_cycle(
+        &self,
+        me: u32,
+        lock: Key,
+        wanted_at: &'static Location<'static>,
+    ) -> Option<Vec<Edge>> {
+        let edges_from = |waiter, lock, wanted_at| {
+            // Nearly always, the blocker can run, and will release the lock.
+            let is_stuck = move |other: &Blocker| {
+                other.slot == me || self.task(other.slot).state == State::Parked
+            };
+            let blockers = self.blockers(waiter, lock).filter(is_stuck);
+            blockers.map(move |blocker| Edge { waiter, lock, wanted_at, blocker })
+        };
+        let edge_to =
+            |edges: &[Edge], slot| edges.iter().find(|edge| edge.blocker.slot == slot).copied();
+
+        let mut edges: Vec<Edge> = edges_from(me, lock, wanted_at).collect();
+        let mut next = 0;
+        while edges.get(next)?.blocker.slot != me {
+            let waiter = edges[next].blocker.slot;
+            next += 1;
+            let wait = &self.task(waiter).wait;
+            let (Some(&lock), Some(wanted_at)) = (wait.keys.first(), wait.location) else {
+                continue;
+            };
+            for edge in edges_from(waiter, lock, wanted_at) {
+                if edge_to(&edges, edge.blocker.slot).is_none() {
+                    edges.push(edge);
+                }
+            }
+        }
+
+        let previous = |edge: &Edge| edge_to(&edges, edge.waiter).filter(|_| edge.waiter != me);
+        let mut cycle: Vec<Edge> = iter::successors(Some(edges[next]), previous).collect();
+        cycle.reverse();
+        Some(cycle)
+    }
+
+    fn describe_cycle(&self, cycle: &[Edge]) -> String {
+        let taken_at = |edge: &Edge| edge.blocker.taken_at.map(file_line).unwrap_or_default();
+        match cycle {
+            [own] => format!(
+                "waits at {} for a lock that it already holds, taken at {}",
+                file_line(own.wanted_at),
+                taken_at(own)
+            ),
+            [read, write] if read.blocker.taken_at.is_none() && read.lock == write.lock => format!(
+                "waits at {} for a lock that it already holds, taken at {}; this recursive read is \
+                 blocked by {}, which waits at {} to write",
+                file_line(read.wanted_at),
+                taken_at(write),
+                self.task_info(write.waiter),
+                file_line(write.wanted_at)
+            ),
+            _ => {
+                let mut text =
+                    "waits for a lock forever, because tasks wait for each other's locks:"
+                        .to_owned();
+                for edge in cycle {
+                    let (task, wanted_at) =
+                        (self.task_info(edge.waiter), file_line(edge.wanted_at));
+                    let _ = write!(text, "\n  {task} waits at {wanted_at} ");
+                    let _ = if edge.blocker.taken_at.is_some() {
+                        write!(text, "for the lock taken at {}", taken_at(edge))
+                    } else {
+                        let writer = self.task(edge.blocker.slot).serial;
+                        write!(text, "to read, blocked by task #{writer}, which waits to write")
+                    };
+                }
+                text
+            }
+        }
     }
 
     /// Warns about the locks that the running task holds while it waits for an answer from another task. Returns

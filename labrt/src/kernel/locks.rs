@@ -1,27 +1,51 @@
-//! Which task holds which lock, for reports of deadlocks and for gaps.
+//! Which task holds which lock, for reports of deadlocks and for gaps, and which tasks queue for a `RwLock`.
 
 use std::panic::Location;
 
 use super::tasks::Waiting;
 use super::{Kernel, Key, MAX_OPERATIONS};
 
+/// Whether a task shares a lock with other readers. A mutex is always exclusive.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    Shared,
+    Exclusive,
+}
+
 pub(super) struct Held {
     /// The task that holds the lock.
     slot: u32,
     pub(super) lock: Key,
+    access: Access,
     pub(super) taken_at: &'static Location<'static>,
+}
+
+/// A task's place in the queue of a `RwLock`. Unlike a wait, it lasts until the task has acquired the lock, so
+/// no other task can overtake one that was woken but has not run yet.
+pub(super) struct Request {
+    slot: u32,
+    lock: Key,
+    access: Access,
+}
+
+/// A task that keeps another task from acquiring a lock.
+#[derive(Clone, Copy)]
+pub(super) struct Blocker {
+    pub(super) slot: u32,
+    /// Where it acquired the lock, or `None` if it is only ahead in the queue.
+    pub(super) taken_at: Option<&'static Location<'static>>,
 }
 
 impl Kernel {
     /// Records that the running task has acquired a lock.
     #[inline]
-    pub(crate) fn hold(&mut self, lock: Key, taken_at: &'static Location<'static>) {
+    pub(crate) fn hold(&mut self, lock: Key, access: Access, taken_at: &'static Location<'static>) {
         if let Some(slot) = self.current {
-            self.held.push(Held { slot, lock, taken_at });
+            self.held.push(Held { slot, lock, access, taken_at });
         }
     }
 
-    /// The fast path of acquiring a lock: counts the operation, and records the lock. Returns `false`, having done
+    /// The fast path of acquiring a mutex: counts the operation, and records the lock. Returns `false`, having done
     /// nothing, if the task may be [interrupted](Self::interruption) or memory must be allocated.
     #[inline]
     pub(crate) fn hold_if_undisturbed(
@@ -34,7 +58,7 @@ impl Kernel {
             && !self.chooser.may_preempt(&self.queue)
             && self.held.len() < self.held.capacity();
         if is_undisturbed {
-            self.hold(lock, taken_at);
+            self.hold(lock, Access::Exclusive, taken_at);
             self.polls(taken_at);
         }
         is_undisturbed
@@ -57,6 +81,56 @@ impl Kernel {
         if let Some(place) = place {
             self.task_mut(slot).released = Some(self.held.remove(place).taken_at);
         }
+    }
+
+    /// Puts the running task at the end of the queue of a `RwLock`, unless it was killed and so will not wait.
+    pub(crate) fn join_queue(&mut self, lock: Key, access: Access) {
+        if let Some(slot) = self.current.filter(|&slot| self.task(slot).unwind_to.is_none()) {
+            self.requests.push(Request { slot, lock, access });
+        }
+    }
+
+    /// Removes the running task from the queue of a `RwLock`, and wakes the tasks that only it was blocking.
+    pub(crate) fn leave_queue(&mut self, lock: Key) {
+        self.requests.retain(|request| Some(request.slot) != self.current);
+        self.wake_unblocked(lock);
+    }
+
+    /// Returns `true` if the running task is in the queue of a `RwLock`, and it is not its turn yet.
+    pub(crate) fn must_wait_in_queue(&self, lock: Key) -> bool {
+        let own = self.requests.iter().find(|request| Some(request.slot) == self.current);
+        own.is_some_and(|own| self.is_blocked(own.slot, lock))
+    }
+
+    /// Wakes the tasks at the front of the queue of a `RwLock` that can acquire it now: a writer, or several readers.
+    pub(crate) fn wake_unblocked(&mut self, lock: Key) {
+        let queued = self.requests.iter().filter(|request| request.lock == lock);
+        let slots = queued.map(|request| request.slot);
+        let unblocked: Vec<u32> = slots.take_while(|&slot| !self.is_blocked(slot, lock)).collect();
+        for slot in unblocked {
+            self.wake(self.task(slot).reference(slot), false);
+        }
+    }
+
+    pub(super) fn is_blocked(&self, slot: u32, lock: Key) -> bool {
+        self.blockers(slot, lock).next().is_some()
+    }
+
+    /// Returns the tasks that keep the task in `slot` from acquiring `lock`: the holders that it conflicts with,
+    /// and the first such task ahead of it in the queue. Others in the queue wait for these same tasks.
+    pub(super) fn blockers(&self, slot: u32, lock: Key) -> impl Iterator<Item = Blocker> {
+        let (ahead, access) = match self.requests.iter().position(|request| request.slot == slot) {
+            Some(place) => (&self.requests[..place], self.requests[place].access),
+            None => (&[][..], Access::Exclusive),
+        };
+        let conflicts = move |other_lock, other_access| {
+            other_lock == lock && (access == Access::Exclusive || other_access == Access::Exclusive)
+        };
+        let holders = self.held.iter().filter(move |held| conflicts(held.lock, held.access));
+        let queued = ahead.iter().find(|request| conflicts(request.lock, request.access));
+        holders
+            .map(|held| Blocker { slot: held.slot, taken_at: Some(held.taken_at) })
+            .chain(queued.map(|request| Blocker { slot: request.slot, taken_at: None }))
     }
 
     /// Forgets the locks of a task that has ended.

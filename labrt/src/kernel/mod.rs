@@ -36,6 +36,7 @@ use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub(crate) use clock::{Rate, to_nanos};
+pub(crate) use locks::Access;
 pub(crate) use nodes::{MAIN_NODE, NodeId};
 pub(crate) use tasks::{State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;
@@ -43,7 +44,7 @@ pub(crate) use trace::{Trace, TraceStep, TraceWhat};
 pub(crate) use waits::{Key, Kind};
 
 use audit::Audits;
-use locks::Held;
+use locks::{Held, Request};
 use nodes::NodeState;
 use schedule::Scheduling;
 use timers::{Due, Timers};
@@ -153,6 +154,8 @@ pub(crate) struct Kernel {
     calls: u32,
     /// The locks that tasks hold, in the order in which they were acquired.
     held: Vec<Held>,
+    /// The queues of all `RwLock`s, in order of arrival. A task is in at most one.
+    requests: Vec<Request>,
     queue: Vec<Runnable>,
     timers: Timers,
     waits: Waits,
@@ -205,6 +208,7 @@ impl Kernel {
             node: MAIN_NODE,
             calls: 0,
             held: Vec::new(),
+            requests: Vec::new(),
             queue: Vec::new(),
             timers: Timers::default(),
             waits: Waits::default(),

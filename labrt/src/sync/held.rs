@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::debugger;
 use crate::foreign;
-use crate::kernel::{self, Key};
+use crate::kernel::{self, Access, Key};
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::place::file_line;
@@ -13,7 +13,7 @@ use crate::real;
 use crate::sim::FailureKind;
 use crate::task::{self, Woken, park};
 
-/// Acquires a lock in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
+/// Acquires a mutex in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
 ///
 /// Fails the run if the wait would never end: the task holds the lock itself, or tasks wait for each other's locks
 /// in a cycle.
@@ -53,19 +53,26 @@ fn wait<G>(
 ) -> G {
     match mode() {
         Mode::Simulated => task::preemption_point(),
-        Mode::Observing => {
-            return try_take()
-                .unwrap_or_else(|| observe::abort(observe::ObserveError::Unavailable));
-        }
-        Mode::Real | Mode::Outside => {}
+        Mode::Observing => return observed(try_take()),
+        Mode::Real | Mode::Outside => return block_thread(try_take_for),
     }
-    while mode() == Mode::Simulated {
+    loop {
         if let Some(guard) = try_take() {
-            note(lock);
+            note(lock, Access::Exclusive);
             return guard;
         }
         wait_for(lock, what);
     }
+}
+
+/// Returns the guard, or aborts the observation if the lock is held.
+pub(super) fn observed<G>(guard: Option<G>) -> G {
+    guard.unwrap_or_else(|| observe::abort(observe::ObserveError::Unavailable))
+}
+
+/// Acquires a lock on the real engine, or outside a run.
+#[track_caller]
+pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G {
     // A killed task must stop waiting, even if the lock is never released. It checks less and less often: otherwise
     // a long queue on a busy machine would leave no CPU time for the task that holds the lock.
     let mut pause = Duration::from_millis(20);
@@ -82,9 +89,10 @@ fn wait<G>(
     }
 }
 
+/// Suspends the running task until it should try the lock again, or fails the run if that would deadlock.
 #[cold]
 #[track_caller]
-fn wait_for(lock: Key, what: &'static str) {
+pub(super) fn wait_for(lock: Key, what: &'static str) {
     let location = Location::caller();
     if task::must_not_block() {
         let again = task::wait_while_unwinding();
@@ -109,35 +117,25 @@ fn wait_for(lock: Key, what: &'static str) {
 }
 
 #[track_caller]
-pub(super) fn note(lock: Key) {
+pub(super) fn note(lock: Key, access: Access) {
     let taken_at = Location::caller();
-    kernel::with(|kernel| kernel.hold(lock, taken_at));
+    kernel::with(|kernel| kernel.hold(lock, access, taken_at));
     debugger::point();
 }
 
-/// Which waiting tasks a released lock wakes.
-#[derive(Clone, Copy)]
-pub(super) enum Wake {
-    One,
-    All,
-}
-
-/// Records that the lock was released, and wakes waiting tasks, which may run before this returns.
+/// Records that a mutex was released, and wakes a waiting task, which may run before this returns.
 #[inline]
-pub(super) fn released(lock: Key, wake: Wake) {
-    if mode() == Mode::Simulated && release(lock, wake) {
+pub(super) fn released(lock: Key) {
+    if mode() == Mode::Simulated && release(lock) {
         task::preempt();
     }
 }
 
 /// Like [`released`], but never yields. Returns `true` if another task should run first.
-pub(super) fn release(lock: Key, wake: Wake) -> bool {
+pub(super) fn release(lock: Key) -> bool {
     kernel::with(|kernel| {
         kernel.release(lock);
-        match wake {
-            Wake::One => _ = kernel.wake_one(lock),
-            Wake::All => _ = kernel.wake_all(lock),
-        }
+        kernel.wake_one(lock);
         kernel.preempts()
     })
 }

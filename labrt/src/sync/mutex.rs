@@ -1,8 +1,8 @@
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 
-use super::held::{self, Wake};
-use crate::kernel::{Key, Kind, Waiting};
+use super::held;
+use crate::kernel::{Access, Key, Kind, Waiting};
 use crate::mode::{Mode, mode};
 use crate::task::preemption_point;
 
@@ -56,7 +56,7 @@ impl<T: ?Sized> Mutex<T> {
         }
         let inner = self.inner.try_lock()?;
         if mode() == Mode::Simulated {
-            held::note(self.key());
+            held::note(self.key(), Access::Exclusive);
         }
         Some(MutexGuard { lock: self, inner: Some(inner) })
     }
@@ -118,7 +118,7 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     pub(super) fn unlock_to_wait(&mut self) {
         self.inner = None;
         if mode() == Mode::Simulated {
-            held::release(self.lock.key(), Wake::One);
+            held::release(self.lock.key());
         }
     }
 
@@ -149,7 +149,7 @@ impl<T: ?Sized> Drop for MutexGuard<'_, T> {
     #[inline]
     fn drop(&mut self) {
         if self.inner.take().is_some() {
-            held::released(self.lock.key(), Wake::One);
+            held::released(self.lock.key());
         }
     }
 }

@@ -1,13 +1,19 @@
 use std::fmt;
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use super::held;
-use crate::kernel::{Key, Kind};
+use crate::kernel::{self, Access, Key, Kind};
+use crate::mode::{Mode, mode};
+use crate::task;
 
 /// A reader-writer lock, like `parking_lot::RwLock`.
 ///
-/// A simulation detects deadlocks and fails the run, for example if a task requests the write lock while it holds a
-/// read lock.
+/// While a writer waits, new readers wait behind it. A task that already holds a read lock must therefore not call
+/// [`read`](Self::read) again: if a writer arrives in between, the two tasks wait for each other forever.
+///
+/// A simulation detects such deadlocks and fails the run. It does the same if a task requests the write lock while
+/// it holds a read lock.
 ///
 /// ```
 /// use labrt::sync::RwLock;
@@ -19,13 +25,16 @@ use crate::kernel::{Key, Kind};
 /// ```
 #[derive(Default)]
 pub struct RwLock<T: ?Sized> {
+    /// Outside a simulation, a writer holds this while it waits, and readers must pass through it. The writer
+    /// interrupts its wait for `inner` to check for a kill, and `inner` would admit new readers at those moments.
+    turnstile: parking_lot::Mutex<()>,
     inner: parking_lot::RwLock<T>,
 }
 
 impl<T> RwLock<T> {
     /// Creates an unlocked reader-writer lock.
     pub const fn new(value: T) -> Self {
-        RwLock { inner: parking_lot::RwLock::new(value) }
+        RwLock { turnstile: parking_lot::Mutex::new(()), inner: parking_lot::RwLock::new(value) }
     }
 
     /// Consumes the lock and returns the value.
@@ -35,16 +44,15 @@ impl<T> RwLock<T> {
 }
 
 impl<T: ?Sized> RwLock<T> {
-    /// Acquires the lock for reading, blocking while another task holds it for writing.
+    /// Acquires the lock for reading, blocking while another task holds it for writing or waits to write.
     ///
     /// # Panics
     ///
     /// In a simulation, fails the run if blocking would deadlock, like [`Mutex::lock`](super::Mutex::lock).
     #[track_caller]
     pub fn read(&self) -> RwLockReadGuard<'_, T> {
-        let inner = held::acquire(
-            self.key(),
-            "a rwlock (to read)",
+        let inner = self.acquire(
+            Access::Shared,
             || self.inner.try_read(),
             |time| self.inner.try_read_for(time),
         );
@@ -58,9 +66,8 @@ impl<T: ?Sized> RwLock<T> {
     /// In a simulation, fails the run if blocking would deadlock, like [`Mutex::lock`](super::Mutex::lock).
     #[track_caller]
     pub fn write(&self) -> RwLockWriteGuard<'_, T> {
-        let inner = held::acquire(
-            self.key(),
-            "a rwlock (to write)",
+        let inner = self.acquire(
+            Access::Exclusive,
             || self.inner.try_write(),
             |time| self.inner.try_write_for(time),
         );
@@ -72,8 +79,66 @@ impl<T: ?Sized> RwLock<T> {
         self.inner.get_mut()
     }
 
+    /// Acquires the lock in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
+    #[track_caller]
+    fn acquire<G>(
+        &self,
+        access: Access,
+        try_take: impl Fn() -> Option<G>,
+        try_take_for: impl Fn(Duration) -> Option<G>,
+    ) -> G {
+        match mode() {
+            Mode::Simulated => take_in_turn(self.key(), access, try_take),
+            Mode::Observing => held::observed(try_take()),
+            Mode::Real | Mode::Outside => {
+                let turnstile = held::block_thread(|time| self.turnstile.try_lock_for(time));
+                let _closed = (access == Access::Exclusive).then_some(turnstile);
+                held::block_thread(try_take_for)
+            }
+        }
+    }
+
     fn key(&self) -> Key {
         Key::of(&raw const self.inner, Kind::Lock)
+    }
+}
+
+/// Acquires the lock in a simulation, after the tasks that requested it earlier.
+///
+/// Events and unwinding tasks cannot wait, so they skip the queue.
+#[track_caller]
+fn take_in_turn<G>(lock: Key, access: Access, try_take: impl Fn() -> Option<G>) -> G {
+    let what = match access {
+        Access::Shared => "a rwlock (to read)",
+        Access::Exclusive => "a rwlock (to write)",
+    };
+    task::preemption_point();
+    let queued = (!task::must_not_block()).then(|| Queued::join(lock, access));
+    loop {
+        if !kernel::with(|kernel| kernel.must_wait_in_queue(lock))
+            && let Some(guard) = try_take()
+        {
+            held::note(lock, access);
+            drop(queued);
+            return guard;
+        }
+        held::wait_for(lock, what);
+    }
+}
+
+/// Removes the running task from the queue of a lock when its wait ends, even if the task is killed.
+struct Queued(Key);
+
+impl Queued {
+    fn join(lock: Key, access: Access) -> Self {
+        kernel::with(|kernel| kernel.join_queue(lock, access));
+        Queued(lock)
+    }
+}
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        kernel::with(|kernel| kernel.leave_queue(self.0));
     }
 }
 
@@ -124,7 +189,16 @@ struct Released(Key);
 
 impl Drop for Released {
     fn drop(&mut self) {
-        // Several readers can proceed, so all waiting tasks try again.
-        held::released(self.0, held::Wake::All);
+        if mode() != Mode::Simulated {
+            return;
+        }
+        let is_preempted = kernel::with(|kernel| {
+            kernel.release(self.0);
+            kernel.wake_unblocked(self.0);
+            kernel.preempts()
+        });
+        if is_preempted {
+            task::preempt();
+        }
     }
 }

@@ -6,6 +6,7 @@ mod forbidden;
 mod guard;
 mod nodes;
 mod process;
+mod rwlock;
 mod sync;
 mod timer;
 

@@ -12,7 +12,7 @@ use labrt::{channel, event, sim, thread, time};
 use rand::RngExt as _;
 
 #[test]
-fn locks_exclude_and_readers_share() {
+fn locks_exclude_other_tasks() {
     on_both_engines(|| {
         let locks = Arc::new((Mutex::new(0), RwLock::new(0)));
         let shared = locks.clone();
@@ -25,12 +25,10 @@ fn locks_exclude_and_readers_share() {
                 drop(total);
 
                 let total = shared.1.read();
-                // Several readers may hold it. (On the real engine, a waiting writer can keep the second out.)
-                let other = sim::active().then(|| shared.1.read());
                 let before = *total;
                 thread::yield_now();
                 assert_eq!(*total, before);
-                drop((total, other));
+                drop(total);
 
                 let mut total = shared.1.write();
                 let before = *total;
