@@ -1,5 +1,6 @@
 use std::collections::VecDeque;
 use std::fmt;
+use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -133,13 +134,7 @@ impl Condvar {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_one);
         }
-        loop {
-            let Some(waiter) = self.waiters.lock().pop_front() else { return false };
-            // A waiter that was killed or has timed out no longer waits.
-            if waiter.send(Box::new(())).is_ok() {
-                return true;
-            }
-        }
+        self.notify_real(1) == 1
     }
 
     /// Wakes all waiting tasks, and returns how many were woken.
@@ -147,8 +142,17 @@ impl Condvar {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_all);
         }
-        let waiters = std::mem::take(&mut *self.waiters.lock());
-        waiters.into_iter().filter(|waiter| waiter.send(Box::new(())).is_ok()).count()
+        self.notify_real(usize::MAX)
+    }
+
+    /// Wakes at most `limit` tasks on the real engine, in order of arrival, and returns how many.
+    fn notify_real(&self, limit: usize) -> usize {
+        let mut waiters = self.waiters.lock();
+        let woken = waiters.len().min(limit);
+        for waiter in waiters.drain(..woken) {
+            let _has_room = waiter.try_send(Box::new(()));
+        }
+        woken
     }
 
     fn notify<R>(&self, wake: impl FnOnce(&mut Kernel, Key) -> R) -> R {
@@ -214,13 +218,19 @@ impl Condvar {
         waiters.push_back(waiter.clone());
         drop(waiters);
         unlock();
-        let in_time = real::recv(&notified, deadline).is_ok();
+        // A killed task must leave the list too, or it would still count as a waiter.
+        let waited = panic::catch_unwind(AssertUnwindSafe(|| real::recv(&notified, deadline)));
         let mut waiters = self.waiters.lock();
         let unnoticed = waiters.iter().position(|other| other.same_channel(&waiter));
         if let Some(place) = unnoticed {
             waiters.remove(place);
         }
-        !in_time && unnoticed.is_some()
+        drop(waiters);
+        if let Err(payload) = waited {
+            panic::resume_unwind(payload);
+        }
+        // The list decides, so that a notification which races with the timeout is neither lost nor counted twice.
+        unnoticed.is_some()
     }
 
     fn key(&self) -> Key {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{MS, at_most, join_all, on_both_engines, spawn_all};
+use labrt::node::Node;
 use labrt::rand::{rng, stream};
 use labrt::sim::{Config, Preempt, check_determinism, run};
 use labrt::sync::{Condvar, Mutex, RwLock};
@@ -78,6 +79,58 @@ fn a_condvar_waits_no_longer_than_told() {
         assert!(condvar.wait_while_for(&mut guard, |()| true, 2 * MS).timed_out());
         let waited = began.elapsed();
         assert!((10 * MS..at_most(11 * MS)).contains(&waited), "{waited:?}");
+    });
+}
+
+#[test]
+fn wait_while_for_checks_its_condition_after_the_timeout() {
+    on_both_engines(|| {
+        let mut answers = [true, false].into_iter();
+        let condition = |(): &mut ()| answers.next().unwrap();
+        let result = Condvar::new().wait_while_for(&mut Mutex::new(()).lock(), condition, MS);
+        assert!(!result.timed_out());
+    });
+}
+
+/// Each notification that reports a woken task ends exactly one wait, even if it races with the timeout.
+#[test]
+fn a_wait_either_times_out_or_counts_as_notified() {
+    on_both_engines(|| {
+        let condvar = Arc::new(Condvar::new());
+        let waited = condvar.clone();
+        let waiter = thread::spawn(move || {
+            let mutex = Mutex::new(());
+            (0..10)
+                .filter(|n| !waited.wait_for(&mut mutex.lock(), *n * MS / 50).timed_out())
+                .count()
+        });
+        let mut woken = 0;
+        while !waiter.is_finished() {
+            woken += usize::from(condvar.notify_one());
+            time::sleep(MS / 10);
+        }
+        assert_eq!(waiter.join().unwrap(), woken);
+    });
+}
+
+#[test]
+fn a_killed_task_no_longer_waits_on_a_condvar() {
+    on_both_engines(|| {
+        let (node, pair) = (Node::new("S1"), Arc::new((Mutex::new(false), Condvar::new())));
+        let waited = pair.clone();
+        let waiter = node.spawn(move || {
+            let mut waits = waited.0.lock();
+            *waits = true;
+            waited.1.wait(&mut waits);
+        });
+        while !*pair.0.lock() {
+            time::sleep(MS);
+        }
+        node.kill();
+        waiter.join().unwrap_err();
+        // With a waiter left, using another mutex would panic.
+        assert!(pair.1.wait_for(&mut Mutex::new(()).lock(), MS).timed_out());
+        assert_eq!(pair.1.notify_all(), 0);
     });
 }
 
