@@ -258,9 +258,6 @@ impl<'a> Select<'a> {
     /// Selects a real channel that is ready now. A select with an expired deadline is not enough: it registers as a
     /// waiter for a moment, so it could meet another non-blocking operation on a channel of capacity 0.
     fn poll_real(&self) -> Option<SelectedOperation<'_>> {
-        if std::thread::panicking() {
-            return None;
-        }
         real::checkpoint();
         let mut select = crossbeam_channel::Select::new();
         let added = self.add_real(&mut select);
@@ -284,9 +281,16 @@ impl<'a> Select<'a> {
 
     /// Selects a timer that is due on the real engine, and takes its tick. If that were left to the completion,
     /// another thread could reset the timer in between, and this task would wait for that timer alone.
+    ///
+    /// Half of the time, selects a ready channel instead, so that a timer that is always due cannot starve it.
     fn take_real_tick(&self) -> Option<SelectedOperation<'_>> {
         loop {
             let mut chosen = self.ready()?;
+            if real::with_node_rng(|rng| rng.random_bool(0.5))
+                && let Some(channel) = self.poll_real()
+            {
+                return Some(channel);
+            }
             let ticks =
                 self.arms[chosen.index].ticks().expect("`crossbeam` selects among all others");
             chosen.tick = ticks.try_take();

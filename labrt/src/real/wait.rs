@@ -47,19 +47,19 @@ pub(crate) fn kills() -> Vec<Receiver<Never>> {
 
 /// Waits until one of the operations added by `add` is ready, and selects it. The operation must then be completed.
 ///
-/// Returns `None` if the deadline passes first, or if this task is already unwinding. A killed task unwinds
-/// from here.
+/// Returns `None` if the deadline passes first, or if no operation is ready and this task is already unwinding. A
+/// killed task unwinds from here.
 pub(crate) fn select<'s>(
     kills: &'s [Receiver<Never>],
     deadline: Option<Instant>,
     add: impl FnOnce(&mut Select<'s>),
 ) -> Option<SelectedOperation<'s>> {
-    if thread::panicking() {
-        return None;
-    }
     checkpoint();
     let mut select = Select::new();
     add(&mut select);
+    if thread::panicking() {
+        return select.try_select().ok();
+    }
     let first_kill = kills.iter().map(|killed| select.recv(killed)).min();
     let chosen = match deadline {
         None => select.select(),
@@ -91,6 +91,7 @@ pub(crate) fn recv(
     }
     match select(&kills(), deadline, |select| _ = select.recv(receiver)) {
         Some(chosen) => chosen.recv(receiver).map_err(|_| RecvTimeoutError::Disconnected),
+        None if thread::panicking() => Err(RecvTimeoutError::Disconnected),
         None => Err(RecvTimeoutError::Timeout),
     }
 }
@@ -105,6 +106,7 @@ pub(crate) fn send(
         Some(chosen) => {
             chosen.send(sender, message).map_err(|e| SendTimeoutError::Disconnected(e.0))
         }
+        None if thread::panicking() => Err(SendTimeoutError::Disconnected(message)),
         None => Err(SendTimeoutError::Timeout(message)),
     }
 }
