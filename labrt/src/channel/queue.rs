@@ -1,6 +1,8 @@
 //! The queue behind a channel of capacity 1 or more. Its lock is `parking_lot`'s, and never held during a wait.
 
 use std::collections::VecDeque;
+use std::mem;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
@@ -13,6 +15,8 @@ pub(super) struct Queue<T> {
     /// `None` for no limit.
     capacity: Option<usize>,
     state: Mutex<State<T>>,
+    /// Number of [`Reservation`]s.
+    reserved: AtomicUsize,
     tap: Option<Tap<T>>,
     _live: Live,
 }
@@ -28,7 +32,13 @@ impl<T> Queue<T> {
         let state = State { messages: VecDeque::new(), senders: 1, receivers: 1 };
         let live = Live::new();
         live.note();
-        Queue { capacity, state: Mutex::new(state), tap, _live: live }
+        Queue {
+            capacity,
+            state: Mutex::new(state),
+            reserved: AtomicUsize::new(0),
+            tap,
+            _live: live,
+        }
     }
 
     pub(super) fn capacity(&self) -> Option<usize> {
@@ -80,7 +90,15 @@ impl<T> Queue<T> {
     }
 
     fn has_room(&self, state: &State<T>) -> bool {
-        self.capacity.is_none_or(|capacity| state.messages.len() < capacity)
+        self.capacity
+            .is_none_or(|capacity| state.messages.len() + self.reserved.load(Relaxed) < capacity)
+    }
+
+    /// Reserves room for one message. Returns `None` if the queue is unbounded.
+    pub(super) fn reserve(&self) -> Option<Reservation<'_>> {
+        self.capacity?;
+        self.reserved.fetch_add(1, Relaxed);
+        Some(Reservation { reserved: &self.reserved, send_key: self.send_key() })
     }
 
     pub(super) fn add_sender(&self) {
@@ -104,7 +122,8 @@ impl<T> Queue<T> {
         let mut state = self.state.lock();
         state.receivers -= 1;
         if state.receivers == 0 {
-            let lost = std::mem::take(&mut state.messages);
+            // As in `crossbeam_channel`, a bounded channel keeps its messages until its senders are gone too.
+            let lost = self.capacity.is_none().then(|| mem::take(&mut state.messages));
             drop(state);
             kernel::wake_all(self.send_key());
             drop(lost); // destructors of messages may use this very channel
@@ -117,5 +136,28 @@ impl<T> Queue<T> {
 
     pub(super) fn send_key(&self) -> Key {
         Key::of(&raw const self.state, Kind::Send)
+    }
+}
+
+/// Room for the message of a send that a `select!` has chosen. The message is computed only then, and other senders
+/// may run meanwhile. If they could fill the queue, even a `select!` with a `default` arm would block.
+#[derive(Debug)]
+pub(super) struct Reservation<'q> {
+    reserved: &'q AtomicUsize,
+    send_key: Key,
+}
+
+impl Reservation<'_> {
+    /// Frees the room without waking other senders, for a caller that fills it immediately.
+    pub(super) fn redeem(self) {
+        self.reserved.fetch_sub(1, Relaxed);
+        mem::forget(self);
+    }
+}
+
+impl Drop for Reservation<'_> {
+    fn drop(&mut self) {
+        self.reserved.fetch_sub(1, Relaxed);
+        kernel::wake_all(self.send_key);
     }
 }

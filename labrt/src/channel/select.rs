@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 
+use super::queue::Reservation;
 use super::real::RealEnd;
 use super::receiver::Source;
 use super::rendezvous::Rendezvous;
@@ -50,6 +51,10 @@ pub(super) trait Arm {
     }
     /// Returns the channel and the side of this operation, for a channel of capacity 0 in a simulation.
     fn meeting(&self) -> Option<(&Rendezvous, Side)>;
+    /// Reserves room for the message of a send that was selected, for a bounded queue in a simulation.
+    fn reserve(&self) -> Option<Reservation<'_>> {
+        None
+    }
 }
 
 impl<T> Arm for Receiver<T> {
@@ -121,6 +126,11 @@ impl<T> Arm for Sender<T> {
             Target::Rendezvous(channel) => Some((&channel.end, Side::Sending)),
             _ => None,
         }
+    }
+
+    fn reserve(&self) -> Option<Reservation<'_>> {
+        let Target::Queue(queue) = &self.target else { return None };
+        queue.reserve()
     }
 }
 
@@ -328,7 +338,7 @@ impl<'a> Select<'a> {
         }
         let meeting = claim.zip(self.arms[index].meeting());
         let begun = meeting.map(|(claim, (channel, side))| Begun { channel, side, claim });
-        SelectedOperation { index, real: None, begun, tick: None }
+        SelectedOperation { index, real: None, begun, room: self.arms[index].reserve(), tick: None }
     }
 }
 
@@ -389,6 +399,8 @@ pub struct SelectedOperation<'s> {
     real: Option<crossbeam_channel::SelectedOperation<'s>>,
     /// In a simulation: the partner on a channel of capacity 0.
     begun: Option<Begun<'s>>,
+    /// In a simulation: the room for the message in a bounded queue.
+    room: Option<Reservation<'s>>,
     /// On the real engine: the message of the selected timer.
     tick: Option<Instant>,
 }
@@ -414,7 +426,7 @@ impl fmt::Debug for Begun<'_> {
 
 impl<'s> SelectedOperation<'s> {
     fn real(index: usize, chosen: crossbeam_channel::SelectedOperation<'s>) -> Self {
-        SelectedOperation { index, real: Some(chosen), begun: None, tick: None }
+        SelectedOperation { index, real: Some(chosen), begun: None, room: None, tick: None }
     }
 
     /// Returns the index that [`Select::recv`] or [`Select::send`] assigned to this operation.
@@ -462,6 +474,9 @@ impl<'s> SelectedOperation<'s> {
             // If the partner is killed first, this waits for another one.
             let sent = channel.send_with(message, |end, it| end.complete_send(&begun.claim, it));
             return sent.or_else(|back| sender.send(back));
+        }
+        if let Some(room) = self.room {
+            room.redeem();
         }
         match sender.try_put(message) {
             Err(TrySendError::Full(message)) => sender.send(message),

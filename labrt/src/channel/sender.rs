@@ -81,17 +81,21 @@ impl<T> Sender<T> {
             Target::Queue(queue) => queue,
             Target::Real(send) => return send.send(message, deadline),
         };
+        let mut late = false;
         loop {
             match queue.try_put(message) {
                 Ok(()) => return Ok(()),
                 Err(TrySendError::Disconnected(lost)) => {
                     return Err(SendTimeoutError::Disconnected(lost));
                 }
+                Err(TrySendError::Full(back)) if late => {
+                    return Err(SendTimeoutError::Timeout(back));
+                }
                 Err(TrySendError::Full(back)) => message = back,
             }
             match park("room in a channel", &[queue.send_key()], deadline) {
                 Woken::Notified => {}
-                Woken::TimedOut => return Err(SendTimeoutError::Timeout(message)),
+                Woken::TimedOut => late = true,
                 Woken::Refused => return Err(SendTimeoutError::Disconnected(message)),
             }
         }
