@@ -108,7 +108,8 @@ impl Rendezvous {
         }
     }
 
-    /// Waits for a sender. Returns `None` if the sender that claimed this task is gone.
+    /// Waits for a sender. Returns `None` if the receive must start again: the sender that claimed this task is
+    /// gone, or the channel is disconnected.
     #[track_caller]
     fn wait_to_receive(
         &self,
@@ -125,8 +126,9 @@ impl Rendezvous {
                 return None;
             }
             if waiter.is_free() {
-                if self.is_disconnected(Side::Receiving) {
-                    return Some(Err(RecvTimeoutError::Disconnected));
+                // Another sender may have arrived while this task was claimed by one that then gave up.
+                if self.is_ready(Side::Receiving) {
+                    return None;
                 }
                 if late {
                     return Some(Err(RecvTimeoutError::Timeout));
