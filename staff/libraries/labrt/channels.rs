@@ -3,19 +3,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
-use super::{LONG, MS, at_most, for_many_seeds, join_all, on_both_engines, really, spawn_all};
+use super::{
+    LONG, MS, OnDrop, at_most, for_many_seeds, join_all, on_both_engines, really, spawn_all,
+};
 use labrt::channel::{
-    self, RecvTimeoutError, Sender, TryRecvError, after, bounded, never, select, tick, unbounded,
+    self, RecvTimeoutError, SendTimeoutError, Sender, TryRecvError, TrySendError, after, bounded,
+    never, select, tick, unbounded,
 };
 use labrt::node::Node;
-use labrt::sim;
-use labrt::thread;
 use labrt::time::{Instant, sleep};
+use labrt::{oneshot, sim, thread};
 
 #[test]
 fn a_channel_knows_how_full_it_is() {
-    for_many_seeds(|| {
+    on_both_engines(|| {
         for capacity in [0, 2] {
             let (send, receive) = bounded(capacity);
             assert_eq!((send.is_empty(), send.is_full()), (true, capacity == 0));
@@ -25,11 +28,82 @@ fn a_channel_knows_how_full_it_is() {
                 }
                 send
             });
-            sleep(MS); // the sender is waiting by now
+            sleep(MS); // in a simulation, the sender is waiting by now
+            while receive.len() < capacity {
+                sleep(MS);
+            }
             assert_eq!(receive.len(), capacity);
             assert_eq!(receive.is_empty(), capacity == 0);
             assert_eq!(receive.iter().take(3).sum::<u32>(), 3);
             assert!(sender.join().unwrap().is_empty());
+        }
+    });
+}
+
+/// A client whose request is stuck in a bounded channel waits forever for the reply, even if the server is gone.
+#[test]
+fn only_an_unbounded_channel_drops_its_messages_with_the_last_receiver() {
+    on_both_engines(|| {
+        for (kept, (requests, server)) in [(0, unbounded()), (1, bounded(1))] {
+            let (reply, replies) = unbounded::<()>();
+            requests.send(reply).unwrap();
+            drop(server);
+            assert_eq!(replies.try_recv() == Err(TryRecvError::Empty), kept == 1);
+            assert_eq!(requests.len(), kept);
+            drop(requests);
+            assert_eq!(replies.try_recv(), Err(TryRecvError::Disconnected));
+        }
+    });
+}
+
+#[test]
+fn a_send_that_runs_after_its_deadline_uses_the_room_that_it_finds() {
+    for_many_seeds(|| {
+        let (node, (send, receive)) = (Node::new("S1"), bounded(1));
+        send.send(1).unwrap();
+        let sender = node.spawn(move || send.send_timeout(2, 2 * MS));
+        sleep(MS);
+        node.pause();
+        sleep(2 * MS);
+        assert_eq!(receive.recv(), Ok(1));
+        node.resume();
+        assert_eq!(sender.join().unwrap(), Ok(()));
+    });
+}
+
+#[test]
+fn a_destructor_completes_the_operations_that_need_no_wait() {
+    on_both_engines(|| {
+        let (node, (report, reports)) = (Node::new("S1"), unbounded());
+        let on_kill = OnDrop(move || {
+            let (send, receive) = bounded(1);
+            let sent = [send.send_timeout(1, LONG), send.send_timeout(2, LONG)];
+            let selected = select! {
+                recv(receive) -> message => message.ok(),
+                default => None,
+            };
+            let _failure_disconnects = report.send((sent, selected, receive.recv_timeout(LONG)));
+        });
+        let (started, has_started) = unbounded();
+        node.spawn(move || {
+            let _on_kill = on_kill;
+            started.send(()).unwrap();
+            sleep(LONG);
+        });
+        has_started.recv().unwrap();
+        node.kill();
+        let sent = [Ok(()), Err(SendTimeoutError::Disconnected(2))];
+        assert_eq!(reports.recv(), Ok((sent, Some(1), Err(RecvTimeoutError::Disconnected))));
+    });
+}
+
+#[test]
+fn a_oneshot_delivers_its_value_or_the_loss_of_its_sender() {
+    on_both_engines(|| {
+        for value in [Some(7), None] {
+            let (send, receive) = oneshot::channel();
+            thread::spawn(move || value.map(|value| send.send(value)));
+            assert_eq!(receive.wait(), value);
         }
     });
 }
@@ -140,6 +214,39 @@ fn select_sends_and_falls_back() {
     });
 }
 
+#[test]
+fn a_selected_send_keeps_its_room_while_it_computes_the_message() {
+    on_both_engines(|| {
+        let (send, receive) = bounded(1);
+        let mut rival = None;
+        let mut compute = || {
+            let send = send.clone();
+            rival = Some(thread::spawn(move || send.try_send(2)));
+            sleep(MS);
+            1
+        };
+        select! { send(send, compute()) -> result => result.unwrap() }
+        assert_eq!(rival.unwrap().join().unwrap(), Err(TrySendError::Full(2)));
+        assert_eq!(receive.recv(), Ok(1));
+        assert_eq!(send.try_send(3), Ok(()));
+    });
+}
+
+#[test]
+fn a_timer_that_is_due_does_not_starve_a_channel() {
+    on_both_engines(|| {
+        let (send, receive) = unbounded();
+        let is_received = |_| {
+            send.send(()).unwrap();
+            select! {
+                recv(after(Duration::ZERO)) -> _ => false,
+                recv(receive) -> _ => true,
+            }
+        };
+        assert!((0..100).any(is_received));
+    });
+}
+
 /// A tap may kill the node that has just received the message, which then does nothing more.
 #[test]
 fn a_tap_can_kill_the_receiving_node() {
@@ -175,25 +282,31 @@ fn a_tap_can_kill_the_receiving_node() {
     });
 }
 
-/// If a partner is killed before it has created the message, the other task waits for a new partner.
+/// If a sender is killed before it has created the message, another sender takes its place, whether that one
+/// arrives before or after the kill.
 #[test]
 fn a_partner_that_is_killed_while_it_makes_the_message_leaves_the_other_waiting() {
     for_many_seeds(|| {
-        let (send, receive) = bounded(0);
-        let node = Node::new("sender");
-        let from_node = send.clone();
-        node.spawn(move || {
-            let slow = || {
-                sleep(10 * MS);
-                1
-            };
-            select! { send(from_node, slow()) -> result => result.unwrap() }
-        });
-        let receiver = thread::spawn(move || receive.recv());
-        sleep(5 * MS);
-        node.kill();
-        send.send(2).unwrap();
-        assert_eq!(receiver.join().unwrap(), Ok(2));
+        for (capacity, delay) in [(0, 3 * MS), (0, 7 * MS), (1, 3 * MS)] {
+            let (send, receive) = bounded(capacity);
+            let node = Node::new("sender");
+            let from_node = send.clone();
+            node.spawn(move || {
+                let slow = || {
+                    sleep(10 * MS);
+                    1
+                };
+                select! { send(from_node, slow()) -> result => result.unwrap() }
+            });
+            let receiver = thread::spawn(move || receive.recv());
+            thread::spawn(move || {
+                sleep(delay);
+                send.send(2).unwrap();
+            });
+            sleep(5 * MS);
+            node.kill();
+            assert_eq!(receiver.join().unwrap(), Ok(2));
+        }
     });
 }
 
