@@ -13,6 +13,20 @@
 //! assert_eq!(receive.iter().sum::<i32>(), 3);
 //! # }).result.unwrap();
 //! ```
+//!
+//! # Differences from `crossbeam_channel`
+//!
+//! Only the most common operations are provided. For example, there is no `select_biased!`, `Select::ready` or `at`.
+//! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
+//!
+//! The remaining differences apply only in a simulation:
+//!
+//! - The seed decides which of several blocked tasks is woken. In `crossbeam_channel`, it is the task that has waited
+//!   longest.
+//! - On a channel of capacity 0, [`Sender::send`] returns only after the receiving task has run, so that the message
+//!   is not lost if that task is killed first. In `crossbeam_channel`, it returns once it has found a receiver.
+//! - A [`SelectedOperation`] does not reserve the message that it is about to receive, so complete it immediately, as
+//!   [`select!`] does. `crossbeam_channel` also panics if the operation is dropped, or completed on another channel.
 
 mod parcel;
 mod queue;
