@@ -86,13 +86,21 @@ fn nobody_starves() {
         let lock = Arc::new(RwLock::new(false));
         let shared = lock.clone();
         let readers = spawn_all(2, move |_| {
-            while let Some(_guard) = Some(shared.read()).filter(|done| !**done) {
+            loop {
+                let is_done = shared.read();
+                if *is_done {
+                    return;
+                }
                 sleep(MS);
             }
         });
         let shared = lock.clone();
         let writer = thread::spawn(move || {
-            while let Some(_guard) = Some(shared.write()).filter(|done| !**done) {
+            loop {
+                let is_done = shared.write();
+                if *is_done {
+                    return;
+                }
                 sleep(MS);
             }
         });
