@@ -81,6 +81,8 @@ pub(crate) struct Class {
     pub(crate) sheet: Option<Sheet>,
     platform: Platform,
     unused: Unused,
+    /// The students' profile fields, which are not reported.
+    profiles: Unused,
     /// By student.
     groups: BTreeMap<String, String>,
 }
@@ -162,6 +164,7 @@ impl Class {
             sheet,
             platform,
             unused,
+            profiles: Unused::default(),
         };
         class.note_unused(roster.as_ref(), times.as_ref(), tables.assignment.as_deref());
         Ok(class)
@@ -194,6 +197,7 @@ impl Class {
             for (student, row) in rows {
                 let count = submissions.get(student).copied().unwrap_or(0);
                 self.unused.add(student, statements.facts(row, count));
+                self.profiles.add(student, statements.profile(row));
             }
             let headers = &table.header.cells;
             let mut rest = ignored();
@@ -231,6 +235,12 @@ impl Class {
             rows: rows.collect(),
             sheet: self.sheet.clone(),
         }
+    }
+
+    /// Reports the profile fields that an earlier release has reported in the same folder, so that the reports in it
+    /// do not become outdated.
+    pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
+        self.unused.keep(&self.profiles, &earlier.unused);
     }
 
     pub(crate) fn circumstances(&self, clock: Clock, trusts_policy: bool) -> Circumstances {

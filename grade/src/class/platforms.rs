@@ -240,6 +240,11 @@ pub(super) fn assignment_title<'a>(headers: &[String], header: &'a str) -> Optio
     title.or_else(|| gradescope::is_assignment(headers, header).then_some(header))
 }
 
+/// Like [`assignment_title`], for a column that shows the grades as letters, words or percentages in place of points.
+pub(super) fn symbol_title(header: &str) -> Option<&str> {
+    brightspace::symbol_title(header).or_else(|| moodle::symbol_title(header))
+}
+
 /// Returns `true` if a header is that of an assignment in some platform's gradebook.
 fn is_assignment(header: &str) -> bool {
     let readers = [canvas::assignment, blackboard::assignment, brightspace::assignment];
@@ -247,5 +252,6 @@ fn is_assignment(header: &str) -> bool {
     let ends = [" Numerator", " Denominator", " Symbol", " (Real)", " (Percentage)", " (Letter)"];
     readers.iter().any(|read| read(header).is_some())
         || header.contains(" Weighted Grade")
+        || symbol_title(header).is_some()
         || ends.iter().any(|end| header.ends_with(end))
 }

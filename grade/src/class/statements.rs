@@ -13,6 +13,9 @@ const SUBMITTED: [&str; 3] = ["submitted", "graded", "ungraded"];
 const UNSUBMITTED: [&str; 5] = ["draft", "inprogress", "notsubmitted", "unsubmitted", "reopened"];
 const ABSENT: [&str; 2] = ["nosubmission", "missing"];
 
+/// Words in the header of a column in which staff write about individual students.
+const REMARKS: [&str; 7] = ["note", "remark", "comment", "feedback", "grade", "备注", "说明"];
+
 /// What a column is about.
 #[derive(Clone, Copy)]
 enum Topic {
@@ -21,6 +24,10 @@ enum Topic {
     Grade,
     /// The grade in this assignment, in a column that no import changes.
     ReadOnlyGrade,
+    /// The grade in this assignment as a letter, a word or a percentage. The column with its points may be there too.
+    Symbol {
+        points: Option<usize>,
+    },
     /// The grade in an assignment that may be this one.
     AnyGrade,
     /// Any other column about scores, if it is unknown which one has this assignment's.
@@ -33,6 +40,8 @@ enum Topic {
     Eligibility,
     /// An unknown column in which most rows have `no` or 0.
     Exception,
+    /// An unknown column that most rows fill in, such as a school's profile field. It singles out nobody.
+    Profile,
     Unknown,
 }
 
@@ -54,16 +63,25 @@ impl<'a> Statements<'a> {
     ) -> Self {
         let grade = sheet.and_then(|sheet| table.position(sheet.header.last()?));
         let headers = &table.header.cells;
-        let of_scores =
-            |n: usize| match (platforms::assignment_title(headers, &headers[n]), assignment) {
-                (Some(title), Some(named)) if key(title) == key(named) => Topic::ReadOnlyGrade,
-                (Some(_), None) => Topic::AnyGrade,
-                _ => Topic::OtherScore,
-            };
-        let is_mostly_negative = |n: usize| {
-            let cells = table.rows.iter().map(|row| &row.cells[n]);
-            2 * cells.filter(|cell| is_negative(cell)).count() > table.rows.len()
+        let title_of = |n: usize| platforms::assignment_title(headers, &headers[n]);
+        let of_scores = |n: usize| match (title_of(n), assignment) {
+            (Some(title), Some(named)) if key(title) == key(named) => Topic::ReadOnlyGrade,
+            (Some(_), None) => Topic::AnyGrade,
+            _ => Topic::OtherScore,
         };
+        let of_symbols = |title: &str| match grade.and_then(title_of).or(assignment) {
+            Some(named) if key(title) == key(named) => {
+                let has_points =
+                    |n: &usize| title_of(*n).is_some_and(|other| key(other) == key(title));
+                Some(Topic::Symbol { points: (0..headers.len()).find(has_points) })
+            }
+            Some(_) => grade.is_none().then_some(Topic::OtherScore),
+            None => Some(Topic::AnyGrade),
+        };
+        let is_mostly = |n: usize, is_such: fn(&str) -> bool| {
+            2 * table.rows.iter().filter(|row| is_such(&row.cells[n])).count() > table.rows.len()
+        };
+        let has_remarks = |n: usize| REMARKS.iter().any(|word| key(&headers[n]).contains(word));
         let topic = |n: usize| match &*key(&headers[n]) {
             _ if Some(n) == grade => Some(Topic::Grade),
             "status" | "submissionstatus" => Some(Topic::Status),
@@ -73,13 +91,17 @@ impl<'a> Statements<'a> {
             }
             "availability" | "gradecanbechanged" => Some(Topic::Eligibility),
             _ if !ignored.contains(&n) => None,
-            _ if table.is_about_scores(n) => grade.is_none().then(|| of_scores(n)),
+            _ if table.is_about_scores(n) => match platforms::symbol_title(&headers[n]) {
+                Some(title) if title_of(n).is_none() => of_symbols(title),
+                _ => grade.is_none().then(|| of_scores(n)),
+            },
             "totalscore" | "pointsawarded" => Some(Topic::ReadOnlyGrade),
             _ if is_routine(headers, &headers[n]) => None,
             // What all rows have in common is about the assignment.
             _ if table.rows.iter().all(|row| row.cells[n] == table.rows[0].cells[n]) => None,
             "grade" | "score" => Some(Topic::OwnGrade),
-            _ if is_mostly_negative(n) => Some(Topic::Exception),
+            _ if is_mostly(n, is_negative) => Some(Topic::Exception),
+            _ if is_mostly(n, |cell| !is_blank(cell)) && !has_remarks(n) => Some(Topic::Profile),
             _ => Some(Topic::Unknown),
         };
         let columns = (0..table.header.cells.len()).filter_map(|n| Some((n, topic(n)?)));
@@ -89,15 +111,27 @@ impl<'a> Statements<'a> {
     /// Returns what a row says that is not used. `submissions` is the number that its student has in this grading.
     pub(super) fn facts(&self, row: &Row, submissions: usize) -> Vec<Fact> {
         let fact = |(n, topic): &(usize, Topic)| {
-            let cell = &row.cells[*n];
-            let subject = format!("the column {}", self.table.headers(&[*n]));
-            Some(Fact::new(
-                topic.kind_of(cell, submissions, self.is_canvas)?,
-                &subject,
-                &excerpt(cell),
-            ))
+            let topic = match *topic {
+                // Next to points, a letter is expected. It may still be the reason why nothing was submitted.
+                Topic::Symbol { points: Some(points) } if !is_blank(&row.cells[points]) => {
+                    Topic::AnyGrade
+                }
+                topic => topic,
+            };
+            Some(self.fact(topic.kind_of(&row.cells[*n], submissions, self.is_canvas)?, row, *n))
         };
         self.columns.iter().filter_map(fact).collect()
+    }
+
+    /// Returns the profile fields of a row, as release 1782c429 reported them.
+    pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
+        let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
+        columns.map(|(n, _)| self.fact(Kind::Cell, row, *n)).collect()
+    }
+
+    fn fact(&self, kind: Kind, row: &Row, column: usize) -> Fact {
+        let subject = format!("the column {}", self.table.headers(&[column]));
+        Fact::new(kind, &subject, &excerpt(&row.cells[column]))
     }
 }
 
@@ -108,7 +142,7 @@ impl Topic {
         let is_among = |starts: &[&str]| starts.iter().any(|start| word.starts_with(start));
         let has_work = submissions > 0;
         match self {
-            _ if ["", "-"].contains(&cell) => None,
+            _ if is_blank(cell) => None,
             // It is not certain that the cell is about this assignment, so it only prevents a zero.
             Topic::AnyGrade | Topic::OwnGrade if !has_work && !is_known_grade(cell) => {
                 Some(Kind::UnknownGrade)
@@ -116,7 +150,9 @@ impl Topic {
             Topic::Unknown | Topic::OwnGrade => Some(Kind::Cell),
             Topic::Exception => (!is_negative(cell)).then_some(Kind::Cell),
             Topic::Eligibility => (word != "yes" && word != "available").then_some(Kind::Cell),
-            Topic::AnyGrade | Topic::OtherScore => sheet::is_excuse(cell).then_some(Kind::Cell),
+            Topic::AnyGrade | Topic::OtherScore | Topic::Profile => {
+                sheet::is_excuse(cell).then_some(Kind::Cell)
+            }
             _ if sheet::is_excuse(cell) => Some(Kind::Excused),
             Topic::Excuse if ["yes", "y", "true", "1", "x"].contains(&&*word) => {
                 Some(Kind::Excused)
@@ -126,7 +162,7 @@ impl Topic {
             Topic::Grade if is_canvas && !has_work && sheet::is_unassigned(cell) => {
                 Some(Kind::Excused)
             }
-            Topic::Grade | Topic::ReadOnlyGrade if !is_known_grade(cell) => {
+            Topic::Grade | Topic::ReadOnlyGrade | Topic::Symbol { .. } if !is_known_grade(cell) => {
                 Some(Kind::UnknownGrade)
             }
             _ if is_among(&SUBMITTED) || sheet::awaits_grade(without_score(&word)) => {
@@ -135,7 +171,7 @@ impl Topic {
             _ if is_among(&UNSUBMITTED) => Some(if has_work { Kind::Draft } else { Kind::Cell }),
             // Staff may have added work that came by mail.
             _ if is_among(&ABSENT) => has_work.then_some(Kind::Cell),
-            Topic::Grade => Some(Kind::Grade),
+            Topic::Grade | Topic::Symbol { .. } => Some(Kind::Grade),
             Topic::ReadOnlyGrade => None,
             Topic::Status => Some(Kind::Cell),
         }
@@ -156,6 +192,11 @@ fn is_known_grade(cell: &str) -> bool {
 /// Removes the score of an earlier attempt from the key of a status such as `Needs Grading(30.00)`.
 fn without_score(key: &str) -> &str {
     key.trim_end_matches(|c: char| c.is_ascii_digit())
+}
+
+/// Brightspace shows a missing percentage as `-%`.
+fn is_blank(cell: &str) -> bool {
+    ["", "-", "-%", "- %"].contains(&cell)
 }
 
 fn is_negative(cell: &str) -> bool {

@@ -86,6 +86,13 @@ impl Unused {
         }
     }
 
+    /// Adds the facts that both `optional` and `earlier` have.
+    pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
+        for (student, facts) in &optional.0 {
+            self.add(student, earlier.of(student).filter(|fact| facts.contains(fact)).cloned());
+        }
+    }
+
     /// Returns the facts about a student, in the order of their kinds.
     pub(crate) fn of<'a>(&'a self, student: &str) -> impl Iterator<Item = &'a Fact> + use<'a> {
         self.0.get(student).into_iter().flatten()

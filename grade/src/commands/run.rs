@@ -169,7 +169,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let out = resolved(out)?;
     let earlier = options.regrade.iter().chain([&out]).cloned().collect();
     let reviews = Reviews::new(&options.reviewed, &class.entries, earlier)?;
-    let circumstances = options.circumstances(&class, &scope, &root, &out)?;
+    let circumstances = options.circumstances(&mut class, &scope, &root, &out)?;
     if let Some(late) = &policy.late {
         class.require_times()?;
         class.warn_of_unmarked(late.due, &circumstances.deadlines.clock);
@@ -304,7 +304,7 @@ impl Options {
 
     fn circumstances(
         &self,
-        class: &Class,
+        class: &mut Class,
         scope: &Scope,
         root: &Path,
         out: &Path,
@@ -316,6 +316,7 @@ impl Options {
         // A gradebook that cannot be read is written anew.
         if let Ok(first) = Circumstances::read(out) {
             clock = clock.continuing(&first.deadlines.clock);
+            class.continue_from(&first);
         }
         if let Some(folder) = self.regrade.as_ref().filter(|folder| folder.join(GRADEBOOK).exists())
         {

@@ -94,6 +94,15 @@ pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     Some(Assignment { title, points: points.and_then(table::number) })
 }
 
+/// Returns the title in a header such as `Lab 3 Scheme Symbol`, whose column shows a grade in a form other than points.
+pub(super) fn symbol_title(header: &str) -> Option<&str> {
+    let lower = header.to_ascii_lowercase();
+    let forms = [" scheme symbol", " weighted grade", " text grade"];
+    let end = forms.iter().find_map(|form| lower.rfind(form))?;
+    let is_total = lower[..end].ends_with(" final grade") || lower[..end].ends_with(" subtotal");
+    (!is_total).then(|| &header[..end])
+}
+
 /// Returns the file for the import of grades, which finds students by either of two keys, and takes no names.
 pub(super) fn sheet(roster: &Students, named: Option<&str>) -> Result<Sheet> {
     let mut keys = vec!["OrgDefinedId", "Username"];

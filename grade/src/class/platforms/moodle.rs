@@ -98,6 +98,12 @@ pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     Some(Assignment { title: item.split_once(": ")?.1, points: None })
 }
 
+/// Returns the title in a header such as `Assignment: Lab 3 (Letter)`.
+pub(super) fn symbol_title(header: &str) -> Option<&str> {
+    let (item, form) = header.rsplit_once(' ')?;
+    form.eq_ignore_ascii_case("(Letter)").then_some(item.split_once(": ")?.1)
+}
+
 /// Returns the grading worksheet. With `Last modified (grade)`, Moodle protects grades that were entered since the export.
 pub(super) fn worksheet(roster: &Students) -> Option<Sheet> {
     if roster.table.position("Scale").is_some() {

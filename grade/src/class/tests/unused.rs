@@ -96,6 +96,43 @@ fn a_grade_that_is_not_understood_needs_review() {
 }
 
 #[test]
+fn a_grade_in_another_form_than_points_is_read_too() {
+    let [symbol, both] =
+        ["Lab 3 Scheme Symbol", "Lab 3 Points Grade <Numeric>,Lab 3 Scheme Symbol"];
+    for (headers, cells, expected) in [
+        (symbol, ["94 %", "Incomplete"], "al Grade; bo UnknownGrade"),
+        (symbol, ["-%", "Exempt"], "bo Excused"),
+        (both, ["30,B+", ",Incomplete"], "al Grade; bo UnknownGrade"),
+        (both, [",Incomplete", "0,Incomplete"], "al UnknownGrade; bo UnknownGrade; bo Grade"),
+        ("LAB 3 SCHEME SYMBOL", ["", "Incomplete"], "bo UnknownGrade"),
+        ("Lab 3 Text Grade <Text>", ["", "see me"], "bo UnknownGrade"),
+        ("Assignment: Lab 3 (Letter)", ["-", "INC"], "bo UnknownGrade"),
+        ("Lab 2 Scheme Symbol,Adjusted Final Grade Scheme Symbol", ["Pass,A", "Pass,F"], ""),
+    ] {
+        let [al, bo] = cells;
+        let roster = format!("Username,{headers},End-of-Line Indicator\nal,{al},#\nbo,{bo},#");
+        let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
+        assert_eq!(kinds(&class(&["al.zip"], &roster, "", options).unwrap()), expected, "{roster}");
+    }
+}
+
+#[test]
+fn profile_fields_name_nobody() {
+    let roster = "student,Campus,Program\nal,North,CS\nbo,South,\ncy,North,Math";
+    assert_eq!(noted(&["al.zip"], roster, ""), "");
+    assert_eq!(noted(&["al.zip"], &roster.replace("Math", "excused"), ""), "cy Cell");
+    assert_eq!(noted(&["al.zip"], &roster.replace("Program", "Notes"), ""), "al Cell; cy Cell");
+
+    // Otherwise the reports in a folder of release 1782c429 would become outdated.
+    let mut class = class(&["al.zip"], roster, "", Tables::default()).unwrap();
+    let mut earlier = Circumstances::default();
+    earlier.unused.add("al", [Fact::new(Kind::Cell, "the column `Campus`", "North")]);
+    earlier.unused.add("bo", [Fact::new(Kind::Cell, "the column `Campus`", "since corrected")]);
+    class.continue_from(&earlier);
+    assert_eq!(kinds(&class), "al Cell");
+}
+
+#[test]
 fn routine_columns_name_nobody() {
     for headers in [
         "ID,Section,Override Score,Override Grade (Fall),Override Status,Late Labs Unposted Final Score",
