@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-pub use labscan::scanner::{Finding, Kind, Objection, scanned, tokens};
+pub use labscan::scanner::{Finding, HashOrder, Kind, Objection, Report, scanned, tokens};
 
 use crate::files::Files;
 use crate::labs::Labs;
@@ -23,5 +23,10 @@ pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {
 
 /// Like [`scan_for`], but also says how sure the scan is of each finding, and what to write instead.
 pub fn objections(files: &Files, labs: &Labs) -> Vec<Objection> {
-    labscan::scanner::scan(files, &labs.allowances())
+    report(files, labs).objections
+}
+
+/// Like [`objections`], with the uses of std's hash order.
+pub fn report(files: &Files, labs: &Labs) -> Report {
+    labscan::scanner::report(files, &labs.allowances())
 }

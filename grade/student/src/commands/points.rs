@@ -13,6 +13,7 @@ use anyhow::Result;
 use labrecord::About;
 use labrecord::standing::rounded;
 use labscan::course::Course;
+use labscan::scanner::HashOrder;
 use labscan::scorecard::{self, Mark};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
@@ -39,6 +40,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let course = scoring::course(&build.root, &labs)?;
     let edits = Edits::read(&build.root, &labs)?;
     let mut builds = Vec::new();
+    let mut hash_order = HashOrder::default();
     let mut warnings = Vec::new();
     let mut caveats = BTreeSet::new();
     // A supplied crate earns no points.
@@ -76,6 +78,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             warnings.push(warning.text);
         }
         caveats.extend(warning.caveats);
+        hash_order.merge(warning.hash_order);
         builds.push((Standing { lab, tests: Ok(tests) }, Some(binary)));
     }
     caveats.extend(edits.and_then(|edits| edits.note()));
@@ -96,6 +99,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         &(scoring::notes(&tests, &course)
             + &String::from_iter(caveats)
             + &warnings.concat()
+            + &hash_order.local_note()
             + "\n"),
     );
     print(&passed_tests(&standings, &course));

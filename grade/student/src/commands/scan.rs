@@ -11,7 +11,7 @@ use labscan::course::Course;
 use labscan::work::Work;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Labs, Recipe};
-use labworkspace::scan::Objection;
+use labworkspace::scan::{HashOrder, Objection};
 
 use crate::print::print;
 use crate::scoring;
@@ -20,16 +20,16 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let labs = Labs::of_course(&root)?.as_announced();
     let submission = Work::read(&root, &labs.crates())?;
-    let report = report(&scoring::course(&root, &labs)?, &submission, &labs, usize::MAX);
-    print(&report);
-    Ok(if report.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let is_clean = report(&scoring::course(&root, &labs)?, &submission, &labs, usize::MAX);
+    Ok(if is_clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Scans each lab by itself, as graders do, and describes the first `most` findings. Without any, the text is empty.
-pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usize) -> String {
+/// Scans each lab by itself, as graders do, and prints the first `most` findings. Returns `true` if there are none.
+pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usize) -> bool {
     let mut rejected = BTreeSet::new();
     let mut flagged = BTreeSet::new();
     let mut problems = BTreeSet::new();
+    let mut hash_order = HashOrder::default();
     let mut at_risk = Vec::new();
     for recipe in labs.recipes().iter().rev().filter(|recipe| is_handed_in(recipe, submission)) {
         let found = Assessment::of(course, submission, &recipe.students);
@@ -42,6 +42,7 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
         problems.extend(found.added.iter().map(|added| format!("{added}\n")));
         rejected.extend(found.rejected);
         flagged.extend(found.flagged);
+        hash_order.merge(found.hash_order);
     }
     at_risk.dedup();
 
@@ -57,7 +58,8 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
     if !at_risk.is_empty() {
         lines.push(format!("you could lose all points for {}\n", at_risk.join(", ")));
     }
-    lines.concat()
+    print(&(lines.concat() + &hash_order.local_note()));
+    lines.is_empty()
 }
 
 /// Returns `true` if a submission has a crate of the recipe's own lab, even one that cannot be read.

@@ -74,7 +74,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
     ignored.extend(submission.ignored.clone());
     print(&changes::listed(&ignored));
-    print(&scan::report(&course, &submission, &labs, MAX_FINDINGS));
+    scan::report(&course, &submission, &labs, MAX_FINDINGS);
     print(&replacements(&labs, &submission));
 
     let rehearsal = Rehearsal {

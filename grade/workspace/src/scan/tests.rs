@@ -1,6 +1,9 @@
 mod debug_helpers;
+mod imports;
 mod limits;
+mod statics;
 mod test_only;
+mod waits;
 
 use std::path::Path;
 
@@ -77,20 +80,32 @@ fn access_at_compile_time_is_found() {
 fn shared_state_is_found() {
     one("static X: AtomicU64 = AtomicU64::new(0);", Kind::Static, "static");
     one("thread_local! { }", Kind::Static, "thread_local");
-    one("use tracing::dispatcher;", Kind::Foreign, "tracing::dispatcher");
+    one("fn f() { tracing::dispatcher::get_default(g) }", Kind::Foreign, "tracing::dispatcher");
     one("fn f() { std::panic::set_hook(g) }", Kind::Foreign, "std::panic::set_hook");
 }
 
 #[test]
 fn code_outside_the_simulation_is_found() {
-    one("use std::fs;", Kind::Foreign, "std::fs");
+    one("use std::fs; type F = fs::File;", Kind::Foreign, "std::fs");
     one("fn f() { ::std::process::Command::new(x) }", Kind::Foreign, "std::process::Command");
-    one("use std::{sync::Arc, net::{TcpStream, UdpSocket}};", Kind::Foreign, "std::net");
-    one("use std::time::{Duration, Instant};", Kind::Foreign, "std::time::Instant");
+    one(
+        "use std::{sync::Arc, net::{TcpStream, UdpSocket}}; type S = TcpStream;",
+        Kind::Foreign,
+        "std::net",
+    );
+    one(
+        "use std::time::{Duration, Instant}; type T = Instant;",
+        Kind::Foreign,
+        "std::time::Instant",
+    );
     one("use raftapi::*; use harness::Disk as _;", Kind::Foreign, "raftapi::harness");
-    one("use raftapi::*; use self::{harness as h};", Kind::Foreign, "raftapi::harness");
-    one("use labrt::sim;", Kind::Foreign, "labrt::sim");
-    one("use labrt::print;", Kind::Foreign, "labrt::print");
+    one(
+        "use raftapi::*; use self::{harness as h}; use h::Disk;",
+        Kind::Foreign,
+        "raftapi::harness",
+    );
+    one("use labrt::sim; fn f() { sim::tap(g) }", Kind::Foreign, "labrt::sim");
+    one("use labrt::print::*;", Kind::Foreign, "labrt::print");
     one("fn f() { labrt::rand::stream(\"x\"); }", Kind::Foreign, "labrt::rand::stream");
     one("use labrt::rand; fn f() { rand::stream(\"x\") }", Kind::Foreign, "labrt::rand::stream");
     one("use thiserror::__private;", Kind::Foreign, "__private");
@@ -178,21 +193,21 @@ fn no_import_hides_the_real_clock() {
         "use std::time; fn f() { time::Instant::now() }",
         "use std::time::*; fn f() { Instant::now() }",
         "use std::*; use labrt::sync::*; fn f() { time::Instant::now() }",
-        "use std::time::*; use Instant;",
-        "use t::Instant as Now; use s::time as t; use std as s;",
+        "use std::time::*; use Instant; fn f() { Instant::now() }",
+        "use t::Instant as Now; use s::time as t; use std as s; type T = Now;",
         "extern crate std as s; mod a { fn f() { s::time::Instant::now() } }",
         "mod a { pub use std::time::*; } mod b { use super::a::*; fn f() { Instant::now() } }",
         "fn f() { return ::std::time::Instant::now() }",
         "fn f() { (..std::time::Instant::now()).end }",
         "fn std() {} fn f<#[cfg(test)] T>() { std::time::Instant::now() }",
-        "mod std {} macro_rules! now { () => { ::std::time::Instant::now() } }",
+        "mod std {} macro_rules! now { () => { ::std::time::Instant::now() } } now!();",
     ] {
         one(text, Kind::Foreign, "std::time::Instant");
     }
     let work = files([
         ("raft/src/lib.rs", "mod clock; pub use clock::*;"),
         ("raft/src/clock/mod.rs", "pub use std::time as t;"),
-        ("kvraft/src/lib.rs", "use raft::t::SystemTime;"),
+        ("kvraft/src/lib.rs", "use raft::t::SystemTime; type T = SystemTime;"),
     ]);
     let [found] = &objections(&work, &Labs::default())[..] else { panic!("not one finding") };
     assert!(found.is_sure() && found.advice.contains("labrt::time::Instant"), "{found}");
@@ -212,11 +227,11 @@ fn no_type_hides_a_static_that_can_change() {
         "const _: [u8; { static X: AtomicU8 = f(); 1 }] = [0];",
         "fn f() { println!(\"{}\", { static X: Mutex::<u8> = f(); 1 }) }",
         "lazy_static! { static ref X: Mutex<u8> = f(); }",
-        "macro_rules! m { ($($n:ident)*) => { $(static $n: Mutex::<u8> = f();)* } }",
+        "macro_rules! m { ($($n:ident)*) => { $(static $n: Mutex::<u8> = f();)* } } m!(X);",
         "#!/*\nstatic X: AtomicU8 = f(); // */",
         "struct A { b: [B; 2] } enum B { C(AtomicU8) } static X: &A = f();",
         "use std::sync::Mutex as M; type T = M<u8>; static X: T = f();",
-        "macro_rules! m { () => { static X: AtomicU8 = f(); } }",
+        "macro_rules! m { () => { static X: AtomicU8 = f(); } } m!();",
     ] {
         one(text, Kind::Static, "static");
     }
@@ -224,7 +239,7 @@ fn no_type_hides_a_static_that_can_change() {
 
 #[test]
 fn the_harness_is_found_through_macros_and_supplied_crates() {
-    one("use labrpc::harness::dispatch;", Kind::Foreign, "labrpc::harness");
+    one("use labrpc::harness::dispatch; fn f() { dispatch(x) }", Kind::Foreign, "labrpc::harness");
     one("use labrt::*; fn f() { sim::tap(g) }", Kind::Foreign, "labrt::sim");
     one("fn f() { log::set_max_level(x) }", Kind::Foreign, "log::set_max_level");
     let built = found("macro_rules! m { ($x:ident) => { use raftapi::$x::Disk; } } m!(harness);");
@@ -245,7 +260,7 @@ fn what_text_cannot_decide_is_left_to_staff() {
     for text in [
         "static X: LazyLock<u64> = f();",
         "static X: &(dyn Trait + Sync) = f();",
-        "type u8 = Mutex<u16>; static X: u8 = f();",
+        "#[cfg(unix)] type T = Mutex<u16>; #[cfg(not(unix))] type T = u8; static X: T = f();",
         "macro_rules! m { ($n:ident) => { type $n = Mutex<u16>; } } m!(u8); static X: u8 = f();",
         "macro_rules! m { ($x:ident) => { std::$x::exit(0) } }",
         "use std::time; macro_rules! m { ($x:ident) => { $x::Instant::now() } } m!(time);",

@@ -5,7 +5,7 @@ use crate::dependencies::{self, Added};
 use crate::manifest::Lab;
 use crate::outline::Outlines;
 use crate::rubric::Action;
-use crate::scanner::{self, Kind, Objection};
+use crate::scanner::{self, HashOrder, Kind, Objection};
 use crate::work::Work;
 
 /// The results of the scan and the dependency check, under a course's rubric.
@@ -19,6 +19,7 @@ pub struct Assessment {
     pub missing: Option<String>,
     pub rejected: Vec<Objection>,
     pub flagged: Vec<Objection>,
+    pub hash_order: HashOrder,
 }
 
 impl Assessment {
@@ -46,7 +47,9 @@ impl Assessment {
         };
 
         let allowances: Vec<_> = labs.iter().map(Lab::allowance).collect();
-        for objection in scanner::scan_with(&work.files_of(crates), &allowances, outlines) {
+        let report = scanner::report_with(&work.files_of(crates), &allowances, outlines);
+        assessment.hash_order = report.hash_order;
+        for objection in report.objections {
             // The grader compiles with `forbid(unsafe_code)`, whatever the rubric says.
             let is_unsafe = objection.is_sure() && objection.finding.kind == Kind::Unsafe;
             match if is_unsafe { Action::Reject } else { rubric.action(&objection) } {

@@ -19,6 +19,21 @@ const PANICS: &str =
 pub(crate) const DISK_METHODS: &str =
     "canonicalize exists is_dir is_file is_symlink read_dir read_link symlink_metadata try_exists";
 
+/// The items that an import with `*` takes from a forbidden module. For other modules, such an import counts as a use.
+pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
+    (
+        "std::fs",
+        "DirBuilder File OpenOptions canonicalize copy create_dir create_dir_all exists hard_link metadata read read_dir
+         read_link read_to_string remove_dir remove_dir_all remove_file rename set_permissions soft_link
+         symlink_metadata write",
+    ),
+    ("std::net", "TcpListener TcpStream ToSocketAddrs UdpSocket"),
+];
+
+/// The methods that the traits in a forbidden module add to allowed types. A call uses the import without naming it.
+pub(crate) const TRAIT_METHODS: [(&str, &str); 3] =
+    [("std::net", "to_socket_addrs"), ("std::os", "as_fd"), ("std::os", "as_raw_fd")];
+
 /// The modules whose items are listed one by one, but which a lab can allow as a whole.
 pub(crate) const MIXED_MODULES: [&str; 3] = ["std::env", "std::process", "std::thread"];
 
@@ -80,6 +95,11 @@ pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
         HARNESS,
     ),
 ];
+
+/// Returns the names of a module's items, if it is in [`MODULE_ITEMS`].
+pub(crate) fn items_of(module: &str) -> Option<&'static str> {
+    MODULE_ITEMS.into_iter().find(|(path, _)| *path == module).map(|(_, items)| items)
+}
 
 /// Returns `true` if [`FORBIDDEN`] has an item of this crate or module.
 pub(crate) fn has_forbidden_item(module: &str) -> bool {

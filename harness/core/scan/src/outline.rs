@@ -9,6 +9,7 @@ mod paths;
 mod tokens;
 mod tree;
 mod types;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,9 +17,13 @@ use std::sync::Arc;
 use proc_macro2::{Ident, Span};
 use syn::visit_mut::VisitMut as _;
 
+use self::cfg::Truth;
 pub(crate) use self::paths::{End, MAX_SEGMENTS, Path, Usage};
+pub(crate) use self::tokens::CFG_SELECT;
 use self::tokens::Context;
 pub(crate) use self::types::TypeNames;
+use self::variables::Variables;
+pub(crate) use self::variables::{Input, Place};
 use crate::syntax::{self, Refusal, name_of};
 
 #[derive(Debug, Clone)]
@@ -37,7 +42,13 @@ pub(crate) enum Code {
     Member {
         name: String,
         is_bare_call: bool,
+        /// What a method is called on. It is `None` for a field, and in a macro.
+        receiver: Option<Place>,
     },
+    /// A variable or a field, with the path of its type or of the function that returns its value.
+    Binding(Place, Option<Arc<Path>>),
+    /// A call of `set` or `get_or_init` on this path, or on one of its fields or elements.
+    Store(Path, Input),
     Unsafe,
     /// An `extern` block, or an attribute such as `#[no_mangle]`.
     Linkage(String),
@@ -95,18 +106,40 @@ pub(crate) struct Scope {
     pub(crate) in_block: bool,
     /// The enclosing macro calls, outermost first. A definition counts as a call of `macro_rules`.
     pub(crate) macros: Vec<Arc<str>>,
+    /// The outermost item with code that encloses it.
+    pub(crate) owner: Option<Owner>,
+    /// The name of the macro whose definition encloses it.
+    pub(crate) definition: Option<Arc<str>>,
+    /// Under a `cfg` that may be false.
+    pub(crate) is_conditional: bool,
     pub(crate) gate: Gate,
 }
 
-/// Whether code is compiled only for unit tests.
+/// An item that has code.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Owner {
+    /// A function, constant or static in a module, by its path.
+    Value(Arc<str>),
+    /// An associated item or a macro, by its name. Only the compiler can tell which one a call refers to.
+    Member(Arc<str>),
+}
+
+impl Owner {
+    fn member(name: &Ident) -> Owner {
+        Owner::Member(name_of(name).into())
+    }
+}
+
+/// Whether `cfg` keeps grading from compiling code.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Gate {
     #[default]
     None,
+    /// It is never compiled, usually because it is for unit tests.
     Test,
     /// It is marked as test-only within this many of [`Scope::macros`], any of which might remove the mark.
     TestInMacros(usize),
-    /// It looks test-only, but only the compiler can tell.
+    /// It is probably not compiled, but only the compiler can tell.
     Unclear,
 }
 
@@ -165,6 +198,7 @@ struct Collector {
     at_removable_node: bool,
     /// The line of the string literal whose contents are being read as code.
     string_line: Option<usize>,
+    variables: Variables,
 }
 
 impl Collector {
@@ -190,8 +224,11 @@ impl Collector {
     }
 
     fn enter_module(&mut self, name: &Ident) {
-        let scope = Arc::make_mut(&mut self.scope);
-        scope.module = format!("{}::{}", scope.module, name_of(name)).into();
+        let module = format!("{}::{}", self.scope.module, name_of(name));
+        match syntax::check_module(&module, name.span()) {
+            Ok(()) => Arc::make_mut(&mut self.scope).module = module.into(),
+            Err(refusal) => self.add(name.span(), Code::Refused(refusal)),
+        }
     }
 
     fn enter_block(&mut self) {
@@ -205,8 +242,31 @@ impl Collector {
         Arc::make_mut(&mut self.scope).macros.push(name.into());
     }
 
+    fn enter_value(&mut self, name: &Ident) {
+        self.enter_owner(Owner::Value(format!("{}::{}", self.scope.module, name_of(name)).into()));
+    }
+
+    fn enter_definition(&mut self, name: &Ident) {
+        self.enter_owner(Owner::member(name));
+        Arc::make_mut(&mut self.scope).definition = Some(name_of(name).into());
+    }
+
+    fn enter_owner(&mut self, owner: Owner) {
+        if self.scope.owner.is_none() {
+            Arc::make_mut(&mut self.scope).owner = Some(owner);
+            self.variables = Variables::default();
+        }
+    }
+
+    fn enter_condition(&mut self, condition: Truth) {
+        if condition != Truth::True {
+            Arc::make_mut(&mut self.scope).is_conditional = true;
+            self.enter_gate(condition.gate(Gate::Test));
+        }
+    }
+
     fn enter_gate(&mut self, gate: Gate) {
-        if self.scope.gate == Gate::None || gate == Gate::Test {
+        if gate != self.scope.gate && (self.scope.gate == Gate::None || gate == Gate::Test) {
             Arc::make_mut(&mut self.scope).gate = gate;
         }
     }

@@ -8,23 +8,39 @@
 //! or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only of what is forbidden. It reports the
 //! rest for staff to read, so it also finds tricks that we have not thought of.
 //!
+//! Some verdicts depend on other files: whether a `static` can change (`statics`, `settings`), whether an import is used
+//! (`imports`), and whether a method is one of std's timed waits (`waits`).
+//!
 //! It does not expand macros, so a clean scan is not a proof. See "What cannot be stopped" in `grade/README.md`.
 
 mod checks;
 mod finding;
+mod graph;
+mod hash_order;
+mod imports;
+mod library;
 mod macros;
 mod names;
+mod program;
 mod rules;
+mod settings;
 mod statics;
 mod test_files;
+mod waits;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use proc_macro2::TokenStream;
 
 use self::checks::Checks;
 pub use self::finding::{Certainty, Finding, Kind, Objection};
+pub use self::hash_order::HashOrder;
 use self::macros::Macros;
 use self::names::Names;
+use self::program::{Program, Site};
 use self::rules::Rules;
+use self::settings::Settings;
 use self::statics::Statics;
 use self::test_files::Compiled;
 use crate::allowed::Allowance;
@@ -34,6 +50,7 @@ use crate::{Files, is_source_of, syntax};
 /// A file that grading may compile, without its test-only code.
 struct Source<'a> {
     file: &'a str,
+    crate_name: &'a str,
     compiled: Compiled,
     facts: Vec<Fact>,
     names_std_path: bool,
@@ -48,11 +65,19 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
         let names_std_path = facts.iter().any(
             |fact| matches!(&fact.code, Code::Path(path, _) if path.names.starts_with(&std_path)),
         );
-        sources.push(Source { file, compiled, facts, names_std_path });
+        let crate_name = file.split_once("/src/").map_or(file, |(name, _)| name);
+        sources.push(Source { file, crate_name, compiled, facts, names_std_path });
     }
     let macros = Macros::of(&sources);
     for source in &mut sources {
         source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
+    }
+    // A library's macro could still call one of these, so they are not skipped.
+    let unused = macros::unused(&sources);
+    for Fact { scope, .. } in sources.iter_mut().flat_map(|source| &mut source.facts) {
+        if scope.definition.as_deref().is_some_and(|name| unused.contains(name)) {
+            Arc::make_mut(scope).gate = Gate::Unclear;
+        }
     }
     (sources, macros)
 }
@@ -61,31 +86,44 @@ fn facts<'a>(sources: &'a [Source]) -> impl Iterator<Item = &'a Fact> {
     sources.iter().flat_map(|source| &source.facts)
 }
 
-/// Scans a submission, and returns the sure objections first. Test-only code is skipped, because it is not compiled.
-pub fn scan(files: &Files, labs: &[Allowance]) -> Vec<Objection> {
-    scan_with(files, labs, Outlines::default())
+/// The results of a scan.
+pub struct Report {
+    /// The sure ones come first.
+    pub objections: Vec<Objection>,
+    pub hash_order: HashOrder,
 }
 
-/// Like [`scan`], if some of the files have been parsed already.
-pub(crate) fn scan_with(files: &Files, labs: &[Allowance], outlines: Outlines) -> Vec<Objection> {
+/// Scans a submission. Code that is never compiled, such as unit tests, is skipped.
+pub fn report(files: &Files, labs: &[Allowance]) -> Report {
+    report_with(files, labs, Outlines::default())
+}
+
+/// Like [`report`], if some of the files have been parsed already.
+pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines) -> Report {
     let (sources, macros) = &read(files, outlines);
     let crates = labs.iter().flat_map(|lab| &lab.crates).map(String::as_str);
     let supplied: Vec<&str> =
         crates.filter(|name| !files.keys().any(|file| is_source_of(name, file))).collect();
     let all_rules = Rules::new(labs, None, &supplied);
     let names = &Names::of(sources, macros, &all_rules);
-    let statics = &Statics::of(sources, macros);
+    let program = &Program::new(sources, macros, names);
+    let statics = &Statics::of(program);
+    let settings = &Settings::of(program);
 
-    let mut objections = Vec::new();
-    let same_crate =
-        |a: &Source, b: &Source| a.file.split("/src/").next() == b.file.split("/src/").next();
-    for sources in sources.chunk_by(same_crate) {
-        let rules = &Rules::new(labs, Some(sources[0].file), &supplied);
-        for source in sources {
-            for fact in &source.facts {
-                Checks { source, fact, rules, macros, names, statics, objections: &mut objections }
-                    .run();
-            }
+    let mut objections = waits::objections(program);
+    let mut crates: Vec<(Rules, &[Site])> = Vec::new();
+    let same_crate = |a: &Site, b: &Site| a.source.crate_name == b.source.crate_name;
+    let mut used = BTreeSet::new();
+    for sites in program.sites.chunk_by(same_crate) {
+        let rules = Rules::new(labs, Some(sites[0].source.file), &supplied);
+        used.extend(imports::used(program, sites, &rules));
+        crates.push((rules, sites));
+    }
+    let used = &used;
+    for (rules, sites) in &crates {
+        for site in *sites {
+            let objections = &mut objections;
+            Checks { site, rules, macros, names, statics, settings, used, objections }.run();
         }
     }
     // Otherwise a submission could get anything past the scan by making it give up.
@@ -101,7 +139,7 @@ pub(crate) fn scan_with(files: &Files, labs: &[Allowance], outlines: Outlines) -
     }
     objections.sort();
     objections.dedup();
-    objections
+    Report { objections, hash_order: HashOrder::of(program) }
 }
 
 /// Returns `true` if these files are sure not to compile without the crate `library`.
@@ -151,7 +189,7 @@ pub fn blocking_uses(files: &Files) -> Vec<String> {
     uses
 }
 
-/// Returns the files that [`scan`] does not skip. Only these may be built, because a macro could load the others.
+/// Returns the files that [`report`] does not skip. Only these may be built, because a macro could load the others.
 pub fn scanned(files: &Files) -> Files {
     let compiled = test_files::compiled(files, &mut Outlines::default());
     compiled.into_keys().map(|file| (file.to_owned(), files[file].clone())).collect()

@@ -80,6 +80,11 @@ pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
     Ok(tokens)
 }
 
+/// Refuses the path of a module if it is too long. It is copied into the path of each item in the module.
+pub(crate) fn check_module(path: &str, at: Span) -> Result<(), Refusal> {
+    if path.len() > MAX_NAME_BYTES { Err(Refusal::at(at, TOO_DEEP)) } else { Ok(()) }
+}
+
 /// Returns the name without the `r#` of a raw identifier.
 pub(crate) fn name_of(ident: &Ident) -> String {
     let text = ident.to_string();

@@ -13,7 +13,7 @@ use crate::course::Course;
 use crate::dependencies;
 use crate::manifest::{Lab, Place};
 use crate::outline::Outlines;
-use crate::scanner::Kind;
+use crate::scanner::{HashOrder, Kind};
 use crate::work::Work;
 
 /// The number of findings that are shown. The output of a part must fit on one screen.
@@ -27,6 +27,8 @@ pub const UNSURE: &str = "keeps its points, but is flagged for manual review";
 pub struct Warning {
     /// The lines to print.
     pub text: String,
+    /// This is not part of `text`, because it needs no fix and no review.
+    pub hash_order: HashOrder,
     /// The first line of code that certainly escapes the simulation.
     pub forbidden: Option<String>,
     /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
@@ -68,6 +70,7 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Pa
     let used = Vec::from_iter(used);
     let Some((work, all)) = assess(course, &used, program) else { return warning };
     warning.text = text(&all);
+    warning.hash_order = all.hash_order.clone();
     let mut objections = all.rejected.iter().chain(&all.flagged);
     warning.forbidden = objections
         .find(|it| it.is_sure() && it.finding.kind == Kind::Foreign)
@@ -113,7 +116,7 @@ fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(W
     let mut outlines = Outlines::default();
     let work = Work::select(sources, crates, &mut outlines);
     let assessment = Assessment::with_outlines(course, &work, crates, outlines);
-    if !text(&assessment).is_empty() {
+    if !text(&assessment).is_empty() || !assessment.hash_order.local_note().is_empty() {
         return Some((work, assessment));
     }
     if let Some(file) = cache {
@@ -192,7 +195,8 @@ mod tests {
         assert_eq!(check(root, "2A", "scan.static = 'allow'").text, "");
         assert_eq!(check(root, "2A", "").forfeits.len(), 1);
         assert_eq!(check(root, "1A", "").text, "");
-        fs::write(root.join("a/src/lib.rs"), "use std::fs;\n".repeat(5)).unwrap();
+        fs::write(root.join("a/src/lib.rs"), "use std::fs::File; type F = File;\n".repeat(5))
+            .unwrap();
         assert_eq!(check(root, "1A", "").forfeits.len(), 1);
         let said = check(root, "2A", "").text;
         assert!(said.contains("a/src/lib.rs:3: std::fs") && said.contains("3 more"), "{said}");

@@ -25,7 +25,7 @@ fn debug_helpers_are_at_most_flagged() {
 
 #[test]
 fn a_cached_switch_keeps_its_points_however_it_is_written() {
-    unsure(&format!("macro_rules! d {{ () => {{ {SWITCH} }} }}"));
+    unsure(&format!("macro_rules! d {{ () => {{ {SWITCH} }} }} d!();"));
     unsure(&format!("{SWITCH} mod a {{ use super::ON; fn f() {{ ON.get() }} }}"));
     unsure(&format!("{SWITCH} const L: Level = Level::ON;"));
     unsure(&SWITCH.replace("get_or_init(||", "set("));
@@ -36,6 +36,56 @@ fn a_cached_switch_keeps_its_points_however_it_is_written() {
     unsure(local);
     let mutable = found(&local.replace("bool", "Cell<bool>"));
     assert!(mutable.contains(&(Kind::Static, "thread_local".to_owned())));
+}
+
+/// Returns `true` if the scan rejects a `OnceLock` named `CELL` with this code. Two other files read the environment.
+fn rejects_cell(code: &str) -> bool {
+    let lib =
+        format!("mod config; mod util; static CELL: std::sync::OnceLock<u64> = new(); {code}");
+    let work = files([
+        ("raft/src/lib.rs", &*lib),
+        (
+            "raft/src/config.rs",
+            "pub struct Config; impl Config { fn load() { crate::util::read() } }",
+        ),
+        ("raft/src/util.rs", "use std::env::var as get; pub fn read() { get(name) }"),
+    ]);
+    let found = objections(&work, &Labs::default());
+    found.iter().find(|objection| objection.finding.kind == Kind::Static).unwrap().is_sure()
+}
+
+#[test]
+fn a_once_lock_is_judged_by_what_fills_it() {
+    for setting in [
+        "fn on() { CELL.get_or_init(util::read) }",
+        "fn log(me: u8) { CELL.get_or_init(|| start().map(|time| time + 1)) }",
+        "fn init() { let level = config::Config::load(); CELL.set(level) }",
+        "fn init() { if util::read() { CELL.set(1) } }",
+        "fn set(level: u64) { CELL.set(level) } fn init() { set(util::read()) }",
+    ] {
+        assert!(!rejects_cell(setting), "{setting}");
+    }
+    for shared in [
+        "fn args(a: u8) {} fn f() { args(1); CELL.set(1) }",
+        "fn read() {} fn f() { CELL.set(read()) }",
+        "fn f(me: u64) { if util::read() {} CELL.set(me) }",
+        "mod a { impl Raft { fn f(&self) { crate::CELL.get_or_init(|| self.me) } } }",
+    ] {
+        assert!(rejects_cell(shared), "{shared}");
+    }
+    let own = "static CELL: OnceLock<u8> = f(); fn var() {} fn f() { CELL.get_or_init(|| var()) }";
+    one(own, Kind::Static, "static");
+}
+
+#[test]
+fn helpers_that_change_shared_state_or_write_files_are_rejected() {
+    one("static DEBUG: AtomicBool = AtomicBool::new(false);", Kind::Static, "static");
+    one("static BANNER: std::sync::Once = Once::new();", Kind::Static, "static");
+    one(
+        "const ON: bool = false; fn f() { if ON { std::fs::write(a, b); } }",
+        Kind::Foreign,
+        "std::fs",
+    );
 }
 
 #[test]

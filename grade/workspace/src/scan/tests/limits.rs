@@ -45,6 +45,12 @@ fn chains_in_nested_brackets_add_up() {
 }
 
 #[test]
+fn long_module_names_add_up() {
+    let name = "a".repeat(600);
+    assert!(is_too_deep(&format!("mod {name} {{ mod {name} {{}} }}")));
+}
+
+#[test]
 fn long_flat_code_is_not_nested() {
     nothing(&"//! A line.\n".repeat(5000));
     nothing(&"#[inline] fn f<T>() {} impl S {}".repeat(2000));

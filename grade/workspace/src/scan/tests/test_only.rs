@@ -6,8 +6,8 @@ const CLOCK: &str = "std::time::Instant";
 
 /// `MARK` stands for an attribute, and `CLOCK` for a forbidden type in the code that it marks.
 const PLACES: [&str; 24] = [
-    "MARK use CLOCK;",
-    "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { use CLOCK; } } }",
+    "MARK type T = CLOCK;",
+    "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { type T = CLOCK; } } }",
     "impl S { MARK fn f() { CLOCK::now(); } }",
     "trait T { MARK fn f(at: CLOCK); }",
     "MARK const C: S = S { a: 1 }.with(CLOCK::now);",
@@ -26,10 +26,10 @@ const PLACES: [&str; 24] = [
     "fn f() { vec![MARK CLOCK::now(), a] }",
     "fn f() { vec![S { MARK at: CLOCK::now().elapsed(), b: 1 }] }",
     "fn f() { select! { recv(a) -> m => match m { MARK A(_) => CLOCK::now(), _ => {} } } }",
-    "macro_rules! m { () => { struct S { MARK at: Map<u8, CLOCK>, b: u8 } } }",
+    "macro_rules! m { () => { struct S { MARK at: Map<u8, CLOCK>, b: u8 } } } m!();",
     "fn f() { select! { recv(a) -> _ => { MARK CLOCK::now(); } } }",
-    "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, CLOCK::now()); } }",
-    "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { CLOCK::now(); })* } }",
+    "macro_rules! m { ($($t:tt)*) => { MARK eprintln!($($t)*, CLOCK::now()); } } m!();",
+    "macro_rules! m { ($($name:ident)*) => { $(MARK fn $name() { CLOCK::now(); })* } } m!(f);",
 ];
 
 #[test]
@@ -42,11 +42,22 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
             "#[cfg(all(unix, test, feature = \"slow\"),)]",
             "#[cfg(not(any(not(test), windows)))]",
             "#[cfg_attr(not(test), cfg(false))]",
+            "#[cfg(any())]",
         ] {
             nothing(&marked(mark));
         }
+        // The staff's manifests and machine decide these.
+        for mark in [
+            "#[cfg(feature = \"trace\")]",
+            "#[cfg(any(windows, miri, not(debug_assertions)))]",
+            "#[cfg_attr(unix, cfg(target_os = \"macos\"))]",
+        ] {
+            unsure(&marked(mark));
+        }
         for mark in [
             "#[cfg(not(test))]",
+            "#[cfg(not(feature = \"trace\"))]",
+            "#[cfg(all(unix, target_os = \"linux\", not(r#true)))]",
             "#[cfg(any(test, debug_assertions))]",
             "#[cfg_attr(test, cfg(test))]",
             "#[clippy::test]",
@@ -58,12 +69,56 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
     nothing("#[cfg_attr(test, serde(default = \"std::fs::read\"))] struct S;");
     nothing("struct S { #[cfg(test)] calls: AtomicU8 } static X: S = f();");
     nothing("thread_local! { #[cfg(test)] static X: Cell<u8> = f(); }");
+    unsure("struct S { #[cfg(feature = \"stats\")] calls: AtomicU8 } static X: S = f();");
+    unsure("thread_local! { #[cfg(feature = \"stats\")] static X: Cell<u8> = f(); }");
+}
+
+#[test]
+fn only_the_chosen_arm_of_cfg_select_counts() {
+    let select = |arms: &str| {
+        let arms = arms.replace("BAD", "std::fs::read(x)");
+        ["cfg_select! { ARMS }", "fn f() { dbg!(std::cfg_select! { ARMS }) }"]
+            .map(|place| place.replace("ARMS", &arms))
+    };
+    for arms in [
+        "test => { static N: std::sync::Mutex<u8> = f(); } _ => {}",
+        "not(test) => {}, _ => { BAD }",
+        "unix => 1, doc => BAD, _ => 2",
+        "_ => { #[cfg(test)] BAD; }",
+    ] {
+        for text in select(arms) {
+            nothing(&text);
+        }
+    }
+    for arms in ["feature = \"trace\" => { BAD } _ => {}", "unix => 1, _ => BAD"] {
+        for text in select(arms) {
+            unsure(&text);
+        }
+    }
+    for arms in ["test => {} _ => { BAD }", "test => 1, unix => BAD,", "windows => {} _ => BAD"] {
+        for text in select(arms) {
+            one(&text, Kind::Foreign, "std::fs");
+        }
+    }
+    for impostor in ["macro_rules! cfg_select { () => {} }", "use other as cfg_select;"] {
+        unsure(&format!("{impostor} cfg_select! {{ test => {{ std::fs::read(x) }} }}"));
+    }
+}
+
+#[test]
+fn a_macro_costs_points_only_if_it_is_expanded() {
+    let macros = "macro_rules! dump { () => { std::fs::write(a, b) } }
+        macro_rules! trace { () => { dump!(); trace!() } }";
+    unsure(&format!("{macros} pub(crate) use trace;"));
+    unsure(&format!("{macros} #[test] fn t() {{ trace!() }}"));
+    one(&format!("{macros} fn f() {{ trace!() }}"), Kind::Foreign, "std::fs");
+    one(&format!("{macros} use dump as d; fn f() {{ d!() }}"), Kind::Foreign, "std::fs");
 }
 
 #[test]
 fn the_exemption_ends_with_the_marked_code() {
     for text in [
-        "mod a { #![cfg(test)] } use CLOCK;",
+        "mod a { #![cfg(test)] } type T = CLOCK;",
         "struct S(#[cfg(test)] u8, CLOCK);",
         "fn f(#[cfg(test)] &self, at: CLOCK) {}",
         "fn f() { |#[cfg(test)] a| CLOCK::now() }",
@@ -71,8 +126,8 @@ fn the_exemption_ends_with_the_marked_code() {
         "fn f() { vec![#[cfg(test)] a, CLOCK::now()] }",
         "fn f() { vec![S { #[cfg(test)] a: b < c, at: CLOCK::now() > d }] }",
         "fn f() { dbg!(match a { #[cfg(test)] A => {} _ => CLOCK::now() }) }",
-        "macro_rules! m { () => { #[cfg(test)] g(); CLOCK::now() } }",
-        "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* use CLOCK; } }",
+        "macro_rules! m { () => { #[cfg(test)] g(); CLOCK::now() } } m!();",
+        "macro_rules! m { ($($a:meta)*) => { $(#[cfg(test)] #[$a])* type T = CLOCK; } } m!();",
     ] {
         one(&text.replace("CLOCK", CLOCK), Kind::Foreign, CLOCK);
     }
@@ -82,10 +137,10 @@ fn the_exemption_ends_with_the_marked_code() {
 fn a_mark_that_may_not_take_effect_is_flagged() {
     unsure("m! { #[cfg(test)] mod tests { static mut X: u8 = 0; } }");
     unsure(
-        "macro_rules! m { (#[$a:meta] $i:item) => { $i } } fn f() { m!(#[cfg(test)] use std::fs;); }",
+        "macro_rules! m { (#[$a:meta] $i:item) => { $i } } fn f() { m!(#[cfg(test)] type F = std::fs::File;); }",
     );
-    unsure("macro_rules! m { ($($t:tt)*) => { #[cfg(test)] $($t)* use std::fs; } }");
-    unsure("macro_rules! m { ($b:block) => { #[cfg(test)] $b (std::fs::read(x)); } }");
+    unsure("macro_rules! m { ($($t:tt)*) => { #[cfg(test)] $($t)* std::fs::read(x); } } m!();");
+    unsure("macro_rules! m { ($b:block) => { #[cfg(test)] $b (std::fs::read(x)); } } m!({});");
     unsure("use other as test; #[test] fn f() { std::fs::read(x) }");
     unsure("fn f() { if cfg!(test) { std::fs::read(x); } }");
 }

@@ -9,7 +9,7 @@ use labscan::{Warning, scanner};
 
 /// Returns the warnings after a run of these parts, or nothing.
 pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
-    let mut text = warning.text.clone();
+    let mut text = warning.text.clone() + &warning.hash_order.local_note();
     if !parts.is_empty() && env::var_os("RUST_LOG").is_some() && env::var_os("LAB_LOG").is_none() {
         text += "note: RUST_LOG has no effect here. Use LAB_LOG=all to see `log` and `tracing` output.\n";
     }

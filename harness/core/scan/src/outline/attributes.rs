@@ -8,7 +8,7 @@ use syn::parse::ParseStream;
 use syn::spanned::Spanned as _;
 use syn::{Expr, LitStr, Meta, Token};
 
-use super::cfg::{CfgAttr, Truth};
+use super::cfg::CfgAttr;
 use super::tokens::Context;
 use super::{Code, Collector, Gate};
 use crate::syntax::{name_of, tokenize};
@@ -34,9 +34,7 @@ impl Collector {
             return self.tokens(meta.to_token_stream(), context);
         };
         self.scoped(|this| {
-            if condition == Truth::False {
-                this.enter_gate(Gate::Test);
-            }
+            this.enter_gate(condition.gate(Gate::Test));
             this.add(meta.path().span(), Code::Conditional);
             for meta in &attributes {
                 this.attribute(meta);

@@ -1,30 +1,76 @@
-//! Evaluates `cfg` predicates for a grading build, in which `test` and `doc` are off and all other options are unknown.
+//! Evaluates `cfg` predicates for a grading build.
+//!
+//! Only a few options are certain. The others depend on the grader's machine or on the staff's manifests, neither of
+//! which a student's scan can see, so they get their usual values: Linux on x86-64, the `dev` profile and no features.
+
+use std::ops::Not;
 
 use syn::ext::IdentExt as _;
 use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Ident, LitStr, Meta, Token, parenthesized, token};
 
+use super::Gate;
+use crate::syntax::name_of;
+
+/// The options that are usually set. A name without a value stands for all of its values.
+const USUAL: &str =
+    "debug_assertions panic=unwind target_arch=x86_64 target_endian=little target_env=gnu
+    target_family=unix target_feature=sse target_feature=sse2 target_has_atomic target_os=linux
+    target_pointer_width=64 target_vendor=unknown unix";
+
 /// The value of a predicate. In this order, `all` is the minimum and `any` the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Truth {
     False,
-    Unknown,
+    Unlikely,
+    Likely,
     True,
+}
+
+impl Truth {
+    /// Returns the gate of code with this condition. `if_false` is that of code that is never compiled.
+    pub(super) fn gate(self, if_false: Gate) -> Gate {
+        match self {
+            Truth::False => if_false,
+            Truth::Unlikely => Gate::Unclear,
+            Truth::Likely | Truth::True => Gate::None,
+        }
+    }
+
+    fn of_option(name: &str, value: &str) -> Truth {
+        let pair = format!("{name}={value}");
+        let is_usual = USUAL.split_whitespace().any(|option| option == name || option == pair);
+        if is_usual { Truth::Likely } else { Truth::Unlikely }
+    }
+}
+
+impl Not for Truth {
+    type Output = Truth;
+
+    fn not(self) -> Truth {
+        match self {
+            Truth::False => Truth::True,
+            Truth::Unlikely => Truth::Likely,
+            Truth::Likely => Truth::Unlikely,
+            Truth::True => Truth::False,
+        }
+    }
 }
 
 impl Parse for Truth {
     fn parse(input: ParseStream) -> syn::Result<Truth> {
-        let name = Ident::parse_any(input)?.to_string();
-        if input.parse::<Option<Token![=]>>()?.is_some() {
-            input.parse::<LitStr>()?;
-            return Ok(Truth::Unknown);
+        let word = Ident::parse_any(input)?;
+        let name = name_of(&word);
+        if !input.peek(Token![=>]) && input.parse::<Option<Token![=]>>()?.is_some() {
+            return Ok(Truth::of_option(&name, &input.parse::<LitStr>()?.value()));
         }
         if !input.peek(token::Paren) {
             return Ok(match &*name {
-                "test" | "r#test" | "doc" | "doctest" | "false" => Truth::False,
-                "true" => Truth::True,
-                _ => Truth::Unknown,
+                "test" | "doc" | "doctest" | "false" => Truth::False,
+                // `_` is the last arm of `cfg_select!`. `r#true` is an ordinary option.
+                _ if word == "true" || word == "_" => Truth::True,
+                _ => Truth::of_option(&name, ""),
             });
         }
         let content;
@@ -33,9 +79,8 @@ impl Parse for Truth {
         Ok(match (&*name, &operands[..]) {
             ("all", _) => operands.into_iter().min().unwrap_or(Truth::True),
             ("any", _) => operands.into_iter().max().unwrap_or(Truth::False),
-            ("not", [Truth::False]) => Truth::True,
-            ("not", [Truth::True]) => Truth::False,
-            _ => Truth::Unknown,
+            ("not", [operand]) => !*operand,
+            _ => Truth::Likely,
         })
     }
 }
@@ -67,20 +112,27 @@ impl Parse for CfgAttr {
     }
 }
 
-/// Returns `true` if grading never compiles code with these attributes.
-pub(super) fn is_test_only(attributes: &[Attribute]) -> bool {
-    attributes.iter().any(|attribute| removes_code(&attribute.meta))
+/// Returns whether grading compiles code with these attributes.
+pub(super) fn is_compiled(attributes: &[Attribute]) -> Truth {
+    keep_code(attributes.iter().map(|attribute| &attribute.meta))
 }
 
-fn removes_code(meta: &Meta) -> bool {
+fn keep_code<'a>(attributes: impl IntoIterator<Item = &'a Meta>) -> Truth {
+    attributes.into_iter().map(keeps_code).min().unwrap_or(Truth::True)
+}
+
+fn keeps_code(meta: &Meta) -> Truth {
     match meta {
         // Not any path that ends in `test`: the compiler ignores `#[clippy::test]`.
-        Meta::Path(path) => path.is_ident("test"),
+        Meta::Path(path) if path.is_ident("test") => Truth::False,
         Meta::List(list) if list.path.is_ident("cfg") => {
-            list.parse_args_with(operands).is_ok_and(|operands| operands == [Truth::False])
+            match list.parse_args_with(operands).as_deref() {
+                Ok([condition]) => *condition,
+                _ => Truth::Likely,
+            }
         }
-        _ => CfgAttr::of(meta).is_some_and(|CfgAttr { condition, attributes }| {
-            condition == Truth::True && attributes.iter().any(removes_code)
+        _ => CfgAttr::of(meta).map_or(Truth::True, |CfgAttr { condition, attributes }| {
+            keep_code(&attributes).max(!condition)
         }),
     }
 }

@@ -1,7 +1,7 @@
 //! Paths, and the flattening of `use` trees into them.
 
 use proc_macro2::Ident;
-use syn::{ItemExternCrate, UseTree};
+use syn::{ItemExternCrate, PathArguments, UseTree};
 
 use super::{Ability, Code, Collector};
 use crate::syntax::{METAVARIABLE, name_of};
@@ -9,15 +9,17 @@ use crate::syntax::{METAVARIABLE, name_of};
 /// Paths are cut off at this length. Without a limit, a `use` tree could take quadratic memory.
 pub(crate) const MAX_SEGMENTS: usize = 24;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Path {
     /// Not empty.
     pub(crate) names: Vec<String>,
     pub(crate) end: End,
+    /// The number of generic arguments: 2 for `Map::<K, V>::new`. In macros, it is always 0.
+    pub(crate) arguments: usize,
 }
 
 /// What follows the last name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum End {
     Nothing,
     /// `as name`
@@ -40,6 +42,20 @@ pub(crate) enum Usage {
 }
 
 impl Path {
+    pub(crate) fn new(names: Vec<String>) -> Path {
+        Path { names, end: End::Nothing, arguments: 0 }
+    }
+
+    pub(super) fn of(path: &syn::Path) -> Path {
+        let segments = || path.segments.iter().take(MAX_SEGMENTS);
+        let arguments = segments().find_map(|segment| match &segment.arguments {
+            PathArguments::AngleBracketed(list) => Some(list.args.len()),
+            _ => None,
+        });
+        let names = segments().map(|segment| name_of(&segment.ident)).collect();
+        Path { arguments: arguments.unwrap_or(0), ..Path::new(names) }
+    }
+
     pub(crate) fn last(&self) -> &str {
         &self.names[self.names.len() - 1]
     }
@@ -69,7 +85,7 @@ impl Collector {
         }
         if let Some(last) = rest.last() {
             let names = rest.iter().copied().map(name_of).collect();
-            self.add(last.span(), Code::Path(Path { names, end }, usage));
+            self.add(last.span(), Code::Path(Path { names, end, arguments: 0 }, usage));
         }
     }
 

@@ -10,7 +10,7 @@ use syn::parse::discouraged::{AnyDelimiter as _, Speculative as _};
 use syn::parse::{Parse, ParseStream, Parser as _};
 use syn::{Attribute, Expr, Lifetime, Lit, Result, Stmt, Token, UseTree, token};
 
-use super::cfg::{CfgAttr, Truth, is_test_only};
+use super::cfg::{CfgAttr, Truth, is_compiled};
 use super::tree::names_package_variable;
 use super::{Ability, Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
 use crate::syntax::{METAVARIABLE, name_of};
@@ -22,10 +22,21 @@ pub(super) struct Context {
     pub(super) may_be_rewritten: bool,
 }
 
+/// The macro that compiles only the first of its arms whose condition holds.
+pub(crate) const CFG_SELECT: &str = "cfg_select";
+
 impl Collector {
     pub(super) fn tokens(&mut self, tokens: TokenStream, context: Context) {
+        self.read_tokens(tokens, |this, input| this.sequence(input, context));
+    }
+
+    pub(super) fn read_tokens(
+        &mut self,
+        tokens: TokenStream,
+        read: impl FnOnce(&mut Collector, ParseStream) -> Result<()>,
+    ) {
         let in_definition = self.scope.macros.iter().any(|name| &**name == "macro_rules");
-        let read = |input: ParseStream| self.scoped(|this| this.sequence(input, context));
+        let read = |input: ParseStream| self.scoped(|this| read(this, input));
         if let Err(error) = read.parse2(replace_metavariables(tokens, in_definition)) {
             self.unparsed(error.span());
         }
@@ -36,6 +47,53 @@ impl Collector {
             self.fragment(input, context)?;
         }
         Ok(())
+    }
+
+    /// Reads the arguments of a macro that has just been entered.
+    pub(super) fn arguments(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        if self.scope.macros.last().is_some_and(|name| &**name == CFG_SELECT) {
+            self.arms(input, context)?;
+        }
+        self.sequence(input, context)
+    }
+
+    /// Reads the arms of `cfg_select!`, up to the first one that cannot be parsed.
+    fn arms(&mut self, input: ParseStream, context: Context) -> Result<()> {
+        self.add(input.span(), Code::Conditional);
+        let mut is_reached = Truth::True;
+        let ahead = input.fork();
+        while let Ok(condition) = skip_arm(&ahead) {
+            let gate = condition.min(is_reached).gate(self.removed(context));
+            self.gated(gate, input, ahead.cursor(), context)?;
+            is_reached = is_reached.min(!condition);
+        }
+        Ok(())
+    }
+
+    /// Reads the code up to `end` under a gate.
+    fn gated(
+        &mut self,
+        gate: Gate,
+        input: ParseStream,
+        end: Cursor,
+        context: Context,
+    ) -> Result<()> {
+        self.scoped(|this| {
+            this.enter_gate(gate);
+            while input.cursor() < end && !input.is_empty() {
+                this.fragment(input, context)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Returns the gate of code whose `cfg` is false.
+    fn removed(&self, context: Context) -> Gate {
+        if context.may_be_rewritten {
+            Gate::Unclear
+        } else {
+            Gate::TestInMacros(self.scope.macros.len())
+        }
     }
 
     /// Reads the contents of the next token, if that is a group.
@@ -98,7 +156,7 @@ impl Collector {
         skip(input)?;
         let Some((name, rest)) = input.cursor().ident() else { return Ok(()) };
         let arguments = rest.group(Delimiter::Parenthesis);
-        self.member(&name, arguments.is_some_and(|(inside, ..)| inside.eof()));
+        self.member(&name, arguments.is_some_and(|(inside, ..)| inside.eof()), None);
         // A macro could drop the dot, so the name is also read as a path, but not as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
             self.path(&[&name], End::Nothing, Usage::Method);
@@ -107,28 +165,20 @@ impl Collector {
         Ok(())
     }
 
-    /// Reads a run of attributes. If they mark code as test-only, reads that code as well.
+    /// Reads a run of attributes. If they may remove the code that they mark, reads that code as well.
     fn attributed(&mut self, input: ParseStream, context: Context) -> Result<()> {
         let is_inner = input.peek2(Token![!]);
         let parse = if is_inner { Attribute::parse_inner } else { Attribute::parse_outer };
         let ahead = input.fork();
         let attributes = parse(&ahead).unwrap_or_default();
-        let gate = if context.may_be_rewritten {
-            Gate::Unclear
-        } else {
-            Gate::TestInMacros(self.scope.macros.len())
-        };
+        let removed = self.removed(context);
+        let gate = is_compiled(&attributes).gate(removed);
 
-        if self.scope.gate == Gate::None && is_test_only(&attributes) {
+        if self.scope.gate == Gate::None && gate != Gate::None {
             match marked_code(&ahead).filter(|_| !is_inner) {
                 Some(MarkedCode { end, is_certain }) => {
-                    return self.scoped(|this| {
-                        this.enter_gate(if is_certain { gate } else { Gate::Unclear });
-                        while input.cursor() < end && !input.is_empty() {
-                            this.fragment(input, context)?;
-                        }
-                        Ok(())
-                    });
+                    let gate = if is_certain { gate } else { Gate::Unclear };
+                    return self.gated(gate, input, end, context);
                 }
                 // The mark may cover anything up to the closing bracket.
                 None => self.enter_gate(Gate::Unclear),
@@ -141,8 +191,8 @@ impl Collector {
             let meta = attributes.next().map(|attribute| &attribute.meta);
             let in_attribute = !meta.is_some_and(|meta| meta.path().is_ident("error"));
             self.scoped(|this| {
-                if meta.and_then(CfgAttr::of).is_some_and(|it| it.condition == Truth::False) {
-                    this.enter_gate(gate);
+                if let Some(CfgAttr { condition, .. }) = meta.and_then(CfgAttr::of) {
+                    this.enter_gate(condition.gate(removed));
                 }
                 this.group(input, Context { in_attribute, ..context })
             })?;
@@ -270,9 +320,10 @@ impl Collector {
         let is_harmless =
             name == "env" && names_package_variable(input.fork().parse::<Group>()?.stream());
         self.path(&Vec::from_iter(&segments), end, if is_harmless { Usage::Other } else { usage });
+        let (_, _, arguments) = input.parse_any_delimiter()?;
         self.scoped(|this| {
             this.enter_macro(&name);
-            this.group(input, context)
+            this.arguments(&arguments, context)
         })
     }
 }
@@ -307,6 +358,19 @@ fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>
         Some(Stmt::Item(syn::Item::Fn(_) | syn::Item::Mod(_) | syn::Item::Impl(_)))
     );
     Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
+}
+
+/// Consumes an arm of `cfg_select!`, and returns its condition.
+fn skip_arm(input: ParseStream) -> Result<Truth> {
+    let condition = input.parse()?;
+    input.parse::<Token![=>]>()?;
+    if input.peek(token::Brace) {
+        skip(input)?;
+    } else if !skip_element(input, Expr::parse) {
+        return Err(input.error("expected an expression"));
+    }
+    input.parse::<Option<Token![,]>>()?;
+    Ok(condition)
 }
 
 /// Consumes an element of a comma-separated list, if `parse` accepts all of it.

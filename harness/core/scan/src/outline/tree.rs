@@ -9,9 +9,9 @@ use syn::spanned::Spanned as _;
 use syn::visit_mut::{self, VisitMut};
 use syn::{Attribute, Expr, LitStr, StaticMutability, token};
 
-use super::cfg::{Truth, is_test_only};
-use super::tokens::Context;
-use super::{Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
+use super::cfg::{Truth, is_compiled};
+use super::tokens::{CFG_SELECT, Context};
+use super::{Code, Collector, Gate, Item, Owner, Path, Place, Static, TypeNames, Usage};
 use crate::syntax::name_of;
 
 /// Implements the visitor for nodes that `cfg` can remove. On any other node, `cfg(test)` exempts nothing.
@@ -27,24 +27,20 @@ impl VisitMut for Collector {
     removable! {
         visit_arm_mut: Arm,
         visit_expr_mut: Expr,
-        visit_field_mut: Field,
         visit_field_pat_mut: FieldPat,
         visit_field_value_mut: FieldValue,
         visit_file_mut: File,
         visit_foreign_item_mut: ForeignItem,
         visit_generic_param_mut: GenericParam,
-        visit_local_mut: Local,
         visit_named_arg_mut: NamedArg,
-        visit_pat_type_mut: PatType,
         visit_stmt_macro_mut: StmtMacro,
-        visit_trait_item_mut: TraitItem,
         visit_variant_mut: Variant,
     }
 
     /// `syn` visits the attributes of a node before its other children.
     fn visit_attributes_mut(&mut self, attributes: &mut Vec<Attribute>) {
-        if mem::take(&mut self.at_removable_node) && is_test_only(attributes) {
-            self.enter_gate(Gate::Test);
+        if mem::take(&mut self.at_removable_node) {
+            self.enter_condition(is_compiled(attributes));
         }
         for attribute in attributes {
             self.attribute(&attribute.meta);
@@ -53,6 +49,15 @@ impl VisitMut for Collector {
 
     fn visit_item_mut(&mut self, item: &mut syn::Item) {
         self.removable(|this| {
+            match item {
+                syn::Item::Fn(it) => this.enter_value(&it.sig.ident),
+                syn::Item::Const(it) => this.enter_value(&it.ident),
+                syn::Item::Static(it) => this.enter_value(&it.ident),
+                syn::Item::Macro(syn::ItemMacro { ident: Some(name), .. }) => {
+                    this.enter_definition(name);
+                }
+                _ => {}
+            }
             visit_mut::visit_item_mut(this, item);
             this.declare(item);
         });
@@ -61,15 +66,59 @@ impl VisitMut for Collector {
     fn visit_impl_item_mut(&mut self, item: &mut syn::ImplItem) {
         self.removable(|this| {
             this.enter_block();
-            visit_mut::visit_impl_item_mut(this, item);
             match item {
-                syn::ImplItem::Const(it) => this.define(&it.ident, Item::Value),
-                syn::ImplItem::Type(it) => {
-                    this.define(&it.ident, Item::Type(TypeNames::of_type(&it.ty)));
-                }
+                syn::ImplItem::Const(it) => this.enter_owner(Owner::member(&it.ident)),
+                syn::ImplItem::Fn(it) => this.enter_owner(Owner::member(&it.sig.ident)),
                 _ => {}
             }
+            visit_mut::visit_impl_item_mut(this, item);
+            // An associated type is reached only through its owner, so it does not name a type in the module.
+            if let syn::ImplItem::Const(syn::ImplItemConst { ident, .. })
+            | syn::ImplItem::Type(syn::ImplItemType { ident, .. }) = item
+            {
+                this.define(ident, Item::Value);
+            }
         });
+    }
+
+    fn visit_trait_item_mut(&mut self, item: &mut syn::TraitItem) {
+        self.removable(|this| {
+            if let syn::TraitItem::Fn(function) = item {
+                this.enter_owner(Owner::member(&function.sig.ident));
+            }
+            visit_mut::visit_trait_item_mut(this, item);
+        });
+    }
+
+    fn visit_field_mut(&mut self, field: &mut syn::Field) {
+        self.removable(|this| {
+            visit_mut::visit_field_mut(this, field);
+            this.bind_field(field);
+        });
+    }
+
+    fn visit_local_mut(&mut self, local: &mut syn::Local) {
+        self.removable(|this| {
+            this.visit_attributes_mut(&mut local.attrs);
+            let value = local.init.as_ref().map(|init| &*init.expr);
+            this.bind_to_value(&mut local.pat, value);
+            if let Some(init) = &mut local.init {
+                this.visit_local_init_mut(init);
+            }
+        });
+    }
+
+    fn visit_pat_type_mut(&mut self, typed: &mut syn::PatType) {
+        self.removable(|this| {
+            this.visit_attributes_mut(&mut typed.attrs);
+            this.bind_to_type(&mut typed.pat, &typed.ty);
+            this.visit_type_mut(&mut typed.ty);
+        });
+    }
+
+    fn visit_pat_ident_mut(&mut self, pattern: &mut syn::PatIdent) {
+        self.bind_variable(&pattern.ident);
+        visit_mut::visit_pat_ident_mut(self, pattern);
     }
 
     fn visit_item_mod_mut(&mut self, module: &mut syn::ItemMod) {
@@ -96,6 +145,7 @@ impl VisitMut for Collector {
             self.unsafety(Some(keyword));
         }
         visit_mut::visit_signature_mut(self, signature);
+        self.end_parameters();
     }
 
     fn visit_expr_unsafe_mut(&mut self, block: &mut syn::ExprUnsafe) {
@@ -110,7 +160,7 @@ impl VisitMut for Collector {
             // The body of `if cfg!(test)` never runs, but it is compiled, so an `impl` in it takes effect.
             if let Expr::Macro(condition) = &*branch.cond
                 && condition.mac.path.is_ident("cfg")
-                && matches!(condition.mac.parse_body(), Ok(Truth::False))
+                && matches!(condition.mac.parse_body(), Ok(Truth::False | Truth::Unlikely))
             {
                 this.enter_gate(Gate::Unclear);
             }
@@ -137,18 +187,28 @@ impl VisitMut for Collector {
     fn visit_expr_method_call_mut(&mut self, call: &mut syn::ExprMethodCall) {
         self.visit_attributes_mut(&mut call.attrs);
         self.visit_expr_mut(&mut call.receiver);
-        self.member(&call.method, call.args.is_empty());
+        self.member(&call.method, call.args.is_empty(), Some(Place::of(&call.receiver)));
         if let Some(turbofish) = &mut call.turbofish {
             self.visit_angle_bracketed_generic_arguments_mut(turbofish);
         }
+        let first_fact = self.facts.len();
         for argument in &mut call.args {
             self.visit_expr_mut(argument);
+        }
+        self.store(call, first_fact);
+    }
+
+    fn visit_expr_path_mut(&mut self, expression: &mut syn::ExprPath) {
+        visit_mut::visit_expr_path_mut(self, expression);
+        // The path of `<Type>::method` lacks the type, so it would pass for a variable.
+        if let (Some(_), Some(method)) = (&expression.qself, expression.path.segments.last()) {
+            self.member(&method.ident, false, Some(Place::Unknown));
         }
     }
 
     fn visit_member_mut(&mut self, member: &mut syn::Member) {
         if let syn::Member::Named(name) = member {
-            self.member(name, false);
+            self.member(name, false, None);
         }
     }
 
@@ -160,13 +220,14 @@ impl VisitMut for Collector {
         let Some(name) = call.path.segments.last().map(|last| name_of(&last.ident)) else { return };
         // A macro that generates items may well rewrite their attributes.
         let may_be_rewritten =
-            !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local");
+            !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local" | CFG_SELECT);
         if !is_harmless_call(&name, call) {
             self.path_with_arguments(&mut call.path, Usage::MacroCall);
         }
         self.scoped(|this| {
             this.enter_macro(&name);
-            this.tokens(call.tokens.clone(), Context { may_be_rewritten, ..Context::default() });
+            let context = Context { may_be_rewritten, ..Context::default() };
+            this.read_tokens(call.tokens.clone(), |this, input| this.arguments(input, context));
         });
     }
 
@@ -230,13 +291,14 @@ impl Collector {
         }
     }
 
-    pub(super) fn member(&mut self, name: &Ident, is_bare_call: bool) {
-        self.add(name.span(), Code::Member { name: name_of(name), is_bare_call });
+    pub(super) fn member(&mut self, name: &Ident, is_bare_call: bool, receiver: Option<Place>) {
+        self.add(name.span(), Code::Member { name: name_of(name), is_bare_call, receiver });
     }
 
     fn path_with_arguments(&mut self, path: &mut syn::Path, usage: Usage) {
-        let segments: Vec<&Ident> = path.segments.iter().map(|segment| &segment.ident).collect();
-        self.path(&segments, End::Nothing, usage);
+        if let Some(last) = path.segments.last() {
+            self.add(last.ident.span(), Code::Path(Path::of(path), usage));
+        }
         visit_mut::visit_path_mut(self, path);
     }
 }
@@ -251,13 +313,13 @@ fn is_harmless_call(name: &str, call: &syn::Macro) -> bool {
         || name == "env" && names_package_variable(call.tokens.clone())
 }
 
-/// Returns `true` if it is test-only, or an immutable switch or level. The latter is still flagged as a `static`.
+/// Returns `true` if `cfg` may remove it, or if it is an immutable switch or level. It is still checked as a `static`.
 fn is_harmless_thread_local(item: &syn::Item) -> bool {
     const SCALARS: [&str; 8] = ["bool", "i32", "i64", "u8", "u16", "u32", "u64", "usize"];
     let syn::Item::Static(item) = item else { return false };
-    let TypeNames { names, has_opaque } = TypeNames::of_type(&item.ty);
-    let is_scalar = !has_opaque && names.iter().all(|name| SCALARS.contains(&name.as_str()));
-    is_scalar || is_test_only(&item.attrs)
+    let TypeNames { paths, has_opaque } = TypeNames::of_type(&item.ty);
+    let is_scalar = !has_opaque && paths.iter().all(|path| SCALARS.contains(&path.last()));
+    is_scalar || is_compiled(&item.attrs) <= Truth::Unlikely
 }
 
 /// Returns `true` for the argument of `env!("CARGO_PKG_NAME")`, which is the same in every build.

@@ -2,22 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use syn::{Field, GenericArgument, Generics, Item, PathArguments, Type, TypePath};
+use syn::{Fields, GenericArgument, Generics, Item, PathArguments, Type, TypePath};
 
-use super::cfg::is_test_only;
+use super::Path;
+use super::cfg::{Truth, is_compiled};
 use crate::syntax::name_of;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TypeNames {
-    /// The last segment of each type's path.
-    pub(crate) names: BTreeSet<String>,
-    /// It also contains a type that only the compiler knows: a trait object, an associated type or a macro.
+    pub(crate) paths: BTreeSet<Path>,
+    /// It also contains a type that only the compiler knows: a trait object, an associated type, a macro, or a field
+    /// that grading is unlikely to compile.
     pub(crate) has_opaque: bool,
 }
 
 impl TypeNames {
     pub(super) fn opaque() -> TypeNames {
-        TypeNames { names: BTreeSet::new(), has_opaque: true }
+        TypeNames { paths: BTreeSet::new(), has_opaque: true }
     }
 
     pub(super) fn of_type(ty: &Type) -> TypeNames {
@@ -29,29 +30,36 @@ impl TypeNames {
     /// Returns the contents of a struct, an enum or an alias. Any other item is opaque.
     pub(super) fn of_item(item: &Item) -> TypeNames {
         match item {
-            Item::Struct(it) => TypeNames::of_generic(&it.generics, field_types(&it.fields)),
-            Item::Enum(it) => {
-                let variants = it.variants.iter().filter(|variant| !is_test_only(&variant.attrs));
-                let fields = variants.flat_map(|variant| &variant.fields);
-                TypeNames::of_generic(&it.generics, field_types(fields))
+            Item::Struct(it) => {
+                TypeNames::of_generic(&it.generics, field_types(&it.fields, Truth::True))
             }
-            Item::Type(it) => TypeNames::of_generic(&it.generics, vec![&it.ty]),
+            Item::Enum(it) => {
+                let variants = it.variants.iter();
+                let fields = variants
+                    .flat_map(|variant| field_types(&variant.fields, is_compiled(&variant.attrs)));
+                TypeNames::of_generic(&it.generics, fields.collect())
+            }
+            Item::Type(it) => TypeNames::of_generic(&it.generics, vec![(&it.ty, Truth::True)]),
             _ => TypeNames::opaque(),
         }
     }
 
     /// Parameters are left out, because their arguments are listed wherever the type is used.
-    fn of_generic<'a>(generics: &'a Generics, mut types: Vec<&'a Type>) -> TypeNames {
+    fn of_generic<'a>(generics: &'a Generics, mut types: Vec<(&'a Type, Truth)>) -> TypeNames {
         let mut found = TypeNames::default();
         let mut parameters = BTreeSet::new();
         for parameter in generics.type_params() {
             // If `cfg` removes a parameter, its name means a real type.
             found.has_opaque |= !parameter.attrs.is_empty();
             parameters.insert(name_of(&parameter.ident));
-            types.extend(parameter.default.as_ref().map(|(_, default)| default));
+            types.extend(parameter.default.as_ref().map(|(_, default)| (default, Truth::True)));
         }
-        for ty in types {
-            found.add(ty, &parameters);
+        for (ty, is_present) in types {
+            match is_present {
+                Truth::False => {}
+                Truth::Unlikely => found.has_opaque = true,
+                Truth::Likely | Truth::True => found.add(ty, &parameters),
+            }
         }
         found
     }
@@ -76,7 +84,7 @@ impl TypeNames {
         if first.ident == "Self" || parameters.contains(&name_of(&first.ident)) {
             self.has_opaque |= segments.len() > 1;
         } else {
-            self.names.insert(name_of(&last.ident));
+            self.paths.insert(Path::of(&ty.path));
         }
         self.has_opaque |= ty.qself.is_some();
 
@@ -90,6 +98,10 @@ impl TypeNames {
     }
 }
 
-fn field_types<'a>(fields: impl IntoIterator<Item = &'a Field>) -> Vec<&'a Type> {
-    fields.into_iter().filter(|field| !is_test_only(&field.attrs)).map(|field| &field.ty).collect()
+/// Returns the type of each field, and whether grading compiles the field.
+fn field_types(fields: &Fields, is_owner_compiled: Truth) -> Vec<(&Type, Truth)> {
+    fields
+        .iter()
+        .map(|field| (&field.ty, is_compiled(&field.attrs).min(is_owner_compiled)))
+        .collect()
 }

@@ -1,47 +1,51 @@
 //! Decides whether a fact is a finding.
 
+use std::collections::BTreeSet;
+
 use super::Certainty::{self, Sure, Unsure};
+use super::library::Contents;
 use super::macros::Macros;
 use super::names::{Meaning, Names};
 use super::rules::{Rule, Rules};
-use super::statics::{Contents, Statics};
-use super::test_files::Compiled;
-use super::{Kind, Objection, Source};
+use super::settings::Settings;
+use super::statics::Statics;
+use super::{Kind, Objection, Site};
 use crate::forbidden::{DISK_METHODS, FILES, HARNESS, SETTINGS, has_forbidden_item};
-use crate::outline::{Ability, Code, End, Fact, Gate, Item, MAX_SEGMENTS, Path, Usage};
+use crate::outline::{Ability, Code, End, Item, MAX_SEGMENTS, Path, Static, Usage};
 
 const IN_FULL: &str = "Write out the full path in one place, and import each item by name.";
 
+const UNUSED: &str =
+    "This import seems to be unused. Remove it, because using it would cost points.";
+
 pub(super) struct Checks<'a> {
-    pub(super) source: &'a Source<'a>,
-    pub(super) fact: &'a Fact,
+    pub(super) site: &'a Site<'a>,
     pub(super) rules: &'a Rules,
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
     pub(super) statics: &'a Statics<'a>,
+    pub(super) settings: &'a Settings,
+    /// The forbidden items that are used, and not merely imported.
+    pub(super) used: &'a BTreeSet<String>,
     pub(super) objections: &'a mut Vec<Objection>,
 }
 
 impl Checks<'_> {
     pub(super) fn run(&mut self) {
-        match &self.fact.code {
+        match &self.site.fact.code {
             Code::Path(_, Usage::Method) if !self.in_macro() => {}
             Code::Path(path, usage) => {
                 self.built_in_macro(path, *usage);
                 self.segments(path, *usage);
                 self.library_item(path, *usage);
             }
-            Code::Member { name, is_bare_call } => {
+            Code::Member { name, is_bare_call, .. } => {
                 self.forbidden_word(name);
                 if *is_bare_call {
                     self.forbidden_method(name);
                 }
             }
-            Code::Static(declaration) => match self.statics.judge(declaration, &self.fact.scope) {
-                Contents::Plain => {}
-                Contents::Unknown => self.found(Kind::Static, "static", Unsure),
-                Contents::Mutable => self.found(Kind::Static, "static", Sure),
-            },
+            Code::Static(declaration) => self.static_item(declaration),
             // The macro could add a `#[path]`.
             Code::Definition(_, Item::Module { .. }) if self.in_macro() => {
                 let certainty = Certainty::of(self.macros.can(Ability::NameFiles));
@@ -55,12 +59,30 @@ impl Checks<'_> {
             Code::Linkage(what) => self.found(Kind::Linking, what, Sure),
             Code::Unparsed(what) => self.found(Kind::Unreadable, what, Unsure),
             Code::Refused(refusal) => self.found(Kind::Unreadable, &refusal.to_string(), Sure),
-            Code::Definition(..) | Code::Conditional | Code::Ability(_) => {}
+            Code::Definition(..)
+            | Code::Binding(..)
+            | Code::Store(..)
+            | Code::Conditional
+            | Code::Ability(_) => {}
         }
     }
 
+    fn static_item(&mut self, declaration: &Static) {
+        let scope = &self.site.fact.scope;
+        let certainty = match self.statics.judge(declaration, scope) {
+            Contents::Plain => return,
+            Contents::Unknown => Unsure,
+            Contents::SetOnce => {
+                let path = format!("{}::{}", scope.module, declaration.name);
+                Certainty::of(!self.settings.may_include(&path))
+            }
+            Contents::Mutable => Sure,
+        };
+        self.found(Kind::Static, "static", certainty);
+    }
+
     fn in_macro(&self) -> bool {
-        self.macros.enclose(&self.fact.scope)
+        self.macros.enclose(&self.site.fact.scope)
     }
 
     /// Returns `Sure` unless the submission has an item of this name.
@@ -137,10 +159,7 @@ impl Checks<'_> {
         // A macro could take one of the compiler's macros out of a longer path.
         if path.names.len() > 1 && self.in_macro() {
             for name in &path.names[..path.names.len() - 1] {
-                self.built_in_macro(
-                    &Path { names: vec![name.clone()], end: End::Nothing },
-                    Usage::Other,
-                );
+                self.built_in_macro(&Path::new(vec![name.clone()]), Usage::Other);
             }
         }
     }
@@ -154,7 +173,7 @@ impl Checks<'_> {
 
     /// Checks for a method that a manifest lists as `-.name`, or that reads the disk in a lab that does not allow `Path`.
     fn forbidden_method(&mut self, name: &str) {
-        let reads_disk = self.source.names_std_path
+        let reads_disk = self.site.source.names_std_path
             && DISK_METHODS.split(' ').any(|method| method == name)
             && matches!(self.rules.find("std::path").0, Rule::Flagged { .. });
         let is_listed = self.rules.words.contains(&format!(".{name}"));
@@ -165,7 +184,7 @@ impl Checks<'_> {
 
     fn library_item(&mut self, path: &Path, usage: Usage) {
         let in_macro = self.in_macro();
-        let meanings = self.names.resolve(&self.fact.scope.module, in_macro, path);
+        let meanings = &self.site.meanings;
         let is_forbidden = |meaning: &Meaning| match meaning {
             Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
@@ -178,7 +197,7 @@ impl Checks<'_> {
         let may_be_extended = path.end == End::Variable
             || in_macro && !usage.is_import() && self.macros.can(Ability::BuildPaths);
 
-        for meaning in &meanings {
+        for meaning in meanings {
             let Meaning::Library(item) = meaning else { continue };
             let (rule, what) = self.rules.find(item);
             match rule {
@@ -187,6 +206,9 @@ impl Checks<'_> {
                 // The library need not have such an item, and the submission has one.
                 Rule::Forbidden { .. } | Rule::Unknown
                     if meanings.len() > 1 && !self.rules.has(what) && certainty == Unsure => {}
+                Rule::Forbidden { .. } if usage.is_import() && !self.used.contains(what) => {
+                    self.foreign(&format!("an import of {what}"), Unsure, UNUSED);
+                }
                 Rule::Forbidden { advice, .. } => self.foreign(what, certainty, advice),
                 Rule::Flagged { advice, .. } => self.foreign(what, Unsure, advice),
                 // A library of another lab, whose name is free in this one.
@@ -225,10 +247,9 @@ impl Checks<'_> {
         certainty: Certainty,
         advice: Option<&'static str>,
     ) {
-        let may_be_test_only =
-            self.source.compiled != Compiled::Yes || self.fact.scope.gate != Gate::None;
-        let certainty = if may_be_test_only { Unsure } else { certainty };
-        let mut objection = Objection::new(self.source.file, self.fact.line, kind, what, certainty);
+        let certainty = if self.site.is_compiled() { certainty } else { Unsure };
+        let mut objection =
+            Objection::new(self.site.source.file, self.site.fact.line, kind, what, certainty);
         objection.advice = advice.unwrap_or(objection.advice);
         self.objections.push(objection);
     }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use super::graph::Graph;
 use super::{Source, facts};
-use crate::outline::{Ability, Code, End, Gate, Item, Path, Scope};
+use crate::outline::{Ability, CFG_SELECT, Code, End, Gate, Item, Path, Scope};
 use crate::syntax::METAVARIABLE;
 
 #[derive(Debug, Default)]
@@ -54,7 +55,9 @@ impl Macros {
     /// Returns `true` for code in a macro that is marked as test-only, if none of these macros can remove the mark.
     pub(super) fn keep_test_mark(&self, scope: &Scope) -> bool {
         let Gate::TestInMacros(count) = scope.gate else { return false };
-        !scope.macros[..count].iter().any(|name| self.may_include(name))
+        // Another library's macro, imported under this name, would run any arm.
+        let is_impostor = |name: &str| name == CFG_SELECT && self.aliases.contains(name);
+        !scope.macros[..count].iter().any(|name| self.may_include(name) || is_impostor(name))
     }
 
     fn may_include(&self, name: &str) -> bool {
@@ -62,4 +65,25 @@ impl Macros {
             self.has_unnamed || name == METAVARIABLE || self.aliases.contains(name);
         self.names.contains(name) || may_be_renamed && !self.names.is_empty()
     }
+}
+
+/// Returns the names of the macros that no compiled code mentions, so that they are never expanded.
+pub(super) fn unused(sources: &[Source]) -> BTreeSet<String> {
+    let mut unused: BTreeSet<&str> =
+        facts(sources).filter_map(|fact| fact.scope.definition.as_deref()).collect();
+    // `None` stands for all code outside of macro definitions.
+    let mut calls = Graph::default();
+    for fact in facts(sources) {
+        let Code::Path(path, usage) = &fact.code else { continue };
+        // After `pub(crate) use name;`, a call still has that name.
+        if usage.is_import() && path.end == End::Nothing {
+            continue;
+        }
+        for name in path.names.iter().filter(|name| unused.contains(name.as_str())) {
+            calls.add(fact.scope.definition.as_deref(), Some(name.as_str()));
+        }
+    }
+    let used = calls.reachable([None]);
+    unused.retain(|name| !used.contains(&Some(*name)));
+    unused.into_iter().map(str::to_owned).collect()
 }

@@ -6,16 +6,21 @@
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::library::{is_listed, is_tracked};
 use super::macros::Macros;
 use super::rules::{Rule, Rules};
 use super::{Source, facts};
-use crate::outline::{Code, End, Fact, Item, Path, Usage, module_of};
+use crate::forbidden::items_of;
+use crate::outline::{Code, End, Fact, Item, Path, Scope, Usage, module_of};
 
 /// A module whose names all others see. It has those of `extern crate` and of macros.
 const EVERYWHERE: &str = "";
 
 /// Bounds the time that a hostile submission can take.
 const MAX_STEPS: usize = 5_000_000;
+
+/// The meanings of all paths are kept, so their size counts as steps too.
+const BYTES_PER_STEP: usize = 32;
 
 /// No rule has a path of more names. The limit ends cycles, as in `use log::log`.
 const LONGEST_RULE: usize = 6;
@@ -26,10 +31,47 @@ pub(super) enum Meaning {
     Library(String),
     /// The module of the submission with this path.
     Module(String),
-    /// A type of the submission or anything in it, or an item that is reported where it is imported.
-    Settled,
-    /// A function or constant of the submission.
-    Value,
+    /// The type or trait of the submission with this path.
+    Type(String),
+    /// A variant or an associated item of such a type.
+    Associated,
+    /// The function, constant or static of the submission with this path.
+    Value(String),
+    /// The item of a library with this path, or anything in it. It is reported where it is imported.
+    Reported(String),
+    /// The item with this name, from an import that cannot be followed, such as one from a crate without rules.
+    Unresolved(String),
+}
+
+impl Meaning {
+    /// Returns the path of a library's item.
+    pub(super) fn in_library(&self) -> Option<&str> {
+        match self {
+            Meaning::Library(path) | Meaning::Reported(path) => Some(path),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_value(&self) -> bool {
+        matches!(self, Meaning::Value(_))
+    }
+
+    fn bytes(&self) -> usize {
+        match self {
+            Meaning::Associated => 0,
+            Meaning::Library(path)
+            | Meaning::Module(path)
+            | Meaning::Type(path)
+            | Meaning::Value(path)
+            | Meaning::Reported(path)
+            | Meaning::Unresolved(path) => path.len(),
+        }
+    }
+}
+
+/// Returns `c` for `a::b::c`.
+pub(super) fn last_name(path: &str) -> &str {
+    path.rsplit_once("::").map_or(path, |(_, last)| last)
 }
 
 pub(super) type Meanings = BTreeSet<Meaning>;
@@ -47,7 +89,7 @@ struct Module {
 
 struct Import<'a> {
     module: &'a str,
-    in_block: bool,
+    scope: &'a Scope,
     path: &'a Path,
 }
 
@@ -56,8 +98,8 @@ pub(super) struct Names<'a> {
     modules: BTreeMap<String, Module>,
     /// The names of all items that the submission defines.
     pub(super) defined: BTreeSet<String>,
-    /// `true` if `#[cfg]` may remove any definition, so that none is sure to hide another.
-    is_conditional: bool,
+    /// The names of its types.
+    pub(super) types: BTreeSet<String>,
     steps: Cell<usize>,
 }
 
@@ -67,7 +109,7 @@ impl<'a> Names<'a> {
             rules,
             modules: BTreeMap::new(),
             defined: BTreeSet::new(),
-            is_conditional: false,
+            types: BTreeSet::new(),
             steps: Cell::new(0),
         };
         let mut imports = Vec::new();
@@ -78,19 +120,41 @@ impl<'a> Names<'a> {
             names.note(fact, macros, &mut imports);
         }
         for import in
-            imports.iter().filter(|import| import.in_block && import.path.end == End::Glob)
+            imports.iter().filter(|import| import.scope.in_block && import.path.end == End::Glob)
         {
             names.modules.entry(import.module.to_owned()).or_default().has_glob_in_block = true;
         }
+        names.follow(&imports);
+        // Such an import could give any type the name of a plain one.
+        for import in &imports {
+            names.mark_unresolved(import);
+        }
+        names.follow(&imports);
+        names
+    }
+
+    fn follow(&mut self, imports: &[Import]) {
         // An import can depend on any other. Meanings are only added, so this ends.
         let mut has_grown = true;
-        while has_grown && !names.is_exhausted() {
+        while has_grown && !self.is_exhausted() {
             has_grown = false;
-            for import in &imports {
-                has_grown |= names.import(import);
+            for import in imports {
+                has_grown |= self.import(import);
             }
         }
-        names
+    }
+
+    fn mark_unresolved(&mut self, &Import { module, path, .. }: &Import) {
+        let name = match &path.end {
+            End::Nothing => path.last(),
+            End::Renamed(alias) => alias,
+            End::Glob | End::Variable => return,
+        };
+        if self.resolve(module, module == EVERYWHERE, path).iter().all(Meaning::is_value) {
+            let names = &mut self.modules.entry(module.to_owned()).or_default().names;
+            let meaning = Meaning::Unresolved(path.last().to_owned());
+            names.entry(name.to_owned()).or_default().insert(meaning);
+        }
     }
 
     /// Returns `true` if it has given up, so that meanings may be missing.
@@ -99,26 +163,27 @@ impl<'a> Names<'a> {
     }
 
     fn note<'f>(&mut self, fact: &'f Fact, macros: &Macros, imports: &mut Vec<Import<'f>>) {
-        let in_block = fact.scope.in_block;
-        let home = if macros.enclose(&fact.scope) { EVERYWHERE } else { &fact.scope.module };
+        let scope = &*fact.scope;
+        let home = if macros.enclose(scope) { EVERYWHERE } else { &scope.module };
         match &fact.code {
-            Code::Conditional => self.is_conditional = true,
             Code::Path(path, Usage::Import) => {
-                imports.push(Import { module: home, in_block, path });
+                imports.push(Import { module: home, scope, path });
             }
             Code::Path(path, Usage::ExternCrate) => {
-                imports.push(Import { module: EVERYWHERE, in_block, path });
+                imports.push(Import { module: EVERYWHERE, scope, path });
             }
             Code::Definition(name, item) => {
+                let path = format!("{}::{name}", scope.module);
                 let meaning = match item {
-                    Item::Module { .. } => {
-                        Meaning::Module(format!("{}::{name}", fact.scope.module))
+                    Item::Module { .. } => Meaning::Module(path),
+                    Item::Type(_) => {
+                        self.types.insert(name.clone());
+                        Meaning::Type(path)
                     }
-                    Item::Type(_) => Meaning::Settled,
-                    Item::Value | Item::Macro => Meaning::Value,
+                    Item::Value | Item::Macro => Meaning::Value(path),
                 };
                 let home = self.modules.entry(home.to_owned()).or_default();
-                if !in_block && meaning != Meaning::Value {
+                if can_hide(scope) && !meaning.is_value() {
                     home.hiding.insert(name.clone());
                 }
                 home.names.entry(name.clone()).or_default().insert(meaning);
@@ -129,7 +194,7 @@ impl<'a> Names<'a> {
     }
 
     /// Adds what is known of an import by now. Returns `true` if any of it is new.
-    fn import(&mut self, &Import { module, in_block, path }: &Import) -> bool {
+    fn import(&mut self, &Import { module, scope, path }: &Import) -> bool {
         let meanings = self.resolve(module, module == EVERYWHERE, path);
         let last = path.last().to_owned();
         let module = self.modules.entry(module.to_owned()).or_default();
@@ -147,11 +212,15 @@ impl<'a> Names<'a> {
         }
         // A function hides no type, and a chain of imports could give it the name of one.
         let is_type = |meaning: &Meaning| match meaning {
-            Meaning::Library(path) => path.rsplit("::").next() == Some(&last),
+            Meaning::Library(path) | Meaning::Type(path) => last_name(path) == last,
             Meaning::Module(_) => true,
-            Meaning::Settled | Meaning::Value => false,
+            _ => false,
         };
-        if path.end == End::Nothing && !in_block && !has_reported && meanings.iter().any(is_type) {
+        if path.end == End::Nothing
+            && can_hide(scope)
+            && !has_reported
+            && meanings.iter().any(is_type)
+        {
             module.hiding.insert(last.clone());
         }
 
@@ -162,11 +231,10 @@ impl<'a> Names<'a> {
             End::Variable => return false,
         };
         let before = known.len();
-        known.extend(
-            meanings
-                .into_iter()
-                .map(|meaning| if is_reported(&meaning) { Meaning::Settled } else { meaning }),
-        );
+        known.extend(meanings.into_iter().map(|meaning| match &meaning {
+            Meaning::Library(path) if is_reported(&meaning) => Meaning::Reported(path.clone()),
+            _ => meaning,
+        }));
         known.len() > before
     }
 
@@ -178,16 +246,20 @@ impl<'a> Names<'a> {
         } else {
             [Meaning::Module(module.to_owned())].into()
         };
-        for name in &path.names {
+        for (position, name) in path.names.iter().enumerate() {
             meanings = meanings.iter().flat_map(|owner| self.member(owner, name)).collect();
+            // In `crate::raft`, this is the module and not the crate.
+            let is_member = position > 0 && !in_macro && !meanings.is_empty();
             // A crate can begin at any name: in a macro's `return ::std::fs`, the keyword looks like a module.
             if self.rules.has(name) {
                 meanings.insert(Meaning::Library(name.clone()));
             }
-            if self.modules.contains_key(name) {
+            if !is_member && self.modules.contains_key(name) {
                 meanings.insert(Meaning::Module(name.clone()));
             }
         }
+        let bytes: usize = meanings.iter().map(Meaning::bytes).sum();
+        self.steps.update(|steps| steps + bytes / BYTES_PER_STEP);
         meanings
     }
 
@@ -204,7 +276,9 @@ impl<'a> Names<'a> {
             (Meaning::Library(path), _) if path.split("::").count() < LONGEST_RULE => {
                 Meaning::Library(format!("{path}::{name}"))
             }
-            (Meaning::Value, _) => return Meanings::new(),
+            (Meaning::Type(_), _) => Meaning::Associated,
+            (Meaning::Value(_), _) => return Meanings::new(),
+            (Meaning::Unresolved(_), _) => Meaning::Unresolved(name.to_owned()),
             _ => owner.clone(),
         };
         [meaning].into()
@@ -221,7 +295,7 @@ impl<'a> Names<'a> {
             };
             found.extend(module.names.get(name).into_iter().flatten().cloned());
             self.steps.update(|steps| steps + found.len() + module.globs.len());
-            if module.hiding.contains(name) && !module.has_glob_in_block && !self.is_conditional {
+            if module.hiding.contains(name) && !module.has_glob_in_block {
                 continue;
             }
             for glob in &module.globs {
@@ -229,12 +303,25 @@ impl<'a> Names<'a> {
                     Meaning::Module(other) => open.push(other),
                     Meaning::Library(library) => {
                         let item = format!("{library}::{name}");
-                        found.extend(self.rules.has(&item).then_some(Meaning::Library(item)));
+                        let is_allowed = || self.rules.find(library).0 == Rule::Allowed;
+                        if self.rules.has(&item) || is_tracked(name) && is_allowed() {
+                            found.insert(Meaning::Library(item));
+                        }
                     }
-                    Meaning::Settled | Meaning::Value => {}
+                    Meaning::Reported(library)
+                        if items_of(library).is_some_and(|items| is_listed(items, name)) =>
+                    {
+                        found.insert(glob.clone());
+                    }
+                    _ => {}
                 }
             }
         }
         found
     }
+}
+
+/// Returns `true` if a name that is declared here is sure to be in scope in its whole module.
+fn can_hide(scope: &Scope) -> bool {
+    !scope.in_block && !scope.is_conditional
 }

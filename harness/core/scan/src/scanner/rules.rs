@@ -49,6 +49,8 @@ impl Rules {
                 rules.by_path.insert(path.trim_end_matches("::").to_owned(), rule);
             }
         }
+        // It only computes, but has cells and atomics.
+        rules.by_path.insert("core".to_owned(), Rule::Allowed);
         for name in supplied {
             rules.add_library(name, "self");
         }
@@ -121,7 +123,7 @@ impl Rules {
     }
 }
 
-fn is_built_in(path: &str) -> bool {
+pub(super) fn is_built_in(path: &str) -> bool {
     ALLOWED.iter().any(|(library, _)| path.split("::").next() == Some(library))
 }
 

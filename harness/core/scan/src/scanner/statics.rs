@@ -2,117 +2,114 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::macros::Macros;
-use super::{Source, facts};
-use crate::outline::{Ability, Code, End, Item, Scope, Static, TypeNames, Usage};
+use super::library::{self, Contents};
+use super::names::{Meaning, last_name};
+use super::{Program, facts};
+use crate::outline::{Ability, Code, Item, Path, Scope, Static, TypeNames};
 
-/// The types that can change behind a shared reference, besides the atomic ones. `LazyLock` is on neither list: it may
-/// hold a table, or a random number that all servers then agree on.
-const MUTABLE: &str =
-    "Barrier Cell Condvar Mutex Once OnceCell OnceLock Persister Receiver RefCell RwLock Sender
-    SyncSender UnsafeCell";
-
-/// The types that are plain data if their parameters are.
-const PLAIN: &str = "bool char str f32 f64 i8 i16 i32 i64 i128 isize u8 u16 u32 u64 u128 usize
-    BTreeMap BTreeSet Box Cow Duration NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range RangeInclusive Result
-    String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
-
-/// The number of types that are followed for one `static`.
-const MAX_TYPES: usize = 64;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Contents {
-    Plain,
-    Unknown,
-    Mutable,
-}
+/// The number of types that are examined for one `static`.
+const MAX_TYPES: usize = 256;
 
 pub(super) struct Statics<'a> {
-    macros: &'a Macros,
-    /// The submission's types and aliases by name, with the contents of each definition.
-    types: BTreeMap<&'a str, BTreeSet<TypeNames>>,
-    /// The names that are used in files that read environment variables or arguments.
-    possible_settings: BTreeSet<&'a str>,
+    program: &'a Program<'a>,
+    /// The submission's types and aliases by path. Blocks and `cfg` can give a path several definitions.
+    types: BTreeMap<String, Vec<(&'a Scope, &'a TypeNames)>>,
+}
+
+/// The examination of one `static`.
+#[derive(Default)]
+struct Search {
+    /// The contents of the submission's types by path. A type that contains itself adds nothing by that.
+    known: BTreeMap<String, Contents>,
+    steps: usize,
 }
 
 impl<'a> Statics<'a> {
-    pub(super) fn of(sources: &'a [Source], macros: &'a Macros) -> Statics<'a> {
-        let mut types: BTreeMap<&str, BTreeSet<TypeNames>> = BTreeMap::new();
-        for fact in facts(sources) {
+    pub(super) fn of(program: &'a Program) -> Statics<'a> {
+        let mut types: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for fact in facts(program.sources) {
             if let Code::Definition(name, Item::Type(contents)) = &fact.code {
-                types.entry(name).or_default().insert(contents.clone());
-            } else if let Code::Path(path, _) = &fact.code
-                && let End::Renamed(alias) = &path.end
-            {
-                let names = [path.last().to_owned()].into();
-                types.entry(alias).or_default().insert(TypeNames { names, has_opaque: false });
+                let path = format!("{}::{name}", fact.scope.module);
+                types.entry(path).or_default().push((&*fact.scope, contents));
             }
         }
-        Statics { macros, types, possible_settings: possible_settings(sources) }
+        Statics { program, types }
     }
 
     pub(super) fn judge(&self, declaration: &Static, scope: &Scope) -> Contents {
         if declaration.is_mut {
             return Contents::Mutable;
         }
-        let mut types = declaration.types.clone();
-        // The usual way to read a debug switch once. It is flagged, like the same code with a `LazyLock`.
-        if self.possible_settings.contains(&*declaration.name) && types.names.remove("OnceLock") {
-            types.has_opaque = true;
-        }
+        let contents = self.contents(scope, &declaration.types, &mut Search::default());
         // A macro can use the word for another declaration, or give a type the name of a plain one.
-        types.has_opaque |= !scope.macros.is_empty()
-            || self.macros.can(Ability::DefineTypes) && !declaration.has_literal_value;
-        self.contents(&types, &mut Vec::new())
+        let is_opaque = !scope.macros.is_empty()
+            || self.program.macros.can(Ability::DefineTypes) && !declaration.has_literal_value;
+        if is_opaque { contents.max(Contents::Unknown) } else { contents }
     }
 
-    fn contents(&self, types: &TypeNames, seen: &mut Vec<String>) -> Contents {
+    fn contents(&self, scope: &Scope, types: &TypeNames, search: &mut Search) -> Contents {
         let mut worst = if types.has_opaque { Contents::Unknown } else { Contents::Plain };
-        for name in &types.names {
-            if seen.len() > MAX_TYPES {
+        for path in &types.paths {
+            search.steps += 1;
+            if search.steps > MAX_TYPES || self.program.names.is_exhausted() {
                 return worst.max(Contents::Unknown);
             }
-            if seen.contains(name) {
-                continue;
-            }
-            seen.push(name.clone());
-            let own = self.types.get(&**name).into_iter().flatten().take(MAX_TYPES);
-            let mut possible: BTreeSet<_> = own.map(|types| self.contents(types, seen)).collect();
-            possible.extend(of_library(name));
-            let is_decided = possible.len() == 1
-                && self.types.get(&**name).is_none_or(|own| own.len() <= MAX_TYPES);
-            worst =
-                worst.max(possible.pop_first().filter(|_| is_decided).unwrap_or(Contents::Unknown));
+            worst = worst.max(self.of_path(scope, path, search));
         }
         worst
     }
-}
 
-fn of_library(name: &str) -> Option<Contents> {
-    let is_in = |list: &str| list.split_whitespace().any(|listed| listed == name);
-    if is_in(MUTABLE) || name.starts_with("Atomic") {
-        Some(Contents::Mutable)
-    } else if name == "LazyLock" {
-        Some(Contents::Unknown)
-    } else {
-        is_in(PLAIN).then_some(Contents::Plain)
+    fn of_path(&self, scope: &Scope, path: &Path, search: &mut Search) -> Contents {
+        let meanings = self.program.resolve(scope, path);
+        let is_own = |name: &str| {
+            meanings
+                .iter()
+                .any(|other| matches!(other, Meaning::Type(own) if last_name(own) == name))
+        };
+        let mut possible = BTreeSet::new();
+        for meaning in &meanings {
+            match meaning {
+                Meaning::Type(own) => _ = possible.insert(self.of_own(own, search)),
+                Meaning::Library(item) | Meaning::Reported(item) => {
+                    // With a `mod log`, `log::Entry` also seems to be in the crate `log`.
+                    let name = last_name(item);
+                    let unknown = (!is_own(name)).then_some(Contents::Unknown);
+                    possible.extend(library::contents(name).or(unknown));
+                }
+                Meaning::Unresolved(name) => _ = possible.insert(self.of_unresolved(name)),
+                Meaning::Associated => _ = possible.insert(Contents::Unknown),
+                Meaning::Module(_) | Meaning::Value(_) => {}
+            }
+        }
+        agreement(&possible).unwrap_or_else(|| self.of_unresolved(path.last()))
+    }
+
+    fn of_own(&self, path: &str, search: &mut Search) -> Contents {
+        if let Some(known) = search.known.get(path) {
+            return *known;
+        }
+        let definitions = &self.types[path];
+        search.steps += definitions.len();
+        if search.steps > MAX_TYPES {
+            return Contents::Unknown;
+        }
+        search.known.insert(path.to_owned(), Contents::Plain);
+        let possible = definitions.iter().map(|(scope, types)| self.contents(scope, types, search));
+        let contents = agreement(&possible.collect()).unwrap_or(Contents::Unknown);
+        search.known.insert(path.to_owned(), contents);
+        contents
+    }
+
+    /// Judges a type from the prelude or from a crate without rules. If the submission defines the name, the scan may
+    /// instead have lost track of its modules, as it does with `#[path]`.
+    fn of_unresolved(&self, name: &str) -> Contents {
+        let contents = library::contents(name).filter(|_| !self.program.names.types.contains(name));
+        contents.unwrap_or(Contents::Unknown)
     }
 }
 
-fn possible_settings<'a>(sources: &'a [Source]) -> BTreeSet<&'a str> {
-    let paths = |source: &'a Source| {
-        source.facts.iter().filter_map(|fact| match &fact.code {
-            Code::Path(path, usage) => Some((path.last(), *usage)),
-            _ => None,
-        })
-    };
-    let reads_setting = |path| {
-        matches!(
-            path,
-            ("args" | "args_os" | "var" | "var_os" | "vars" | "vars_os", Usage::Call)
-                | ("option_env", Usage::MacroCall)
-        )
-    };
-    let readers = sources.iter().filter(|source| paths(source).any(reads_setting));
-    readers.flat_map(paths).map(|(name, _)| name).collect()
+/// Returns what is certain of a type that has any one of these contents, or `None` if there are none.
+fn agreement(possible: &BTreeSet<Contents>) -> Option<Contents> {
+    let least = *possible.first()?;
+    Some(if possible.len() == 1 { least } else { least.max(Contents::Unknown) })
 }

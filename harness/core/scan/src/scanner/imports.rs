@@ -1,0 +1,98 @@
+//! Finds out which forbidden imports are used. Editors add imports by themselves, and an unused one does no harm.
+//!
+//! A use that this misses, such as one that a macro assembles, is still seen by staff: the import is flagged.
+
+use std::collections::BTreeSet;
+
+use super::names::{Meaning, last_name};
+use super::rules::{Rule, Rules, is_built_in};
+use super::{Program, Site};
+use crate::forbidden::{TRAIT_METHODS, items_of};
+use crate::outline::{Code, End, Path, Place, Usage};
+
+/// Returns the forbidden items and modules that are used at these sites, as [`Rules::find`] names them.
+pub(super) fn used(program: &Program, sites: &[Site], rules: &Rules) -> BTreeSet<String> {
+    let mut used = BTreeSet::new();
+    let mut variables = BTreeSet::new();
+    for site in sites.iter().filter(|site| site.is_compiled()) {
+        let scope = &site.fact.scope;
+        let name = match &site.fact.code {
+            Code::Binding(Place::Variable(name), _) => {
+                variables.insert((&scope.module, &scope.owner, name));
+                continue;
+            }
+            Code::Member { name, .. } => name,
+            Code::Path(path, usage) => {
+                let is_variable = path.names.len() == 1
+                    && path.names[0].starts_with(char::is_lowercase)
+                    && variables.contains(&(&scope.module, &scope.owner, &path.names[0]));
+                if !is_variable || *usage != Usage::Other {
+                    used.extend(used_by_path(program, rules, site, path, *usage));
+                }
+                path.last()
+            }
+            _ => continue,
+        };
+        let traits = TRAIT_METHODS.iter().filter(|(_, method)| *method == name);
+        used.extend(traits.map(|(module, _)| (*module).to_owned()));
+    }
+    used
+}
+
+fn used_by_path(
+    program: &Program,
+    rules: &Rules,
+    site: &Site,
+    path: &Path,
+    usage: Usage,
+) -> Vec<String> {
+    let is_forbidden = |meaning: &Meaning| {
+        meaning
+            .in_library()
+            .is_some_and(|item| matches!(rules.find(item).0, Rule::Forbidden { .. }))
+    };
+    if !site.meanings.iter().any(is_forbidden) {
+        return Vec::new();
+    }
+    // A macro may be expanded in any module. If the modules disagree, only the current one is evidence.
+    let scope = &site.fact.scope;
+    let in_macro = program.macros.enclose(scope);
+    let meanings = if in_macro && !site.meanings.iter().all(is_forbidden) {
+        &program.names.resolve(&scope.module, false, path)
+    } else {
+        &site.meanings
+    };
+
+    let is_word = path.names.len() == 1
+        && path.end == End::Nothing
+        && path.last().starts_with(char::is_lowercase);
+    let mut used = Vec::new();
+    for item in meanings.iter().filter_map(Meaning::in_library) {
+        let (Rule::Forbidden { is_module, .. }, what) = rules.find(item) else { continue };
+        let is_use = match usage {
+            Usage::Import | Usage::ExternCrate => works_unnamed(path, what),
+            _ if !is_word => true,
+            // Neither `write!` nor `.write()` is `std::fs::write`.
+            Usage::MacroCall | Usage::Method => false,
+            // The word is the module, which only a macro can extend.
+            _ if is_module && last_name(item) == path.last() && item == what => in_macro,
+            // The word is a function from `*`, which the submission's own function would hide.
+            _ if is_module && item == what => !meanings.iter().any(Meaning::is_value),
+            Usage::Call | Usage::Other => true,
+        };
+        used.extend(is_use.then(|| what.to_owned()));
+    }
+    used
+}
+
+/// Returns `true` if an import from `what` may take effect under a name or a method that the scan does not know.
+fn works_unnamed(import: &Path, what: &str) -> bool {
+    let may_have_traits = what.ends_with("::harness") || !is_built_in(what);
+    match import.end {
+        End::Glob => items_of(what).is_none(),
+        End::Variable => true,
+        End::Nothing | End::Renamed(_) => {
+            may_have_traits && import.last().starts_with(char::is_uppercase)
+        }
+    }
+}

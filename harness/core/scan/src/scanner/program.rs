@@ -1,0 +1,59 @@
+//! A submission's code with its paths resolved. The checks that span several files start from this.
+
+use super::Source;
+use super::macros::Macros;
+use super::names::{Meaning, Meanings, Names};
+use super::test_files::Compiled;
+use crate::outline::{Code, Fact, Gate, Path, Scope, Usage};
+
+pub(super) struct Program<'a> {
+    pub(super) sources: &'a [Source<'a>],
+    pub(super) macros: &'a Macros,
+    pub(super) names: &'a Names<'a>,
+    /// The facts of all sources, in order.
+    pub(super) sites: Vec<Site<'a>>,
+}
+
+/// A fact in its file.
+pub(super) struct Site<'a> {
+    pub(super) source: &'a Source<'a>,
+    pub(super) fact: &'a Fact,
+    /// What it may stand for, if it is a path.
+    pub(super) meanings: Meanings,
+}
+
+impl<'a> Program<'a> {
+    pub(super) fn new(sources: &'a [Source], macros: &'a Macros, names: &'a Names) -> Program<'a> {
+        let mut program = Program { sources, macros, names, sites: Vec::new() };
+        for source in sources {
+            for fact in &source.facts {
+                let meanings = match &fact.code {
+                    Code::Path(_, Usage::Method) if !macros.enclose(&fact.scope) => Meanings::new(),
+                    Code::Path(path, _) if !names.is_exhausted() => {
+                        program.resolve(&fact.scope, path)
+                    }
+                    _ => Meanings::new(),
+                };
+                program.sites.push(Site { source, fact, meanings });
+            }
+        }
+        program
+    }
+
+    pub(super) fn resolve(&self, scope: &Scope, path: &Path) -> Meanings {
+        self.names.resolve(&scope.module, self.macros.enclose(scope), path)
+    }
+}
+
+impl Site<'_> {
+    /// Returns `false` if grading may well not compile it.
+    pub(super) fn is_compiled(&self) -> bool {
+        self.source.compiled == Compiled::Yes && self.fact.scope.gate == Gate::None
+    }
+
+    /// Returns the paths of the library items that it may use. An import uses none.
+    pub(super) fn used_items(&self) -> impl Iterator<Item = &str> {
+        let is_use = matches!(&self.fact.code, Code::Path(_, usage) if !usage.is_import());
+        self.meanings.iter().filter(move |_| is_use).filter_map(Meaning::in_library)
+    }
+}
