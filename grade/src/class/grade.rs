@@ -3,6 +3,7 @@
 //! If you reword the text rendered here, add the change to `outputs/released.rs`.
 
 pub(crate) mod at_home;
+mod notes;
 mod remarks;
 
 use std::collections::BTreeMap;
@@ -170,7 +171,8 @@ impl Grade {
         if !matches!(self.problem, Some(Problem::Rejected(_))) {
             notes.extend(self.request_for_review());
         }
-        notes.push(self.state());
+        notes.extend(Some(self.state()).filter(|state| !state.is_empty()));
+        notes.extend(self.notes().map(str::to_owned));
         notes.join("\n\n").trim_end().to_owned()
     }
 

@@ -32,7 +32,7 @@ use crate::files::{Files, hash};
 use crate::labs::Choice;
 use crate::outputs::Formats;
 use crate::outputs::results::Results;
-use crate::policy::{Detail, Policy, Terms};
+use crate::policy::{Detail, Graded, Policy, Terms};
 use crate::sandbox::Confinement;
 use crate::submission::{Originals, Submission};
 use crate::testing::loops::Loops;
@@ -217,6 +217,9 @@ impl Grader<'_> {
             tests: terms.into_iter().map(TestGrade::new).collect(),
             ..Grade::default()
         };
+        if policy.graded == Graded::Mit {
+            grade.note_mit_only(&self.builder.labs);
+        }
         if let Some(sources) = reviewed {
             grade.mark_reviewed(&sources);
         }

@@ -37,8 +37,9 @@ pub fn results(grade: &Grade, identity: &Value) -> Result<String> {
     let (mut score, mut max_score) = (0, 0);
     let mut tests = Vec::new();
     // The format has no text for the whole submission, so the first test carries it.
-    let mut notice =
-        (grade.problem.is_some() || grade.needs_attention()).then(|| grade.notice() + "\n\n");
+    let has_notice =
+        grade.problem.is_some() || grade.needs_attention() || grade.notes().next().is_some();
+    let mut notice = has_notice.then(|| grade.notice() + "\n\n");
     let shown = shown(grade).flat_map(|(_, tests)| tests);
     for (shown, Points { score: points, most }) in shown.zip(points::whole(grade)) {
         score += points;

@@ -24,6 +24,8 @@ pub(crate) struct Details {
     /// The tests that timed out.
     pub(crate) timed_out: String,
     pub(crate) remarks: Vec<Remark>,
+    /// The sentence that says that only MIT's tests were graded, if that is so.
+    pub(crate) mit_only: Option<String>,
     /// The tests that have a failed run, by their position.
     pub(crate) failures: BTreeMap<usize, Failure>,
 }
@@ -55,6 +57,7 @@ impl Details {
             passed_over: grade.passed_over.join("\n"),
             timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),
             remarks: grade.remarks(),
+            mit_only: grade.mit_only().map(str::to_owned),
             failures: grade.tests.iter().enumerate().filter_map(failure).collect(),
         }
     }

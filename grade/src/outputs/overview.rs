@@ -164,6 +164,11 @@ impl<'a> Overview<'a> {
         self.details.get(&row.submission)
     }
 
+    /// Returns the sentence that says that only MIT's tests were graded, if that is so.
+    pub(crate) fn mit_only(&self) -> Option<&'a str> {
+        self.details.values().find_map(|details| details.mit_only.as_deref())
+    }
+
     /// Returns the name of the file that goes back to a platform, and the students whom it lacks, if there are any.
     pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&Standing<'a>>)> {
         let sheet = self.book.sheet.as_ref()?;

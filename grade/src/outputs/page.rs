@@ -41,6 +41,9 @@ pub(super) fn page(overview: &Overview) -> Result<String, fmt::Error> {
     let mut page = Page { overview, html: head(&title, include_str!("page.css")) };
     page.navigation()?;
     page.figures()?;
+    if let Some(note) = overview.mit_only() {
+        writeln!(page.html, "<p class=dim>{}</p>", escaped(note))?;
+    }
     page.html.push_str("<div class=columns>\n");
     page.concerns()?;
     page.distribution()?;

@@ -1,11 +1,12 @@
 //! What happened to a single lab of a submission: it was not begun, not tested, or not tested on the staff's crates.
 //! Also whether staff have reviewed the submission.
 //!
-//! [`Grade`] can get no further field, so this is kept in the texts of `skipped` and `ignored`. Only this file writes
-//! and reads them.
+//! [`Grade`] can get no further field, so this is kept in the texts of `skipped` and `ignored`. Only this file and
+//! `notes` write and read them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::notes::is_note;
 use super::{Finding, Grade, Problem};
 
 /// The start of `skipped`, for a test whose lab has a problem.
@@ -64,13 +65,14 @@ impl Grade {
 
     /// Returns the files that were ignored, each with the reason.
     pub(crate) fn ignored_files(&self) -> BTreeMap<&String, &String> {
-        self.ignored.iter().filter(|(_, why)| !is_remark(why)).collect()
+        self.ignored.iter().filter(|(path, why)| !is_remark(why) && !is_note(path)).collect()
     }
 
     /// Sets the files that were ignored.
     pub(crate) fn ignore(&mut self, files: BTreeMap<String, String>) {
-        self.ignored.retain(|_, why| is_remark(why));
-        for (path, why) in files {
+        self.ignored.retain(|key, why| is_remark(why) || is_note(key));
+        // An archive may have any path, and must not be able to add a note.
+        for (path, why) in files.into_iter().filter(|(path, _)| !is_note(path)) {
             // A file may be named like the key of a remark.
             self.ignored.entry(path).or_insert(why);
         }

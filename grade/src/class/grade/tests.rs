@@ -2,7 +2,10 @@ use labrecord::Seed;
 
 use super::*;
 use crate::fixtures::about;
+use crate::fixtures::files;
+use crate::labs::Labs;
 use crate::policy::Policy;
+use crate::submission::scan;
 
 #[test]
 fn another_attempt_does_not_erase_the_failure_of_a_real_run() {
@@ -39,4 +42,37 @@ fn what_happened_to_single_labs_is_remarked() {
         ("3A: does not compile with the staff's rsm, graded on the student's", "no such method"),
     ];
     assert_eq!((remarks, grade.ignored_files().len()), (expected.to_vec(), 1));
+}
+
+#[test]
+fn the_note_on_hash_order_needs_no_review() {
+    let work = files([("raft/src/lib.rs", "type Peers = std::collections::HashSet<u8>;")]);
+    let mut grade = Grade::default();
+    grade.note_hash_order(&scan::report(&work, &Labs::default()).hash_order);
+    // A grading that resumes lists the ignored files again.
+    grade.ignore(BTreeMap::new());
+
+    let notice = grade.notice();
+    assert!(notice.contains("raft/src/lib.rs:1") && notice.contains("labrt::collections::HashSet"));
+    assert!(
+        !grade.needs_attention() && grade.remarks().is_empty() && grade.ignored_files().is_empty()
+    );
+}
+
+#[test]
+fn the_feedback_says_if_only_mits_tests_are_graded() {
+    let notice = |tests: &[&str]| {
+        let suite: Vec<_> = tests.iter().map(|test| about(test, 1)).collect();
+        let terms = Policy::default().terms(&suite).unwrap();
+        let mut grade =
+            Grade { tests: terms.into_iter().map(TestGrade::new).collect(), ..Grade::default() };
+        grade.note_mit_only(&Labs::default());
+        grade.notice()
+    };
+    let mits = "raft_3A::initial_election";
+    assert!(notice(&[mits]).contains("Only MIT's tests are graded"));
+    assert!(
+        notice(&[mits, "raft_3A::own"]).contains("Only MIT's tests and 1 other test are graded")
+    );
+    assert!(!notice(&["raft_3A::own"]).contains("MIT"));
 }

@@ -13,7 +13,7 @@ use crate::grading::binary::Binary;
 use crate::labs::Recipe;
 use crate::policy::Action;
 use crate::submission::Submission;
-use crate::submission::scan::{self, Kind, Objection};
+use crate::submission::scan::{self, HashOrder, Kind, Objection};
 use crate::testing::cargo::CompileError;
 
 /// The builds of one submission.
@@ -22,6 +22,7 @@ struct Builds<'a> {
     submission: &'a Submission,
     grade: &'a mut Grade,
     done: Vec<(Recipe<'a>, Arc<Binary>)>,
+    hash_order: HashOrder,
 }
 
 impl Grader<'_> {
@@ -37,7 +38,8 @@ impl Grader<'_> {
         self.save(grade)?;
         self.progress.stage(&grade.submission, "building");
 
-        let mut builds = Builds { grader: self, submission, grade, done: Vec::new() };
+        let hash_order = HashOrder::default();
+        let mut builds = Builds { grader: self, submission, grade, done: Vec::new(), hash_order };
         let mut binaries = Binaries::new();
         let mut failed = Vec::new();
         for recipe in self.builder.labs.recipes() {
@@ -127,10 +129,12 @@ impl<'a> Builds<'a> {
             return Err(Problem::Unreadable(why.to_owned()));
         }
         let files = workspace::sources(&self.submission.files, &recipe.students);
+        let report = scan::report(&files, &builder.labs);
+        self.hash_order.merge(report.hash_order);
+        self.grade.note_hash_order(&self.hash_order);
         // Code that the scan cannot parse needs a review only if it compiles.
         let is_unparsed = |it: &Objection| it.finding.kind == Kind::Unreadable && !it.is_sure();
-        let (unparsed, others) =
-            scan::objections(&files, &builder.labs).into_iter().partition(is_unparsed);
+        let (unparsed, others) = report.objections.into_iter().partition(is_unparsed);
         self.accept(others)?;
         if let Some((_, binary)) = self.done.iter().find(|(done, _)| done.serves(recipe)) {
             return Ok(Arc::clone(binary));

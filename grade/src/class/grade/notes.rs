@@ -1,0 +1,53 @@
+//! Notes for the student that change no score and need no review.
+//!
+//! Like remarks, they are stored in `ignored`. A finished grade from an earlier release has none, so its reports stay up
+//! to date.
+
+use super::Grade;
+use crate::files::text::counted;
+use crate::labs::{Lab, Labs};
+use crate::submission::scan::HashOrder;
+
+/// The keys in `ignored`.
+const MIT_ONLY: &str = "/graded tests";
+const HASH_ORDER: &str = "/hash order";
+
+impl Grade {
+    pub(crate) fn notes(&self) -> impl Iterator<Item = &str> {
+        [MIT_ONLY, HASH_ORDER].into_iter().filter_map(|key| self.note(key))
+    }
+
+    /// Returns the sentence that says that only MIT's tests were graded, if that is so.
+    pub(crate) fn mit_only(&self) -> Option<&str> {
+        self.note(MIT_ONLY)
+    }
+
+    /// Notes that the policy has `graded = "mit"`. It may still give points to other tests.
+    pub(crate) fn note_mit_only(&mut self, labs: &Labs) {
+        let mit: Vec<&str> = labs.all().iter().flat_map(Lab::mits_tests).collect();
+        let names = self.tests.iter().map(|test| &*test.terms.about.test);
+        let others = match names.filter(|name| !mit.contains(name)).count() {
+            // A lab that MIT does not have is graded whole.
+            count if count == self.tests.len() => return,
+            0 => String::new(),
+            count => format!(" and {}", counted(count as u64, "other test")),
+        };
+        let note = format!(
+            "Only MIT's tests{others} are graded. The remaining tests are optional, and were not run."
+        );
+        self.ignored.insert(MIT_ONLY.to_owned(), note);
+    }
+
+    /// Notes the uses of std's hash order. Whatever the grader runs on, the student may reproduce a failure elsewhere.
+    pub(crate) fn note_hash_order(&mut self, uses: &HashOrder) {
+        self.ignored.extend(uses.note().map(|note| (HASH_ORDER.to_owned(), note)));
+    }
+
+    fn note(&self, key: &str) -> Option<&str> {
+        self.ignored.get(key).map(String::as_str)
+    }
+}
+
+pub(super) fn is_note(key: &str) -> bool {
+    [MIT_ONLY, HASH_ORDER].contains(&key)
+}
