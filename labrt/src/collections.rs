@@ -1,8 +1,8 @@
 //! std's hash maps and sets with a deterministic iteration order.
 //!
-//! The standard hasher is randomly keyed, so iteration order changes from run to run, which would make failures
-//! impossible to reproduce. The types in this module use a fixed hasher instead. Their order is still arbitrary, so
-//! use a `BTreeMap` if order matters.
+//! The types in this module use a fixed hasher, so their order is the same on every system. It is still arbitrary, so
+//! use a `BTreeMap` if order matters. std's own maps also work in the lab tests, but the seed
+//! [decides their order](crate::sim::seed_std_hashers) only on Linux.
 //!
 //! std defines `new` and `with_capacity` only for its own hasher. To use them with these types, import [`HashExt`].
 //! `default()` and `collect()` work without that import.

@@ -50,6 +50,7 @@ thread_local! {
 }
 
 /// Calls `play`, which makes a run. If a stray appears meanwhile, calls it again while no other such call is in progress.
+/// A failure of the first call stands, even if the second passes.
 #[track_caller]
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
     // Waiting after every failure would make shrinking and sweeps slow.
@@ -71,9 +72,9 @@ pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) 
 
     let _alone = TURNS.write();
     REPEATS.set(true);
-    let result = play();
+    let repeated = play();
     REPEATS.set(false);
-    result
+    if has_failed(&result) && !has_failed(&repeated) { result } else { repeated }
 }
 
 /// Waits for the [`GRACE`] at most.

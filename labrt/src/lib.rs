@@ -97,6 +97,7 @@ mod foreign;
 mod gap;
 #[doc(hidden)]
 pub mod guard;
+mod hash_keys;
 mod hook;
 mod kernel;
 mod live;

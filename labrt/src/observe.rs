@@ -6,7 +6,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use crate::mode::{Mode, mode, set_mode};
-use crate::task;
+use crate::{hash_keys, task};
 
 /// Why an observation failed. This is also the panic payload that aborts it.
 #[doc(hidden)]
@@ -57,7 +57,7 @@ pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
     }
     set_mode(Mode::Observing);
     // As with any panic that is caught, `look` may leave its own state incomplete.
-    let seen = panic::catch_unwind(AssertUnwindSafe(look));
+    let seen = hash_keys::preserved(|| panic::catch_unwind(AssertUnwindSafe(look)));
     set_mode(Mode::Simulated);
     seen.map_err(|payload| payload.downcast_ref().copied().unwrap_or(ObserveError::Unavailable))
 }

@@ -146,7 +146,8 @@ fn run_job(
 /// # Errors
 ///
 /// Returns the first step that differs. The cause is code that depends on something other than the seed, such as
-/// the system's clock or randomness, std's hash order, an OS thread, or a static that an earlier run changed.
+/// the system's clock or randomness, an OS thread, a static that an earlier run changed, or std's hash order unless it
+/// is [seeded](seed_std_hashers).
 #[track_caller]
 pub fn check_determinism<T: Send + 'static>(
     config: &Config,
@@ -162,9 +163,27 @@ pub fn check_determinism<T: Send + 'static>(
     let step = pairs.take_while(|(a, b)| a == b).count();
     let both_over = step == first_trace.steps.len() && step == second_trace.steps.len();
     if both_over && first.report.trace_hash == second.report.trace_hash {
-        return Ok(second);
+        // A failure in the last step leaves the trace as it is.
+        return Ok(if second.result.is_ok() && first.result.is_err() { first } else { second });
     }
     Err(Difference { step, first: first_trace.describe(step), second: second_trace.describe(step) })
+}
+
+/// Lets the seed decide the iteration order of the std `HashMap`s and `HashSet`s that this run creates from now on.
+///
+/// The lab tests and [`simulate`](crate::simulate) do this for you. Each map still has a different order, and so does
+/// each seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
+///
+/// This works only on Linux, and does nothing outside a simulation. A seed gives the same order wherever the Rust
+/// version and the processor architecture are the same. For an order that is also the same on macOS and Windows, use
+/// [`collections`](crate::collections).
+#[track_caller]
+pub fn seed_std_hashers() {
+    crate::harness_only!("sim::seed_std_hashers");
+    kernel::try_with(|kernel| {
+        kernel.seeds_std_hashers = true;
+        kernel.attach_hash_keys();
+    });
 }
 
 /// Returns `true` if the calling thread is inside a simulation.

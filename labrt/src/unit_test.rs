@@ -26,6 +26,10 @@ use crate::sim::{self, Config};
 pub fn simulate<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> T {
     crate::harness_only!("simulate");
     let seed = seed();
+    let body = || {
+        sim::seed_std_hashers();
+        body()
+    };
     match sim::run(Config::with_seed(seed), body).result {
         Ok(value) => value,
         Err(failure) => panic!("{failure} (LAB_SEED={seed:#x})"),

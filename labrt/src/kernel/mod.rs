@@ -27,6 +27,7 @@ use crate::budget::heap;
 use crate::debugger;
 use crate::foreign;
 use crate::gap;
+use crate::hash_keys;
 use crate::hook::Panic;
 use crate::local::Locals;
 use crate::mode::{Mode, set_mode};
@@ -99,6 +100,7 @@ pub(crate) fn install(kernel: Box<Kernel>) {
     BRANCH.set(kernel.branch);
     heap::HELD.set(kernel.audits.held);
     heap::CEILING.set(kernel.audits.ceiling);
+    kernel.attach_hash_keys();
     KERNEL.set(Some(ManuallyDrop::new(kernel)));
 }
 
@@ -178,6 +180,8 @@ pub(crate) struct Kernel {
     pub(crate) locals: Locals,
     /// The folders of the crates whose calls of the harness are refused; see `guard.rs`.
     pub(crate) solution: &'static [&'static str],
+    /// `true` if the seed decides the order of std's hash maps; see `hash_keys.rs`.
+    pub(crate) seeds_std_hashers: bool,
     pub(crate) debugger: Option<debugger::Hook>,
     pub(crate) failure: Option<Failure>,
     /// The latest panic, as recorded by the panic hook: the message with its source line, and the task. By the
@@ -223,6 +227,7 @@ impl Kernel {
             gap_hook: None,
             locals: Locals::new(),
             solution: &[],
+            seeds_std_hashers: false,
             debugger: None,
             failure: None,
             last_panic: None,
@@ -297,6 +302,7 @@ impl Kernel {
         self.progress.set_away(self.node != MAIN_NODE);
         self.current = Some(slot);
         self.progress.running(slot, self.switches, self.now);
+        hash_keys::begin_step(self.config.seed, self.switches);
         self.record(TraceWhat::Task { serial, from }, serial);
     }
 
@@ -330,7 +336,16 @@ impl Kernel {
         self.switches += 1;
         self.progress.set_away(false);
         self.progress.running(u32::MAX, self.switches, self.now);
+        hash_keys::begin_step(self.config.seed, self.switches);
         self.record(TraceWhat::Event, u64::MAX);
+    }
+
+    /// Gives the calling thread the hash keys of the current step, if this run seeds them.
+    pub(crate) fn attach_hash_keys(&self) {
+        if self.seeds_std_hashers {
+            hash_keys::attach();
+            hash_keys::begin_step(self.config.seed, self.switches);
+        }
     }
 
     pub(crate) fn mix(&mut self, n: u64) {

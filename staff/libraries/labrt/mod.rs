@@ -4,6 +4,7 @@ mod channel_model;
 mod channels;
 mod forbidden;
 mod guard;
+mod hash_order;
 mod nodes;
 mod process;
 mod rwlock;

@@ -1,0 +1,114 @@
+//! Lets the seed decide the iteration order of std's hash maps.
+//!
+//! std keeps a pair of random keys for each thread. Every new map copies the pair, and increments the first key.
+//! Supplying the initial pair, by defining the `getrandom` symbol, is not enough. A `view` that builds a set would
+//! change the order of all later maps, so a recording would differ from its run; and each thread of the other backend
+//! would count by itself. So this module finds the pair in the thread's storage, and overwrites it at every step.
+//!
+//! std does not promise to keep its keys this way. If they are not found, maps keep their random order, and the
+//! `hash_order` tests fail.
+
+use std::cell::Cell;
+use std::ptr::NonNull;
+
+type Keys = [u64; 2];
+
+thread_local! {
+    /// The address of std's keys for this thread, if the thread belongs to a run that seeds them.
+    static KEYS: Cell<Option<NonNull<Keys>>> = const { Cell::new(None) };
+}
+
+/// Seeds the keys of this thread from now on.
+pub(crate) fn attach() {
+    if KEYS.get().is_none() {
+        KEYS.set(find());
+    }
+}
+
+/// Sets the keys for a step. They do not depend on earlier steps, so a map that only some runs of a seed create, in a
+/// log line or a lazy static, cannot affect later steps.
+#[inline]
+pub(crate) fn begin_step(seed: u64, step: u64) {
+    set([step << 32, seed]);
+}
+
+/// Calls `f`, and then restores the keys, as if it had created no map.
+#[inline]
+pub(crate) fn preserved<T>(f: impl FnOnce() -> T) -> T {
+    let before = get();
+    let result = f();
+    if let Some(keys) = before {
+        set(keys);
+    }
+    result
+}
+
+#[inline(never)]
+#[expect(unsafe_code, reason = "std has no API for its hash keys")]
+fn get() -> Option<Keys> {
+    // SAFETY: see `set`.
+    KEYS.get().map(|address| unsafe { address.read_volatile() })
+}
+
+#[inline]
+#[expect(unsafe_code, reason = "std has no API for its hash keys")]
+fn set(keys: Keys) {
+    if let Some(address) = KEYS.get() {
+        // SAFETY: the keys are in a `Cell` that lives as long as this thread, and that no other thread uses. Any value
+        // is valid, and existing maps have their own copies.
+        unsafe { address.write_volatile(keys) };
+    }
+}
+
+/// Searches the thread-local storage of each loaded object for the keys that the next map would get. They are 128 random
+/// bits, so nothing else has the same value.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "std has no API for its hash keys")]
+fn find() -> Option<NonNull<Keys>> {
+    use std::ffi::{c_int, c_void};
+    use std::hash::RandomState;
+    use std::{mem, slice};
+
+    struct Search {
+        wanted: Keys,
+        found: Option<NonNull<Keys>>,
+    }
+
+    unsafe extern "C" fn visit(
+        info: *mut libc::dl_phdr_info,
+        _: usize,
+        data: *mut c_void,
+    ) -> c_int {
+        // SAFETY: the loader passes a valid description of an object, and the pointer that it was given.
+        let (info, search) = unsafe { (&*info, &mut *data.cast::<Search>()) };
+        let Some(block) = NonNull::new(info.dlpi_tls_data) else { return 0 };
+        // SAFETY: the description has this many program headers.
+        let headers = unsafe { slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()) };
+        let header = headers.iter().find(|header| header.p_type == libc::PT_TLS);
+        let size = header.and_then(|header| usize::try_from(header.p_memsz).ok()).unwrap_or(0);
+        let first = block.cast::<u8>().align_offset(align_of::<Keys>());
+        let offsets =
+            (first..size.saturating_sub(size_of::<Keys>() - 1)).step_by(align_of::<Keys>());
+        // SAFETY: each address is aligned, and within this thread's block, all of which the loader has initialized.
+        search.found = unsafe {
+            let mut addresses = offsets.map(|offset| block.byte_add(offset).cast::<Keys>());
+            addresses.find(|address| address.read_volatile() == search.wanted)
+        };
+        search.found.is_some().into()
+    }
+
+    if size_of::<RandomState>() != size_of::<Keys>() {
+        return None;
+    }
+    // SAFETY: the sizes are equal, and a `RandomState` consists of integers.
+    let [count, key]: Keys = unsafe { mem::transmute_copy(&RandomState::new()) };
+    let mut search = Search { wanted: [count.wrapping_add(1), key], found: None };
+    // SAFETY: the callback is only called before this returns, and does not unwind.
+    unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut search).cast()) };
+    search.found
+}
+
+#[cfg(not(target_os = "linux"))]
+fn find() -> Option<NonNull<Keys>> {
+    None
+}
