@@ -58,6 +58,9 @@ pub struct RunRecord {
     /// Instructions that the grader adds to help students reproduce the failure locally. Each line is preceded by a
     /// newline.
     pub at_home: Option<String>,
+    /// The CPU time that the worker spent on this seed. Only a supervisor gets it; it is never stored.
+    #[doc(hidden)]
+    pub cpu_seconds: Option<f64>,
 }
 
 /// A failure cause that is more specific than the run's [`Verdict`](crate::Verdict).
@@ -109,6 +112,7 @@ impl RunRecord {
             stop: None,
             does_not_repeat: None,
             at_home: None,
+            cpu_seconds: None,
         }
     }
 

@@ -1,9 +1,11 @@
-//! Wall time for deadlines, without the time during which this process was suspended.
+//! Clocks that ignore the time during which this process was suspended: wall time for deadlines, and CPU time.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+
+pub use crate::system::cpu_time;
 
 /// The wall time of one seed, outside grading. A worker finds a stuck task within seconds, so this is only the last resort.
 pub const LONGEST_SEED: Duration = Duration::from_mins(5);

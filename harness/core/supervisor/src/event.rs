@@ -53,7 +53,7 @@ pub enum Event {
     Seed(Running),
     /// The story has passed on all seeds. This is its line of measurements.
     Passed(String),
-    /// The mean wall time of those seeds.
+    /// The mean CPU time of those seeds.
     SecondsPerSeed(f64),
     /// It has failed. The event comes again once the failure is explained.
     Failed(Box<Failed>),

@@ -8,6 +8,7 @@
 //!
 //! - [`process`] spawns a worker, reads its messages, and terminates it. [`loops`] limits the time lost to infinite loops.
 //! - [`pinned`] and [`clock`] keep a rebuilt binary or a suspended process from affecting a verdict.
+//! - [`describe`] asks a test binary for the titles and points of its tests.
 //! - [`worker`] implements the worker's side of the connection.
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under
 //!   `cargo test`, the test chooses its own seeds and sends [events](event), which are combined into an [`outcome`].
@@ -21,6 +22,7 @@
 pub mod abort;
 pub mod arguments;
 pub mod clock;
+pub mod describe;
 pub mod event;
 pub mod loops;
 pub mod outcome;

@@ -35,7 +35,7 @@ pub struct Outcome {
     /// The end of the output. If a story has failed, only that of its last run.
     pub printed: String,
     pub took: Duration,
-    /// The mean wall time of a seed, if the test has passed.
+    /// The mean CPU time of a seed, if the test has passed.
     pub seconds_per_seed: f64,
 }
 

@@ -17,6 +17,7 @@ use serde::Serialize;
 
 use crate::arguments::{self, Arguments};
 use crate::event::{Event, Job, Session};
+use crate::outcome::{Outcome, Status};
 use crate::{system, terminal};
 
 static LINK: OnceLock<Result<Link, String>> = OnceLock::new();
@@ -31,6 +32,40 @@ pub fn claim_process() {
 /// Returns `true` if no other test runs in this process, so that this one may change its streams and its logger.
 pub fn is_exclusive() -> bool {
     IS_EXCLUSIVE.load(Relaxed) || session().is_some()
+}
+
+static IS_IGNORED: AtomicBool = AtomicBool::new(false);
+
+/// Declares whether the test that `labmain` is about to call is marked `#[ignore]`.
+pub fn set_ignored(is_ignored: bool) {
+    IS_IGNORED.store(is_ignored, Relaxed);
+}
+
+/// Returns `true` if the running test may be marked `#[ignore]`. Under libtest, only the options give that away.
+pub fn may_be_ignored() -> bool {
+    if IS_EXCLUSIVE.load(Relaxed) {
+        return IS_IGNORED.load(Relaxed);
+    }
+    Arguments::parse(&arguments::words())
+        .is_ok_and(|options| options.has("ignored") || options.has("include-ignored"))
+}
+
+type Scorer = Box<dyn Fn(&Outcome) -> (f64, f64) + Send + Sync>;
+
+static SCORER: OnceLock<Scorer> = OnceLock::new();
+
+/// Makes [`points`] follow a course's rubric.
+pub fn score_with(scorer: Scorer) {
+    SCORER.get_or_init(|| scorer);
+}
+
+/// Returns the points that a test without a supervisor has earned, and those that it is worth.
+pub fn points(outcome: &Outcome) -> (f64, f64) {
+    if let Some(scorer) = SCORER.get() {
+        return scorer(outcome);
+    }
+    let worth = outcome.about.as_ref().map_or(0.0, |about| about.points.into());
+    (if outcome.status == Status::Passed { worth } else { 0.0 }, worth)
 }
 
 pub struct Link {

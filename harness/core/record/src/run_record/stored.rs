@@ -35,6 +35,8 @@ pub(super) struct Stored {
     does_not_repeat: Option<DoesNotRepeat>,
     #[serde(skip_serializing_if = "Option::is_none")]
     at_home: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cpu_seconds: Option<f64>,
 }
 
 impl From<RunRecord> for Stored {
@@ -49,6 +51,7 @@ impl From<RunRecord> for Stored {
             stop: new.stop.map(|stop| stop.to_string()),
             does_not_repeat: new.does_not_repeat,
             at_home: new.at_home,
+            cpu_seconds: new.cpu_seconds,
         }
     }
 }
@@ -69,6 +72,7 @@ impl TryFrom<Stored> for RunRecord {
                 stop: stored.stop.map(|stop| stop.parse()).transpose()?,
                 does_not_repeat: stored.does_not_repeat,
                 at_home: stored.at_home,
+                cpu_seconds: stored.cpu_seconds,
             }),
             Some(other) => Err(format!(
                 "unsupported record version {other}: this release writes version {VERSION}"

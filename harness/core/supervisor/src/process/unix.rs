@@ -10,7 +10,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{self, Child, Command, ExitStatus};
-use std::sync::Once;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Once};
+use std::time::Duration;
 use std::{mem, ptr, thread};
 
 use parking_lot::Mutex;
@@ -73,20 +75,35 @@ pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
     static FORWARDING: Once = Once::new();
     // If this fails, workers merely keep running during a suspension.
     FORWARDING.call_once(|| _ = forward_suspensions());
+    // Ctrl-Z may reach the child just before it leaves our group. `process_group` would use posix_spawn, whose child
+    // then stops in its new group, where `fg` never resumes it. A forked child keeps our handler until it has left.
+    let leave_group = || {
+        // SAFETY: the call takes no pointer.
+        if unsafe { libc::setpgid(0, 0) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    };
+    // SAFETY: the closure makes one system call, which is allowed after a fork.
+    unsafe { command.pre_exec(leave_group) };
     let mut groups = GROUPS.lock();
-    let child = command.process_group(0).spawn()?;
+    let child = command.spawn()?;
     groups.insert(child.id());
     Ok(child)
 }
 
 fn forward_suspensions() -> io::Result<()> {
+    const SUSPENDED: usize = 1;
+    let latest = Arc::new(AtomicUsize::new(0));
+    signal_hook::flag::register_usize(libc::SIGTSTP, Arc::clone(&latest), SUSPENDED)?;
+    signal_hook::flag::register_usize(libc::SIGCONT, Arc::clone(&latest), 0)?;
     let mut signals = Signals::new([libc::SIGTSTP])?;
     thread::Builder::new().spawn(move || {
         for _ in &mut signals {
             let groups = GROUPS.lock();
             let signal_all = |signal| groups.iter().for_each(|group| signal_group(*group, signal));
             signal_all(libc::SIGTSTP);
-            suspend_self();
+            // The shell prompts as soon as cargo stops, so on a busy machine `fg` may have come already.
+            if latest.load(Ordering::SeqCst) == SUSPENDED {
+                suspend_self();
+            }
             signal_all(libc::SIGCONT);
         }
     })?;
@@ -149,6 +166,17 @@ pub fn is_debugged() -> bool {
         libc::proc_pidinfo(libc::getpid(), libc::PROC_PIDTBSDINFO, 0, (&raw mut info).cast(), size);
         info.pbi_flags & PROC_FLAG_TRACED != 0
     }
+}
+
+/// Returns the CPU time that all threads of this process have used.
+pub fn cpu_time() -> Duration {
+    // SAFETY: all zeros are a valid `timespec`, and the pointer points to this live local.
+    let time = unsafe {
+        let mut time: libc::timespec = mem::zeroed();
+        libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut time);
+        time
+    };
+    Duration::new(time.tv_sec.try_into().unwrap_or(0), time.tv_nsec.try_into().unwrap_or(0))
 }
 
 /// Returns the name of the signal that has killed a process.

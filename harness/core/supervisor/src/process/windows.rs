@@ -8,10 +8,13 @@ use std::io::{self, Read, Write};
 use std::os::windows::io::{AsHandle, IntoRawHandle as _};
 use std::os::windows::process::CommandExt as _;
 use std::process::{self, Child, Command, ExitStatus};
+use std::time::Duration;
 
+use windows_sys::Win32::Foundation::FILETIME;
 use windows_sys::Win32::System::Console::{
     STD_ERROR_HANDLE, STD_HANDLE, STD_INPUT_HANDLE, STD_OUTPUT_HANDLE, SetStdHandle,
 };
+use windows_sys::Win32::System::Threading::{GetCurrentProcess, GetProcessTimes};
 
 pub(crate) const NOWHERE: &str = "NUL";
 
@@ -84,4 +87,15 @@ pub fn is_debugged() -> bool {
 
 pub(crate) fn signal(_: ExitStatus) -> Option<&'static str> {
     None
+}
+
+/// Returns the CPU time that all threads of this process have used.
+pub fn cpu_time() -> Duration {
+    let mut times = [FILETIME { dwLowDateTime: 0, dwHighDateTime: 0 }; 4];
+    let [created, exited, kernel, user] = &mut times;
+    // SAFETY: the handle of the current process is always valid, and the pointers point to live locals.
+    unsafe { GetProcessTimes(GetCurrentProcess(), created, exited, kernel, user) };
+    let ticks =
+        |time: &FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
+    Duration::from_nanos(100 * (ticks(kernel) + ticks(user)))
 }
