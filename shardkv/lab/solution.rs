@@ -9,7 +9,7 @@ use raft::Raft;
 use shardcheck::Solution;
 use shardkv::{Clerk, Config, Controller, ShardServer};
 
-pub(crate) static SOLUTION: Solution = Solution {
+pub(crate) const SOLUTION: Solution = Solution {
     raft: System::of_raft(|peers, me, persister, apply| {
         Arc::new(Guarded::new(|| OurRaft(Raft::new(peers, me, persister, apply))))
     }),

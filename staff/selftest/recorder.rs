@@ -1,6 +1,5 @@
 //! Tests of the timeline's recorder: it does not change a run, and it misses nothing.
 
-use std::path::Path;
 use std::process::Output;
 
 use labrunner::Record;

@@ -48,7 +48,7 @@ pub(crate) fn list(
 ) -> Result<Vec<Test>> {
     let names =
         if course.rubric.changes_points() { binary.gradable()? } else { binary.graded()? };
-    let suite = binary.describe(&names, host, labs)?;
+    let suite = binary.scenarios(&names, host, labs)?;
     let points = course.points(host, &suite);
 
     let mut tests = Vec::new();
@@ -88,7 +88,7 @@ pub(crate) fn run(tests: &mut [Test], seeds: u64, binary: &TestBinary) -> Result
         let failure = runs.iter().find(|run| run.verdict != Verdict::Pass);
         mark.has_passed = failure.is_none();
         mark.violation = runs.iter().find_map(|run| ViewViolation::of(run));
-        mark.seconds = runs.iter().map(|run| run.wall_seconds).sum::<f64>() / seeds as f64;
+        mark.seconds = runs.iter().filter_map(|run| run.cpu_seconds).sum::<f64>() / seeds as f64;
         *record = failure.or(runs.last()).copied().cloned();
     }
     Ok(())

@@ -17,6 +17,8 @@ pub(crate) fn how() -> Build {
 
 /// Returns the number of instructions for one seed of the tests that match a filter.
 pub(crate) fn instructions(tests: &TestBinary, filter: &str) -> Result<u64> {
+    // The first run of a binary scans the solution, and caches the result.
+    Command::new(&tests.path).arg(filter).env("LAB_RUNS", "1").output()?;
     let mut valgrind = Command::new("valgrind");
     valgrind.args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]);
     valgrind.arg(&tests.path).args([filter, "--test-threads=1"]).env("LAB_RUNS", "1");

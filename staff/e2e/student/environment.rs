@@ -159,12 +159,42 @@ fn parallel_seeds_do_not_hide_a_flaky_failure() {
     labs.fails(test).has("a server panicked");
     drop(bug);
 
-    // The scan does not read tests, so these seeds run in parallel.
-    let flaky = format!(
-        r#"#[test] fn flaky() {{ labsystem::lab("mine", "flaky").run(|_| {{ {fails_once} }}); }}"#
-    );
-    let _test = labs.append("tests/lab/main.rs", &flaky);
-    labs.ok("cargo test flaky -- --test-threads 4").has("failed while other seeds were running");
+    // Without a static, these seeds run in parallel. One of them fails, and passes when it is rerun.
+    let flaky = r#"#[test] fn flaky() { labsystem::lab("mine", "flaky").run(|_| {
+        let is_chosen = labrt::rand::seed() == labrunner::Seed::derived("flaky", 5).0;
+        assert!(!is_chosen || std::fs::create_dir("/MARK").is_err());
+    }); }"#;
+    let mark = labs.0.join("target/has-failed").display().to_string();
+    let _test = labs.append("tests/lab/main.rs", &flaky.replace("/MARK", &mark));
+    for threads in [1, 4] {
+        let test = format!("rm -rf '{mark}' && cargo test flaky -- --test-threads {threads}");
+        labs.fails(&test).has("a server panicked").has("this failure does not repeat");
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn seeds_that_share_a_static_pass_on_any_number_of_cores() {
+    let labs = my_labs();
+    let shares = r#"#[test] fn shares() { labsystem::lab("mine", "shares").run(|cluster| {
+        static SEED: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
+        SEED.store(labrt::rand::seed(), std::sync::atomic::Ordering::SeqCst);
+        cluster.sleep(std::time::Duration::from_secs(30));
+        assert_eq!(SEED.load(std::sync::atomic::Ordering::SeqCst), labrt::rand::seed());
+    }); }"#;
+    let _test = labs.append("tests/lab/main.rs", shares);
+    labs.ok("cargo test shares -- --test-threads 4").has("10 seeds");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_plain_test_that_crashes_does_not_stop_the_selected_ones() {
+    let labs = my_labs();
+    let _mode = labs.edit("grade/rubric.toml", "graded = 'mit'\nlimits.cpu_seconds = 0\n");
+    let _test = labs.append("tests/lab/raft_3A.rs", "#[test] fn mine() { std::process::abort() }");
+    // A learner has no grader whose limit could be exceeded.
+    labs.ok("cargo test 3A::re_election").has("Points: ").lacks("Grading fails");
+    labs.ok("cargo sweep 3A::re_election --runs 1").has("Every run passed");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod blame;
 mod budgets;
 mod causes;
+mod chance;
 mod drivers;
 mod failing;
 mod guard;
@@ -25,6 +26,7 @@ mod spec;
 mod threads;
 mod turns;
 mod views;
+mod workers;
 
 use std::time::Duration;
 

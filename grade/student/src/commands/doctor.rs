@@ -63,7 +63,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
     for host in labs.binaries() {
         let began = Instant::now();
         let binary = build.tests_of(host)?.pin()?;
-        let abouts = binary.describe(&binary.graded()?, host, &labs)?;
+        let abouts = binary.scenarios(&binary.graded()?, host, &labs)?;
         let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
         tell(good(format!("built {count} graded tests in {seconds:.0} s")));
         speed(&binary, &abouts, &labs.chosen())?.into_iter().for_each(&mut tell);
@@ -154,7 +154,7 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
         let what = record.report.as_ref().map_or("", |report| &report.observed);
         return bad(
             &format!("{} behaved differently on the same seed: {what}", record.test),
-            "check your code for std's clock, threads and HashMap, and for statics; if it uses none, please report it",
+            "check your code for statics, std's clock and threads, and std's HashMap except on Linux; if it uses none, please report it",
         );
     }
     let differs = |other: &&Record| {

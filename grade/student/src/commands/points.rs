@@ -90,6 +90,12 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             // A test that fails on its first seed gets no others.
             scoring::run(tests, 1, &binary)?;
             scoring::run(tests, SEEDS, &binary)?;
+            if !course.has_grader() {
+                // Only a grader has a time limit to warn about.
+                for test in tests {
+                    test.mark.seconds = 0.0;
+                }
+            }
         }
         standings.push(standing);
     }

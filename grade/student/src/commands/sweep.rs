@@ -191,7 +191,7 @@ fn build(build: &Build, labs: &Labs) -> Result<(Vec<About>, BTreeMap<String, Pin
     let mut binaries = BTreeMap::new();
     for lab in labs.binaries() {
         let binary = build.tests_for_many_runs(lab, labs)?.pin()?;
-        for about in binary.describe(&binary.graded_and_stress()?, lab, labs)? {
+        for about in binary.scenarios(&binary.graded_and_stress()?, lab, labs)? {
             binaries.insert(about.test.clone(), binary.clone());
             suite.push(about);
         }

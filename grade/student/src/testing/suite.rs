@@ -84,13 +84,25 @@ impl TestBinary {
 
     /// Describes those of these tests that belong to the chosen labs. This is the binary of the lab `host`.
     pub fn describe(&self, tests: &[String], host: &Lab, labs: &Labs) -> Result<Vec<About>> {
-        let mut chosen = Vec::new();
-        for about in process::describe(self.command(), tests)? {
-            if labs.is_chosen(labs.of_test(&about, host)?) {
-                chosen.push(about);
-            }
+        of_chosen_labs(process::describe(self.command(), tests)?, host, labs)
+    }
+
+    /// Like [`describe`](Self::describe), but skips plain tests, which students add next to the graded ones.
+    pub(crate) fn scenarios(
+        &self,
+        tests: &[String],
+        host: &Lab,
+        labs: &Labs,
+    ) -> Result<Vec<About>> {
+        let abouts = labsupervisor::describe::scenarios(|| self.command(), tests)?;
+        if abouts.is_empty() {
+            // The binary itself may be broken, and this reports how.
+            return self.describe(tests, host, labs);
         }
-        Ok(chosen)
+        for test in tests.iter().filter(|test| abouts.iter().all(|about| about.test != **test)) {
+            eprintln!("note: skipping {test}, which does not run a scenario");
+        }
+        of_chosen_labs(abouts, host, labs)
     }
 
     pub fn list(&self, more: &[&str]) -> Result<Vec<String>> {
@@ -103,4 +115,14 @@ impl TestBinary {
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         Ok(text.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
     }
+}
+
+fn of_chosen_labs(abouts: Vec<About>, host: &Lab, labs: &Labs) -> Result<Vec<About>> {
+    let mut chosen = Vec::new();
+    for about in abouts {
+        if labs.is_chosen(labs.of_test(&about, host)?) {
+            chosen.push(about);
+        }
+    }
+    Ok(chosen)
 }

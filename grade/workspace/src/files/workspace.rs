@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::{Component, MAIN_SEPARATOR, Path, PathBuf};
-use std::process::Command;
 use std::{fs, io};
 
 use anyhow::{Context as _, Result};
+pub use labscan::course::{SOURCE, source_of};
 pub use labscan::is_source_of;
 use walkdir::{DirEntry, WalkDir};
 
@@ -16,9 +16,6 @@ pub const MANIFEST: &str = "lab.toml";
 
 /// The path, in a hand-out, of an archive with the original files.
 pub const PRISTINE: &str = "grade/pristine.tar.gz";
-
-/// The key of a learner's git configuration that names the workspace from which the labs come.
-pub const SOURCE: &str = "raftlab.source";
 
 /// The crates whose `src` folders students write in Labs 3 and 4.
 #[deprecated(note = "use `labs::Labs::crates`")]
@@ -40,13 +37,6 @@ pub fn find(start: &Path) -> Result<PathBuf> {
     let root =
         root.with_context(|| format!("{} is not inside a raftlab workspace", start.display()));
     root.map(Path::to_owned)
-}
-
-/// Returns the workspace in which `grade learn` last ran for this folder.
-pub fn source_of(folder: &Path) -> Option<PathBuf> {
-    let mut git = Command::new("git");
-    let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().into())
 }
 
 /// Returns the absolute path without `..` and links. The file need not exist.

@@ -13,7 +13,7 @@ fn mix(x: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-#[expect(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
+#[allow(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
 type Map<V> = std::collections::HashMap<u64, V, BuildHasherDefault<DefaultHasher>>;
 
 /// The set of the operations that have taken effect.

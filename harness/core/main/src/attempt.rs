@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{io, slice};
 
-use labrecord::{Order, Seed, Verdict};
+use labrecord::{DoesNotRepeat, Order, Seed, Verdict};
 use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
@@ -20,6 +20,9 @@ use crate::{FAILED, io_error};
 
 /// The bytes that are kept of the end of a test's output.
 const PRINT_KEPT: u64 = 1 << 20;
+
+const DIED_ONCE: &str = "the test passed when it was rerun, and the seed below may be that of another run in the same \
+    process. The likely cause is std's clock or threads, or other randomness. To find the first step that differs:";
 
 pub(crate) struct Supervisor<'a> {
     pub(crate) program: PathBuf,
@@ -43,7 +46,7 @@ impl Supervisor<'_> {
     /// Runs a test on its seeds. Returns `None` if that was interrupted before its verdict.
     pub(crate) fn verdict(&self, test: &str) -> io::Result<Option<Outcome>> {
         let mut watch = Watch::new(Some(&self.loops));
-        let Some(first) = self.attempt(test, None, &mut watch, Audience::User)? else {
+        let Some(mut first) = self.attempt(test, None, &mut watch, Audience::User)? else {
             return Ok(None);
         };
         let is_in_doubt = match &first.failed {
@@ -63,14 +66,18 @@ impl Supervisor<'_> {
         let Some(second) = self.attempt(test, None, &mut watch, Audience::Report)? else {
             return Ok(None);
         };
-        let lost = first.failed.filter(|failed| failed.record.verdict == Verdict::Missing);
+        let lost = first.failed.as_mut().filter(|failed| failed.record.verdict == Verdict::Missing);
         if second.failed.is_none()
-            && let Some(report) = lost.and_then(|lost| lost.record.base.report)
+            && let Some(Failed { record, .. }) = lost
         {
-            let warning = format!(
-                "warning: {test} passed only when rerun. First attempt: {}\n",
-                report.observed
-            );
+            // Unless it was killed from outside, for example for the memory of its parallel seeds.
+            if !first.lacks_verdict {
+                let compare = format!("LAB_CHECK=determinism cargo test {test} -- --exact");
+                record.does_not_repeat = Some(DoesNotRepeat::new(DIED_ONCE.to_owned(), compare));
+                return Ok(Some(first));
+            }
+            let how = record.report.as_ref().map_or("", |report| &report.observed);
+            let warning = format!("warning: {test} passed only when rerun. First attempt: {how}\n");
             terminal::err(&terminal::fit(&warning));
         } else if second.failed.is_none() && !self.session.is_captured {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");

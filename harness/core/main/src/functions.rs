@@ -62,6 +62,7 @@ impl TestFn {
     /// Calls it on a thread with its name, as libtest does. Returns `true` if it passes.
     pub(crate) fn call(&self) -> bool {
         worker::claim_process();
+        worker::set_ignored(self.ignored.is_some());
         let thread = thread::Builder::new().name(self.name().to_owned()).spawn(self.function);
         let result = thread.expect("the system can start a thread").join();
         let Some(expected) = self.expected_panic else {

@@ -17,6 +17,7 @@
 //!   that cannot run because their attribute requires libtest.
 //! - `dispatch` forwards filters to other test binaries: those of other labs, and unit tests.
 //! - `session.rs` runs the tests in the order chosen by `history.rs`, and `attempt.rs` supervises each test's worker.
+//!   `statics.rs` decides whether a worker may run several seeds at once.
 //! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
 //! - `scoring.rs` computes the score from the course's rubric and the source scan.
 //! - Out of scope: process management (`labsupervisor`) and everything that happens inside a test (`labrun`).
@@ -31,6 +32,7 @@ mod functions;
 mod history;
 mod scoring;
 mod session;
+mod statics;
 mod summary;
 
 use std::error::Error;

@@ -4,20 +4,17 @@ use std::collections::BTreeMap;
 use std::env;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 use labrecord::shell::MAKE;
-use labrecord::{About, Answer, words};
+use labrecord::{About, words};
 use labrun::variables::{VARIABLES, is_set};
 use labscan::course::Course;
 use labscan::manifest::{self, Lab};
 use labscan::rubric::Rubric;
 use labscan::scorecard::{self, Mark};
 use labscan::{Warning, test_names};
-use labsupervisor::event::Job;
+use labsupervisor::describe;
 use labsupervisor::outcome::{Outcome, Status};
-use labsupervisor::process::{End, Limits, Worker};
 use labsupervisor::terminal::{err, fit};
 
 use crate::functions::{self, TestFn};
@@ -80,6 +77,11 @@ impl Scoring {
         })
     }
 
+    /// Returns the points that a test has earned, and those that it is worth.
+    pub(crate) fn points_of(&self, outcome: &Outcome) -> (f64, f64) {
+        self.mark(outcome).map(|mark| (mark.earned(), mark.points)).unwrap_or_default()
+    }
+
     pub(crate) fn is_optional(&self, outcome: &Outcome) -> bool {
         self.mark(outcome).is_some_and(|mark| mark.is_optional())
     }
@@ -87,7 +89,7 @@ impl Scoring {
     /// Returns the last lines of a run. For a single test, they omit the counts of passed tests.
     pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
         let mut marks: Vec<Mark> = outcomes.iter().filter_map(|it| self.mark(it)).collect();
-        if SLOW_MODES.into_iter().any(is_set) {
+        if SLOW_MODES.into_iter().any(is_set) || !self.course.has_grader() {
             for mark in &mut marks {
                 mark.seconds = 0.0;
             }
@@ -154,35 +156,18 @@ fn by_name(test: &str) -> Option<About> {
     Some(About { test, lab, part, title, points: 0 })
 }
 
-/// Asks a worker for the tests that a policy can give points. Without seeds, it runs no scenario.
+/// Asks a worker for the tests that a policy can give points.
 fn describe(binary: &Path) -> Result<Vec<About>> {
     let mut tests = functions::all();
     tests.retain(|test| test.ignored.is_none() && test_names::is_gradable(test.name()));
     let names: Vec<String> = tests.iter().map(|test| test.name().to_owned()).collect();
 
-    let mut command = Command::new(binary);
-    for variable in VARIABLES {
-        command.env_remove(variable.name);
-    }
-    command.env("LAB_SUPERVISOR", "stdin");
-    let limits =
-        Limits { wall: Duration::from_mins(1), print: 1 << 10, stop: &AtomicBool::new(false) };
-    let job = Job::new(Vec::new(), None)?;
-    let mut worker = Worker::start(command, &names, &job, &limits)
-        .map_err(|error| io_error("start", binary, &error))?;
-
-    let mut suite = Vec::new();
-    let end = loop {
-        match worker.receive() {
-            Ok(Answer::About(about)) => suite.push(about),
-            Ok(Answer::Record(_)) => {}
-            Err(end) => break end,
+    let command = || {
+        let mut command = Command::new(binary);
+        for variable in VARIABLES {
+            command.env_remove(variable.name);
         }
+        command
     };
-    let printed = worker.finish();
-    // A plain test without a scenario runs here, and may fail.
-    if matches!(end, End::Ended(status) if status.code().is_some()) {
-        return Ok(suite);
-    }
-    Err(format!("cannot read the tests' points: {}\n{printed}", end.words(&limits)).into())
+    Ok(describe::scenarios(command, &names).map_err(|error| io_error("start", binary, &error))?)
 }

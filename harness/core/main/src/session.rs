@@ -14,12 +14,12 @@ use labsupervisor::event::Session;
 use labsupervisor::loops::Loops;
 use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::pinned::Pinned;
-use labsupervisor::{process, terminal};
+use labsupervisor::{process, terminal, worker};
 
 use crate::attempt::Supervisor;
 use crate::functions::TestFn;
 use crate::scoring::Scoring;
-use crate::{Result, dispatch, formats, history, summary};
+use crate::{Result, dispatch, formats, history, statics, summary};
 
 /// How often the line of progress changes.
 const TICK: Duration = Duration::from_millis(250);
@@ -55,7 +55,14 @@ pub(crate) fn run(
 ) -> Result<Conclusion> {
     let began = Instant::now();
     let is_in_process = binary.is_none();
-    let scoring = binary.map(|binary| Scoring::prepare(tests, binary.path())).transpose()?;
+    let program = binary.map_or_else(env::current_exe, |binary| Ok(binary.path().to_owned()));
+    // The grader's sandbox hides the path, and also the course.
+    let program = program.unwrap_or_default();
+    let scoring = Arc::new(Scoring::prepare(tests, &program)?);
+    if is_in_process {
+        let scoring = Arc::clone(&scoring);
+        worker::score_with(Box::new(move |outcome| scoring.points_of(outcome)));
+    }
     let stop =
         if is_in_process { Arc::new(AtomicBool::new(false)) } else { process::stop_at_signals()? };
     if !is_in_process && env::var_os("CARGO").is_some() {
@@ -64,12 +71,15 @@ pub(crate) fn run(
     dispatch::stop_with_the_first_program(&stop);
     let cores_per_test = arguments.threads.div_ceil(tests.len().max(1));
     // A test whose parallel seeds kill the worker runs again, which would duplicate its records.
-    let may_share = arguments.hides_output() && settings.records.is_none();
-    // Parallel seeds would share any static that the scan has found.
-    let is_clean = scoring.as_ref().is_some_and(|scoring| scoring.warning.text.is_empty());
+    let may_share = cores_per_test > 1
+        && arguments.hides_output()
+        && settings.records.is_none()
+        && !is_in_process
+        && scoring.warning.text.is_empty()
+        && !statics::may_be_used(tests, &scoring.course);
     let session = Session {
         includes_ignored: arguments.has("include-ignored"),
-        spare_cores: if may_share && is_clean { cores_per_test - 1 } else { 0 },
+        spare_cores: if may_share { cores_per_test - 1 } else { 0 },
         filters: arguments.filters.clone(),
         is_alone: tests.len() == 1,
         is_captured: arguments.captures() && !is_in_process,
@@ -77,7 +87,7 @@ pub(crate) fn run(
         has_colours: terminal::has_colours(),
     };
     let supervisor = Supervisor {
-        program: binary.map(|binary| binary.path().to_owned()).unwrap_or_default(),
+        program,
         session,
         records: settings.records.as_deref(),
         loops: Loops::default(),
@@ -88,7 +98,7 @@ pub(crate) fn run(
     let slots = if is_in_process || labrun::runs_alone(settings) { 1 } else { arguments.threads };
     let mut schedule = Schedule {
         supervisor: &supervisor,
-        scoring: scoring.as_ref(),
+        scoring: &scoring,
         arguments,
         is_in_process,
         waiting: in_order(tests, arguments, slots),
@@ -104,12 +114,14 @@ pub(crate) fn run(
     let mut left_out: Vec<&str> = tests.iter().map(|test| test.name()).collect();
     left_out.retain(|name| outcomes.iter().all(|outcome| outcome.name != *name));
     formats::end(&outcomes, tests.len(), began.elapsed(), arguments)?;
-    // In this process, each test has printed its own report.
-    if let Some(scoring) = &scoring {
+    if is_in_process {
+        // Each test has printed its own report and points.
+        terminal::err(&terminal::fit(&scoring.warning.text));
+    } else {
         summary::print(
             &mut outcomes,
             &supervisor,
-            scoring,
+            &scoring,
             &summary::left_out(&left_out, reason),
             arguments,
         );
@@ -140,7 +152,7 @@ fn in_order(
 
 struct Schedule<'a> {
     supervisor: &'a Supervisor<'a>,
-    scoring: Option<&'a Scoring>,
+    scoring: &'a Scoring,
     arguments: &'a Arguments,
     is_in_process: bool,
     waiting: VecDeque<&'static TestFn>,
@@ -184,7 +196,7 @@ impl Schedule<'_> {
                 self.running.retain(|other| *other != name);
                 if let Some(outcome) = outcome? {
                     history::note(&outcome);
-                    let is_optional = self.scoring.is_some_and(|it| it.is_optional(&outcome));
+                    let is_optional = self.scoring.is_optional(&outcome);
                     formats::verdict(&outcome, is_optional, arguments);
                     self.outcomes.push(outcome);
                 }

@@ -54,6 +54,7 @@ pub struct Test {
     pub(crate) is_optional: bool,
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
+    pub(crate) seeds_std_hashers: bool,
     pub(crate) method: Method,
     pub(crate) place: &'static Location<'static>,
 }
@@ -84,6 +85,7 @@ impl Test {
             is_optional: false,
             no_locked_calls: false,
             virtual_time_only: false,
+            seeds_std_hashers: false,
             method: Method::Seeds,
             place: Location::caller(),
         }
@@ -124,7 +126,15 @@ impl Test {
         Test { virtual_time_only: true, ..self }
     }
 
-    /// Adds `--ignored` to the report's `rerun` command. Use this for tests marked `#[ignore]`.
+    /// Lets the seed decide the iteration order of std's `HashMap` and `HashSet` during each run, including in your
+    /// dependencies. This works only on Linux: see [`seed_std_hashers`](labrt::sim::seed_std_hashers). The labs' tests
+    /// always do this.
+    pub const fn seed_std_hashers(self) -> Test {
+        Test { seeds_std_hashers: true, ..self }
+    }
+
+    /// Adds `--ignored` to the report's `rerun` command. This is optional, since the command for a test marked
+    /// `#[ignore]` otherwise has `--include-ignored`.
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }
@@ -176,6 +186,10 @@ impl Test {
     /// Returns `false` for a test of the user's own code, whose reports speak of no lab.
     pub(crate) fn is_lab(&self) -> bool {
         self.points > 0 || !self.solution.is_empty()
+    }
+
+    pub(crate) fn seeds_std_hashers(&self) -> bool {
+        self.seeds_std_hashers || self.is_lab()
     }
 
     /// Lets a kit explain failures.

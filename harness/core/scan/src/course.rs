@@ -1,12 +1,23 @@
 //! A workspace's labs and rubric, as `cargo test` and the students' commands see them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use labrecord::About;
 
 use crate::manifest::{Lab, Place};
 use crate::rubric::Rubric;
+
+/// The key of a learner's git configuration that names the workspace from which the labs come.
+pub const SOURCE: &str = "raftlab.source";
+
+/// Returns the workspace in which `grade learn` last ran for this folder.
+pub fn source_of(folder: &Path) -> Option<PathBuf> {
+    let mut git = Command::new("git");
+    let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().into())
+}
 
 #[derive(Debug)]
 pub struct Course {
@@ -22,6 +33,11 @@ impl Course {
         let mut suite = suite.to_vec();
         suite.retain(|about| host.lab_of(about, &self.labs).is_some_and(is_graded));
         self.rubric.points(&suite, &Vec::from_iter(&self.labs))
+    }
+
+    /// Returns `false` in a folder that `make learn` has created, whose owner does not hand in any work.
+    pub fn has_grader(&self) -> bool {
+        source_of(&self.root).is_none()
     }
 
     /// Returns the names of MIT's tests in all labs.

@@ -17,7 +17,7 @@ pub struct Mark {
     pub has_passed: bool,
     /// Why it earns nothing even if it passes. The text follows "your work".
     pub forfeit: Option<String>,
-    /// The mean wall time of a seed, or 0 if unknown.
+    /// The mean CPU time of a seed, or 0 if unknown.
     pub seconds: f64,
     pub violation: Option<ViewViolation>,
 }
@@ -118,7 +118,8 @@ fn limits(marks: &[&Mark], limits: Limits) -> Vec<String> {
             String::new()
         };
         notes.push(format!(
-            "Grading fails a test that averages over {allowed} s per seed. {} took {seconds:.1} s here{others}.",
+            "Grading fails a test that averages over {allowed} s per seed. {} took {seconds:.1} s of CPU time \
+             here{others}. Look for polling loops, needless saves, and data that is copied for every message.",
             about.test
         ));
     }

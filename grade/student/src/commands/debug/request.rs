@@ -4,7 +4,7 @@ use anyhow::{Context as _, Error, Result, bail, ensure};
 use labrecord::{Stop, shell};
 
 /// The words of such lines that select nothing.
-const FILLING: [&str; 10] = [
+const FILLING: [&str; 11] = [
     "cargo",
     "test",
     "debug",
@@ -13,6 +13,7 @@ const FILLING: [&str; 10] = [
     "--",
     "--exact",
     "--ignored",
+    "--include-ignored",
     "--nocapture",
     "\\",
 ];

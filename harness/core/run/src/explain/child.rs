@@ -41,7 +41,8 @@ pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
     }
 
     let mut command = Command::new(binary);
-    command.args(["LAB_SUPERVISOR=session", "--include-ignored"]).envs(arguments::variables());
+    command.arg("LAB_SUPERVISOR=session").envs(arguments::variables());
+    command.args(worker::may_be_ignored().then_some("--include-ignored"));
     let session = Session { filters: worker::filters(), is_captured: true, ..Session::default() };
     let job = Job::new(vec![failed.seed], Some(session)).ok()?;
     let limits = Limits { wall: SETUP, print: 1, stop: &AtomicBool::new(false) };

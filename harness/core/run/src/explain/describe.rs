@@ -21,6 +21,9 @@ use crate::settings::{Settings, Timelines};
 /// The characters that a record keeps of what was observed. A panic can quote a whole log, and an answer is limited.
 pub(super) const LONGEST_OBSERVED: usize = 50_000;
 
+/// How often a short run is repeated to see whether its failure depends on the seed alone.
+const RERUNS: u64 = 6;
+
 impl TestCase {
     /// Returns the record of a run, and reports its failure or its notes. `which` is the variable that repeats it.
     pub(crate) fn describe(
@@ -45,6 +48,7 @@ impl TestCase {
         let mut report = failure.report(self.rerun(which, &record, &Values::from_env()));
         report.observed = clip(&report.observed, LONGEST_OBSERVED);
         record.report = Some(report);
+        record.does_not_repeat = run.does_not_repeat.then(|| self.warning_of_chance(seed, &record));
 
         let tell = |record: &RunRecord, pending| {
             reporter.tell(Event::Failed(Box::new(Failed {
@@ -63,7 +67,8 @@ impl TestCase {
         } else if run.cause == Some(Cause::StuckTask) {
             tell(&record, Some(Pending::Confirmation));
         } else {
-            let is_explicable = budget::repeats(failure) && !record.is_unwritten();
+            let is_explicable =
+                budget::repeats(failure) && !record.is_unwritten() && !run.does_not_repeat;
             tell(
                 &record,
                 is_explicable.then(|| Pending::Explanation(self.warning_of_chance(seed, &record))),
@@ -103,9 +108,10 @@ impl TestCase {
             return;
         }
         let muted = worker::mute();
-        // `grade` pays for no repetitions.
-        if !options.settings.supervised {
-            self.check_repetition(seed, options, run, record);
+        // For `grade`, only the first failure of a test is rerun.
+        let is_open = !options.settings.supervised && !run.does_not_repeat;
+        if is_open && self.fails_by_chance(seed, options, run, RERUNS) {
+            record.does_not_repeat = Some(self.warning_of_chance(seed, record));
         }
         let shrunk = self.explain(seed, options, run, record);
         drop(muted);

@@ -210,8 +210,8 @@ pub(crate) fn nondeterministic(message: &str) -> Failure {
         .expected("servers use labrt for all time, randomness and concurrency")
         .observed(message)
         .hint(
-            "for std's clock, threads and HashMap (labrt has its own), other sources of \
-             randomness, and statics that keep state from an earlier run",
+            "for statics that keep state from an earlier run, std's clock and threads (labrt has \
+             its own), and other sources of randomness, such as an unseeded HashMap",
         )
 }
 

@@ -37,36 +37,37 @@ const LONGEST_RECORDED: u64 = 150_000;
 const END: u64 = 30_000;
 
 impl TestCase {
-    /// Adds a warning to the record if the failure does not recur on the same seed.
-    pub(crate) fn check_repetition(
+    /// Returns `true` if the run has failed, but one of up to `tries` reruns of its seed turns out differently.
+    pub(crate) fn fails_by_chance(
         &self,
         seed: Seed,
         options: &RunOptions,
         run: &Run,
-        record: &mut RunRecord,
-    ) {
+        tries: u64,
+    ) -> bool {
         if !run.is_worth_analysing() || options.settings.engine != Engine::Simulated {
-            return;
+            return false;
         }
         // A short run can take the same steps by chance. A long one is compared with its recording.
-        let tries = (LONGEST_RECORDED / run.report.switches.max(1)).min(6);
+        let tries = tries.min(LONGEST_RECORDED / run.report.switches.max(1));
         let options = options.repeating(run);
-        let mut repetitions = (0..tries).map(|_| self.run(seed, &options));
-        let differs = |again: &Run| again.report.trace_hash != run.report.trace_hash;
-        if repetitions.any(|again| differs(&again)) {
-            record.does_not_repeat = Some(self.warning_of_chance(seed, record));
-        }
+        (0..tries).any(|_| !self.run(seed, &options).repeats_failure_of(run))
     }
 
     fn warning_of_chance(&self, seed: Seed, record: &Record) -> DoesNotRepeat {
         let which = format!("LAB_CHECK=determinism LAB_SEED={seed}");
         let command = self.rerun(&which, record, &Values::from_env());
+        let hashers = match (cfg!(target_os = "linux"), self.test.seeds_std_hashers()) {
+            (true, true) => "",
+            (true, false) => "std's HashMap or HashSet (see `Test::seed_std_hashers`), ",
+            (false, _) => "std's HashMap or HashSet, ",
+        };
         let lint =
             if self.test.is_lab() { &format!("; `{MAKE} lint` finds most of them") } else { "" };
         let advice = format!(
-            "the same seed produced a different run, so `rerun` may pass. Look for std's \
-             HashMap, HashSet, clock or threads, other randomness, and statics{lint}. To find \
-             the first step that differs:"
+            "the same seed produced a different run, so `rerun` may pass. The likely cause is \
+             {hashers}a static that outlives a run, std's clock or threads, or other \
+             randomness{lint}. To find the first step that differs:"
         );
         DoesNotRepeat::new(advice, command)
     }

@@ -1,17 +1,17 @@
 //! Where the results of a story go.
 
 use std::cell::RefCell;
-use std::process;
 use std::sync::LazyLock;
+use std::time::Duration;
+use std::{mem, process};
 
 use labrecord::standing::Scores;
 use labrecord::{Answer, Cause, Rendered, RunRecord};
 use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::event::Event;
-use labsupervisor::outcome::Outcome;
-use labsupervisor::report;
-use labsupervisor::terminal;
+use labsupervisor::outcome::{Outcome, Status};
 use labsupervisor::worker::{self, Link};
+use labsupervisor::{clock, report, terminal};
 use parking_lot::Mutex;
 
 use crate::run::name;
@@ -68,7 +68,9 @@ impl Reporter {
     /// Hands over the record of a seed, and appends it to the file of records, if there is one.
     pub(crate) fn keep(&self, record: &RunRecord, settings: &Settings) -> Result<(), String> {
         if let Reporter::Order(link) = self {
-            link.send(&Answer::Record(Box::new(record.clone())));
+            let mut answer = Box::new(record.clone());
+            answer.cpu_seconds = Some(cpu_since_last_answer().as_secs_f64());
+            link.send(&Answer::Record(answer));
         }
         let Some(file) = &settings.records else { return Ok(()) };
         record.append_to(file).map_err(|error| format!("LAB_RECORDS={}: {error}", file.display()))
@@ -84,7 +86,13 @@ impl Drop for Reporter {
     }
 }
 
-fn print(outcome: &Outcome) {
+fn cpu_since_last_answer() -> Duration {
+    static LAST: Mutex<Duration> = Mutex::new(Duration::ZERO);
+    let now = clock::cpu_time();
+    now.saturating_sub(mem::replace(&mut LAST.lock(), now))
+}
+
+fn print(outcome: &mut Outcome) {
     // No code runs after libtest's last test, so each test prints the sum.
     static SCORES: LazyLock<Mutex<Scores>> = LazyLock::new(Mutex::default);
     let mut scores = SCORES.lock();
@@ -92,9 +100,10 @@ fn print(outcome: &Outcome) {
     if let Some(remark) = &outcome.habit {
         terminal::remark(&remark.line, Some("habit"));
     }
-    if let Some(about) = outcome.about.as_ref().filter(|about| about.points > 0) {
-        let worth = f64::from(about.points);
-        scores.award(&about.part, if outcome.passes.is_empty() { 0.0 } else { worth }, worth);
+    outcome.status = if outcome.passes.is_empty() { Status::Failed } else { Status::Passed };
+    let (earned, worth) = worker::points(outcome);
+    if let Some(about) = outcome.about.as_ref().filter(|_| worth > 0.0) {
+        scores.award(&about.part, earned, worth);
         terminal::err(&format!("{} so far\n", scores.points().trim_end()));
     }
 

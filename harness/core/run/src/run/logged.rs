@@ -21,14 +21,16 @@ impl TestCase {
         options: &RunOptions,
         settings: &LogSettings,
     ) -> Result<Run, String> {
-        let turn =
-            log::begin(settings, &format!("{}, seed {seed}", self.name), 1).map_err(|error| {
+        let run_with_log = |heading: &str| {
+            let heading = format!("{}, {heading}", self.name);
+            let _turn = log::begin(settings, &heading, 1).map_err(|error| {
                 let file = settings.file.as_deref().unwrap_or(Path::new("")).display();
                 format!("LAB_LOG_FILE={file}: {error}")
             })?;
-        // Most of its CPU time goes into the log.
-        let logged = Run { cpu: None, ..self.run(seed, options) };
-        drop(turn);
+            // Most of its CPU time goes into the log.
+            Ok::<_, String>(Run { cpu: None, ..self.run(seed, options) })
+        };
+        let logged = run_with_log(&format!("seed {seed}"))?;
 
         // Outside a worker, a second run would print again, or hit the user's breakpoints.
         let can_repeat = worker::session().is_some()
@@ -44,6 +46,14 @@ impl TestCase {
             && plain.signature == logged.signature
         {
             return Ok(logged);
+        }
+        // Only a failure that recurs with the log can be blamed on it.
+        if logged.failure.is_some() && plain.failure.is_none() {
+            let again =
+                run_with_log(&format!("seed {seed} again, since it passes without the log"))?;
+            if !again.repeats_failure_of(&logged) {
+                return Ok(Run { does_not_repeat: true, ..logged });
+            }
         }
         let failure = logged.failure.map(|it| format!(" The logged run failed: {}.", it.title));
         let warning = CHANGED.to_owned() + &failure.unwrap_or_default();

@@ -1,7 +1,8 @@
 //! Runs the upcoming seeds of a test on spare cores.
 //!
 //! The test still takes its results in seed order, and reruns a failing seed alone. So its report and the output that
-//! the report quotes do not depend on the number of cores.
+//! the report quotes do not depend on the number of cores. Neither does its verdict: `labmain` offers spare cores only
+//! to code without statics, and a failure counts even if the rerun passes.
 
 #![expect(clippy::disallowed_methods, reason = "threads outside the runs")]
 
@@ -9,19 +10,15 @@ use std::collections::VecDeque;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::{self, JoinHandle};
 
-use labrecord::{Cause, Seed, wrap};
+use labrecord::{Cause, Seed};
 use labrt::sim::Engine;
-use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::worker;
 
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::{Settings, Timelines, variables};
+use crate::settings::{Settings, Timelines};
 
 /// How many results a thread may have waiting, which evens out runs of different lengths.
 const BUFFERED: usize = 4;
-
-/// How often a seed must pass alone to outweigh a failure among other seeds.
-const CONFIRMATIONS: usize = 50;
 
 /// Threads that take turns with the seeds. The one in front has the next seed.
 #[derive(Default)]
@@ -66,33 +63,23 @@ impl Lookahead {
             Ok((seed, run)) if run.failure.is_none() || run.cause == Some(Cause::StuckTask) => {
                 (seed, run)
             }
-            // A solution with a static can fail just because two runs share it, so only a run on its own counts.
             _ => {
                 self.results.clear();
                 self.threads.drain(..).for_each(|thread| drop(thread.join()));
+                let alone = run_here();
                 match received {
-                    Ok((seed, Run { failure: Some(failure), .. })) => {
-                        confirm(seed, &failure.title, run_here)
+                    // Other runs may have taken the room for its stacks.
+                    Ok((_, run)) if run.cause == Some(Cause::TooManyTasks) => alone,
+                    Ok((seed, run)) if !alone.1.repeats_failure_of(&run) => {
+                        // The report must not quote the output of the rerun.
+                        worker::separate_output();
+                        (seed, Run { does_not_repeat: true, ..run })
                     }
-                    _ => run_here(),
+                    _ => alone,
                 }
             }
         }
     }
-}
-
-/// Reruns a failed seed alone until it fails again. Nondeterministic code may need many attempts.
-fn confirm(seed: Seed, title: &str, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
-    let mut attempts = (1..CONFIRMATIONS).map(|_| run_here());
-    let result = attempts.find(|(_, run)| run.failure.is_some()).unwrap_or_else(&run_here);
-    if result.1.failure.is_none() {
-        let warning = format!(
-            "warning: seed {seed} failed while other seeds were running ({title}), but passes alone. The code \
-             is nondeterministic, or its runs share state. Check with LAB_CHECK=determinism."
-        );
-        worker::say(&(wrap(&warning, 4) + "\n"), Some(&warning));
-    }
-    result
 }
 
 /// Returns how many seeds of a test may run at once.
@@ -102,11 +89,5 @@ fn cores(case: &TestCase, settings: &Settings) -> usize {
     if is_watched || !case.test.is_lab() || settings.supervised || settings.engine == Engine::Real {
         return 1;
     }
-    if let Some((_, session)) = worker::session() {
-        return 1 + session.spare_cores;
-    }
-    // libtest does not say how many other tests are running, so this pays only for long ones.
-    let is_worthwhile = !worker::is_exclusive() && variables::is_set("LAB_RUNS");
-    let arguments = Arguments::parse(&arguments::words()).ok();
-    arguments.filter(|it| is_worthwhile && it.hides_output()).map_or(1, |it| it.threads)
+    worker::session().map_or(1, |(_, session)| 1 + session.spare_cores)
 }

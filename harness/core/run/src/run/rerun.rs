@@ -3,6 +3,7 @@
 use std::env;
 
 use labrecord::{Record, Shrunk, shell};
+use labsupervisor::worker;
 
 use crate::explain::failures;
 use crate::kit::Refusal;
@@ -38,7 +39,11 @@ impl TestCase {
             return format!("{variables}{which} {}", this_program());
         }
         let release = if is_release() { " --release" } else { "" };
-        let ignored = if self.test.ignored { " --ignored" } else { "" };
+        let ignored = match (self.test.ignored, worker::may_be_ignored()) {
+            (true, _) => " --ignored",
+            (false, true) => " --include-ignored",
+            (false, false) => "",
+        };
         let name = &self.name;
         format!("{variables}{which} cargo test{release} {name} -- --exact{ignored}")
     }

@@ -23,7 +23,7 @@ pub enum Certainty {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Finding {
     pub file: String,
-    /// Line, from 1.
+    /// Line, from 1, or 0 if the finding is about a whole folder.
     pub line: usize,
     pub kind: Kind,
     /// What was found, such as `std::fs::read`.
@@ -64,7 +64,8 @@ impl fmt::Display for Kind {
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Finding { file, line, kind, what } = self;
-        write!(f, "{file}:{line}: {what} ({kind})")
+        let line = if *line == 0 { String::new() } else { format!(":{line}") };
+        write!(f, "{file}{line}: {what} ({kind})")
     }
 }
 
