@@ -5,6 +5,7 @@
 pub(crate) mod at_home;
 mod notes;
 mod remarks;
+mod unrepeatable;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -213,12 +214,16 @@ impl TestGrade {
         }
     }
 
-    /// Returns this test as it is before another attempt. The failures of real runs are kept, since they may not repeat.
+    /// Returns this test as it is before another attempt. Failures that the machine cannot have caused are kept, since
+    /// they may not repeat.
     pub(crate) fn reopened(&self) -> TestGrade {
-        use Verdict::{Missing, Pass, Tester};
+        use Verdict::{Deadlock, Liveness, Missing, Panic, Pass, Safety, Tester};
         let is_real = test_names::is_real(&self.terms.about.test);
-        let is_kept =
-            |record: &&Record| is_real && !matches!(record.verdict, Pass | Tester | Missing);
+        let is_kept = |record: &&Record| match record.verdict {
+            Pass | Tester | Missing => false,
+            Safety | Liveness | Panic | Deadlock => true,
+            _ => is_real,
+        };
         let records = self.records.iter().filter(is_kept).cloned().collect();
         TestGrade { records, ..TestGrade::new(self.terms.clone()) }
     }
@@ -259,7 +264,8 @@ impl TestGrade {
         use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
         let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
         let is_valid = self.forged.is_none() && self.trouble().is_none();
-        let repeats = !test_names::is_real(&self.terms.about.test);
+        let repeats =
+            !test_names::is_real(&self.terms.about.test) && !self.has_unrepeatable_failure();
         let failed = self.first_failure().filter(|_| is_shown && is_valid && repeats)?;
         matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
     }
@@ -315,7 +321,9 @@ impl TestGrade {
 
 /// Renders a failure that was not analysed.
 fn brief_report(record: &Record) -> String {
-    let rendered = RunRecord::new(record.clone()).render(RenderOptions::default());
+    let mut brief = RunRecord::new(record.clone());
+    brief.does_not_repeat = unrepeatable::warning(record);
+    let rendered = brief.render(RenderOptions::default());
     rendered.conclusion.trim_end_matches('\n').to_owned()
 }
 

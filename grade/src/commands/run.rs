@@ -219,7 +219,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         confinement,
         progress: Progress::new(entries.len(), options.quiet),
     };
-    grader.try_sandbox()?;
+    // The trial costs as much as a submission's build, and staff rerun a finished class after every change to the roster.
+    if !entries.iter().all(|entry| grader.is_finished(entry)) {
+        grader.try_sandbox()?;
+    }
     grader.grade_all(&entries, parallel::jobs(options.jobs))?;
     print("\n");
     let (gradebook, is_settled) = grader.results.close()?;

@@ -148,7 +148,7 @@ impl Examiner<'_> {
             Some(_) => again.trace == failed.trace && again.signature == failed.signature,
             None => observed(&again) == observed(failed),
         };
-        if again.report.is_none() || !is_same {
+        if again.report.is_none() || !is_same || again.does_not_repeat.is_some() {
             return Ok(None);
         }
 

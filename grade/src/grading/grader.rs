@@ -125,6 +125,16 @@ impl Grader<'_> {
         Ok(())
     }
 
+    /// Returns `true` if an earlier run has left nothing to build or test for this submission.
+    pub(crate) fn is_finished(&self, entry: &Entry) -> bool {
+        let submission = Submission::read_against(&entry.path, &self.builder.labs, &self.originals);
+        let Ok(empty) = self.empty_grade(entry, submission.as_ref().ok()) else { return false };
+        self.stored(&empty).ok().flatten().is_some_and(|stored| {
+            let is_final = stored.complete && !stored.lacks_replays && !stored.needs_staff();
+            is_final && stored.reviewed_sources() == empty.reviewed_sources()
+        })
+    }
+
     /// Grades submissions. It fails only if results cannot be written.
     pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
         self.results.checkpoint()?;
@@ -190,6 +200,26 @@ impl Grader<'_> {
 
     /// Returns the grade that an earlier run has left, without the results that need staff, or else an empty grade.
     fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
+        let mut grade = self.empty_grade(entry, submission)?;
+        if let Some(mut stored) = self.stored(&grade)? {
+            if stored.reviewed_sources() == grade.reviewed_sources() {
+                stored.reopen();
+                return Ok(stored);
+            }
+            grade.keep_unrepeatable(stored);
+        }
+        // Replays of other work under the same name.
+        self.results.clear_feedback(&entry.name)?;
+        Ok(grade)
+    }
+
+    /// Returns the stored grade for the same sources and settings as this one.
+    fn stored(&self, grade: &Grade) -> Result<Option<Grade>> {
+        let stored = self.results.stored(&grade.submission, &self.formats)?;
+        Ok(stored.filter(|stored| stored.key == grade.key))
+    }
+
+    fn empty_grade(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
         let policy = &self.grading.policy;
         let mut terms = self.terms.clone();
         if policy.detailed_submissions.is_some_and(|first| entry.earlier >= first) {
@@ -200,15 +230,6 @@ impl Grader<'_> {
         let files = submission.map(|submission| hash::of_files(&submission.files));
         let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, &files))?]);
         let reviewed = files.filter(|hash| self.reviews.cover(entry, hash));
-        if let Some(mut kept) = self.results.stored(&entry.name, &self.formats)?
-            && kept.key == key
-            && kept.reviewed_sources() == reviewed.as_deref()
-        {
-            kept.reopen();
-            return Ok(kept);
-        }
-        // Replays of other work under the same name.
-        self.results.clear_feedback(&entry.name)?;
         let mut grade = Grade {
             submission: entry.name.clone(),
             key,
@@ -280,10 +301,7 @@ impl Grader<'_> {
                         test.analysis = Some(report);
                     }
                     _ if self.is_stopped() => {}
-                    Ok(None) => {
-                        missing
-                            .push(format!("{}: the seed did not reproduce the run", failed.test));
-                    }
+                    Ok(None) => test.mark_unrepeatable(),
                     Err(error) => {
                         missing.push(format!("{}: harness error: {error:#}", failed.test));
                     }
@@ -291,6 +309,7 @@ impl Grader<'_> {
             }
         }
         grade.note_missing_replays(&missing);
+        grade.flag_unrepeatable();
         Ok(())
     }
 

@@ -6,12 +6,16 @@ use crate::fixtures::files;
 use crate::labs::Labs;
 use crate::policy::Policy;
 use crate::submission::scan;
+use crate::testing::trial::no_record;
 
 #[test]
-fn another_attempt_does_not_erase_the_failure_of_a_real_run() {
-    for (test, kept) in [("real::three_servers", &[Verdict::Safety][..]), ("raft_3A::one", &[])] {
+fn another_attempt_does_not_erase_a_failure() {
+    use Verdict::{Safety, Stuck};
+    // A busy machine can make a simulated task seem stuck.
+    for (test, kept) in [("real::three_servers", &[Safety, Stuck][..]), ("raft_3A::one", &[Safety])]
+    {
         let about = about(test, 1);
-        let records = [Verdict::Pass, Verdict::Safety, Verdict::Tester]
+        let records = [Verdict::Pass, Safety, Stuck, Verdict::Tester]
             .map(|verdict| Record { verdict, ..Record::new(&about, Seed(1)) });
         let terms = Policy::default().terms(&[about]).expect("the default policy").remove(0);
         let test = TestGrade { graded: true, records: records.into(), ..TestGrade::new(terms) };
@@ -20,6 +24,34 @@ fn another_attempt_does_not_erase_the_failure_of_a_real_run() {
         assert!(grade.tests[0].is_left());
         assert!(grade.tests[0].records.iter().map(|record| &record.verdict).eq(kept));
     }
+}
+
+#[test]
+fn a_failure_that_does_not_repeat_counts_and_needs_a_review() {
+    let suite = ["raft_3A::a", "raft_3A_hidden::secret", "raft_3A::b"].map(|it| about(it, 1));
+    let terms = Policy::default().terms(&suite).unwrap();
+    let empty =
+        Grade { tests: terms.into_iter().map(TestGrade::new).collect(), ..Grade::default() };
+    let mut grade = empty.clone();
+    for test in &mut grade.tests {
+        (test.graded, test.records) = (true, vec![no_record(&test.terms.about, Seed(1), "")]);
+        if test.terms.about.test != "raft_3A::b" {
+            test.mark_unrepeatable();
+        }
+    }
+    grade.flag_unrepeatable();
+    let notice = grade.notice();
+    assert!(grade.needs_attention() && !grade.needs_staff() && grade.findings.len() == 2);
+    assert!(notice.contains("raft/src: a failure in raft_3A::a does not repeat"), "{notice}");
+    assert!(!notice.contains("secret"), "{notice}");
+    assert!(grade.tests[0].text().contains("this failure does not repeat"));
+
+    let mut reviewed = empty;
+    reviewed.mark_reviewed("hash");
+    reviewed.keep_unrepeatable(grade);
+    reviewed.flag_unrepeatable();
+    assert!(!reviewed.needs_attention());
+    assert_eq!(reviewed.tests.iter().filter(|test| test.first_failure().is_some()).count(), 2);
 }
 
 #[test]
