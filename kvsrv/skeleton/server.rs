@@ -18,7 +18,7 @@ pub struct KvServer {
 #[derive(Debug, Default)]
 struct State {
     // Part 2A: add the keys, with their values and versions. Use a `BTreeMap`, or
-    // `labrt::collections::HashMap`: the order of std's differs in every run.
+    // `labrt::collections::HashMap`: the seed decides the order of std's only on Linux.
 }
 
 impl KvServer {
