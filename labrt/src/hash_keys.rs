@@ -18,6 +18,11 @@ thread_local! {
     static KEYS: Cell<Option<NonNull<Keys>>> = const { Cell::new(None) };
 }
 
+/// Returns `false` on a system or with a Rust version where std's maps keep their random order.
+pub fn can_seed_std_hashers() -> bool {
+    find().is_some()
+}
+
 /// Seeds the keys of this thread from now on.
 pub(crate) fn attach() {
     if KEYS.get().is_none() {
@@ -89,7 +94,8 @@ fn find() -> Option<NonNull<Keys>> {
         let first = block.cast::<u8>().align_offset(align_of::<Keys>());
         let offsets =
             (first..size.saturating_sub(size_of::<Keys>() - 1)).step_by(align_of::<Keys>());
-        // SAFETY: each address is aligned, and within this thread's block, all of which the loader has initialized.
+        // SAFETY: each address is aligned, and within this thread's block. The reads are volatile, because the block
+        // also has padding, whose value the compiler must not reason about.
         search.found = unsafe {
             let mut addresses = offsets.map(|offset| block.byte_add(offset).cast::<Keys>());
             addresses.find(|address| address.read_volatile() == search.wanted)

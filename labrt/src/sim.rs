@@ -19,6 +19,8 @@ pub use crate::gap::{
     Gap, Opening, PausePoint, at_gaps, at_gaps_and_wakeups, at_openings, at_pause_points,
     remove_pause_hook,
 };
+#[doc(hidden)]
+pub use crate::hash_keys::can_seed_std_hashers;
 use crate::kernel::{self, Kernel, Trace, TraceStep, TraceWhat};
 #[doc(hidden)]
 pub use crate::local::local;
@@ -73,6 +75,13 @@ pub fn run_aside<T: Send + 'static>(
     crate::harness_only!("sim::run_aside");
     let outer = kernel::try_with(|kernel| Arc::clone(&kernel.progress));
     let _waiting = outer.as_deref().map(Progress::wait_for_another_run);
+    let is_seeded = kernel::try_with(|kernel| kernel.seeds_std_hashers) == Some(true);
+    let main = move || {
+        if is_seeded {
+            kernel::with(Kernel::seed_std_hashers);
+        }
+        main()
+    };
     run_traced(config, None, main).0
 }
 
@@ -169,7 +178,8 @@ pub fn check_determinism<T: Send + 'static>(
     Err(Difference { step, first: first_trace.describe(step), second: second_trace.describe(step) })
 }
 
-/// Lets the seed decide the iteration order of the std `HashMap`s and `HashSet`s that this run creates from now on.
+/// Lets the seed decide the iteration order of the std `HashMap`s and `HashSet`s that this run creates from now on,
+/// including those in [nested runs](run_aside).
 ///
 /// The lab tests and [`simulate`](crate::simulate) do this for you. Each map still has a different order, and so does
 /// each seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
@@ -180,10 +190,7 @@ pub fn check_determinism<T: Send + 'static>(
 #[track_caller]
 pub fn seed_std_hashers() {
     crate::harness_only!("sim::seed_std_hashers");
-    kernel::try_with(|kernel| {
-        kernel.seeds_std_hashers = true;
-        kernel.attach_hash_keys();
-    });
+    kernel::try_with(Kernel::seed_std_hashers);
 }
 
 /// Returns `true` if the calling thread is inside a simulation.

@@ -340,8 +340,13 @@ impl Kernel {
         self.record(TraceWhat::Event, u64::MAX);
     }
 
+    pub(crate) fn seed_std_hashers(&mut self) {
+        self.seeds_std_hashers = true;
+        self.attach_hash_keys();
+    }
+
     /// Gives the calling thread the hash keys of the current step, if this run seeds them.
-    pub(crate) fn attach_hash_keys(&self) {
+    fn attach_hash_keys(&self) {
         if self.seeds_std_hashers {
             hash_keys::attach();
             hash_keys::begin_step(self.config.seed, self.switches);

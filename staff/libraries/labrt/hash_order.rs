@@ -77,3 +77,9 @@ fn other_runs_and_threads_keep_a_random_order() {
     let unseeded = || sim::run(Config::with_seed(1), after_a_run).result.unwrap();
     assert_ne!(unseeded(), unseeded());
 }
+
+#[test]
+fn a_nested_run_is_seeded_if_its_outer_run_is() {
+    let nested = || sim::run_aside(Config::with_seed(2), order).result.unwrap();
+    assert_eq!(labrt::simulate(nested), labrt::simulate(nested));
+}

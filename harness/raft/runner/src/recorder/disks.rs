@@ -116,6 +116,7 @@ impl Saves {
         let read = Arc::clone(&views);
         // If this simulation fails, the saves before that have been read. That says nothing about the recorded run.
         let _ = sim::run(Config::with_seed(0), move || {
+            sim::seed_std_hashers();
             for Save { server, state, snapshot, .. } in saves {
                 let view = disk::view_of(system, server, servers, (state, snapshot.to_vec()));
                 read.lock().push(view);
