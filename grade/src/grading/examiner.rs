@@ -181,6 +181,12 @@ fn may_have_hit_a_limit(record: &RunRecord) -> bool {
     record.verdict == Verdict::Missing || record.cause == Some(Cause::TooManyTasks)
 }
 
+/// Returns `true` if free memory decides the step at which a run fails, so that a replay may differ.
+pub(super) fn depends_on_the_machine(failed: &Record) -> bool {
+    may_have_hit_a_limit(&failed.clone().into())
+        || failed.report.as_ref().is_some_and(|report| report.title == labrecord::TOO_MUCH_MEMORY)
+}
+
 fn contents(file: File) -> Result<String> {
     let mut bytes = Vec::new();
     file.take(FILE_MIB << 20).read_to_end(&mut bytes)?;

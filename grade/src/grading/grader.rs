@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::binary::Binary;
 use super::builder::Builder;
-use super::examiner::Examiner;
+use super::examiner::{Examiner, depends_on_the_machine};
 use super::progress::Progress;
 use super::reviews::Reviews;
 use crate::class::Entry;
@@ -301,6 +301,10 @@ impl Grader<'_> {
                         test.analysis = Some(report);
                     }
                     _ if self.is_stopped() => {}
+                    Ok(None) if depends_on_the_machine(failed) => {
+                        missing
+                            .push(format!("{}: the seed did not reproduce the run", failed.test));
+                    }
                     Ok(None) => test.mark_unrepeatable(),
                     Err(error) => {
                         missing.push(format!("{}: harness error: {error:#}", failed.test));

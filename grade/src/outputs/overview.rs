@@ -49,7 +49,7 @@ const URGENT: [(&str, &str); 15] = [
         NO_SCORE,
         "See each student's other notes. If there are none, their shard is missing or unfinished.",
     ),
-    (FINDINGS, "Review the lines that the source scan flagged."),
+    (FINDINGS, "Review what was flagged: source lines, or failures that do not repeat."),
     (Kind::Deadline.title(), "Correct the cell and rerun the grader."),
     (
         "not on the roster",

@@ -34,7 +34,10 @@ const REWORDED: &[(&str, &str)] = &[
         "Their other notes say why. Without any, their shard is missing or not finished.",
         "See each student's other notes. If there are none, their shard is missing or unfinished.",
     ),
-    ("Read the lines that the scan has found.", "Review the lines that the source scan flagged."),
+    (
+        "Read the lines that the scan has found.",
+        "Review what was flagged: source lines, or failures that do not repeat.",
+    ),
     ("Correct that cell, and repeat the command.", "Correct the cell and rerun the grader."),
     ("or give a row this alias.", "or add this name to their row as an alias."),
     (

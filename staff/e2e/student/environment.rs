@@ -168,7 +168,7 @@ fn parallel_seeds_do_not_hide_a_flaky_failure() {
     let _test = labs.append("tests/lab/main.rs", &flaky.replace("/MARK", &mark));
     for threads in [1, 4] {
         let test = format!("rm -rf '{mark}' && cargo test flaky -- --test-threads {threads}");
-        labs.fails(&test).has("a server panicked").has("this failure does not repeat");
+        labs.fails(&test).has("this failure does not repeat");
     }
 }
 

@@ -37,13 +37,17 @@ mod sample {
     #[ignore = "it fails on purpose"]
     fn fails_once() {
         static HAS_FAILED: AtomicBool = AtomicBool::new(false);
-        lab("3A", "fails once").run(|_| assert!(HAS_FAILED.swap(true, Ordering::Relaxed)));
+        lab("3A", "fails once").run(|_| {
+            if !HAS_FAILED.swap(true, Ordering::Relaxed) {
+                Failure::safety("a rule").always().raise();
+            }
+        });
     }
 
     #[test]
     #[ignore = "it fails on purpose"]
     fn fails_always() {
-        lab("3A", "fails always").run(|_| panic!("a bug"));
+        lab("3A", "fails always").run(|_| Failure::safety("a bug").always().raise());
     }
 
     #[test]
@@ -108,7 +112,7 @@ fn a_failure_counts_although_the_seed_is_rerun_for_a_check() {
 fn the_rerun_command_selects_an_ignored_test() {
     let rerun = output_of("fails_always", &[]).field("rerun");
     let words = rerun.split_whitespace().filter(|word| !["cargo", "test", "--"].contains(word));
-    run(command(env::current_exe().unwrap()).args(words));
+    Output(printed(run(command(env::current_exe().unwrap()).args(words)))).has("a bug");
 }
 
 #[test]

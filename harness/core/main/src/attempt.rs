@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{io, slice};
 
-use labrecord::{DoesNotRepeat, Order, Seed, Verdict};
+use labrecord::{DoesNotRepeat, Order, Seed, TOO_MUCH_MEMORY, Verdict};
 use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::event::{Event, Failed, Job, Pending, Session};
 use labsupervisor::loops::{Loops, Watch};
@@ -70,8 +70,10 @@ impl Supervisor<'_> {
         if second.failed.is_none()
             && let Some(Failed { record, .. }) = lost
         {
-            // Unless it was killed from outside, for example for the memory of its parallel seeds.
-            if !first.lacks_verdict {
+            // Parallel seeds need more memory, for which the system may kill the process or refuse an allocation.
+            let is_out_of_memory =
+                record.report.as_ref().is_some_and(|it| it.title == TOO_MUCH_MEMORY);
+            if !first.lacks_verdict && !is_out_of_memory {
                 let compare = format!("LAB_CHECK=determinism cargo test {test} -- --exact");
                 record.does_not_repeat = Some(DoesNotRepeat::new(DIED_ONCE.to_owned(), compare));
                 return Ok(Some(first));

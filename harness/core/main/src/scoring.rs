@@ -36,8 +36,7 @@ impl Scoring {
     pub(crate) fn prepare(tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
         let course = read_course();
         let Some(host) = host(&course) else {
-            let course = Course { rubric: Rubric::default(), ..course };
-            return Ok(Scoring { course, warning: Warning::default(), points: None });
+            return Ok(Scoring::plain(course));
         };
 
         let mut selected: Vec<About> =
@@ -52,6 +51,12 @@ impl Scoring {
         let warning =
             labscan::warning(&course, host, &selected, env::current_exe().ok().as_deref());
         Ok(Scoring { course, warning, points })
+    }
+
+    /// Gives each test the points in its source.
+    pub(crate) fn plain(course: Course) -> Scoring {
+        let course = Course { rubric: Rubric::default(), ..course };
+        Scoring { course, warning: Warning::default(), points: None }
     }
 
     fn mark(&self, outcome: &Outcome) -> Option<Mark> {
@@ -169,5 +174,10 @@ fn describe(binary: &Path) -> Result<Vec<About>> {
         }
         command
     };
-    Ok(describe::scenarios(command, &names).map_err(|error| io_error("start", binary, &error))?)
+    let suite =
+        describe::scenarios(command, &names).map_err(|error| io_error("run", binary, &error))?;
+    if suite.is_empty() && !names.is_empty() {
+        return Err(format!("cannot read the tests' points from {}", binary.display()).into());
+    }
+    Ok(suite)
 }

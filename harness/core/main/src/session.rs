@@ -18,7 +18,7 @@ use labsupervisor::{process, terminal, worker};
 
 use crate::attempt::Supervisor;
 use crate::functions::TestFn;
-use crate::scoring::Scoring;
+use crate::scoring::{self, Scoring};
 use crate::{Result, dispatch, formats, history, statics, summary};
 
 /// How often the line of progress changes.
@@ -58,7 +58,14 @@ pub(crate) fn run(
     let program = binary.map_or_else(env::current_exe, |binary| Ok(binary.path().to_owned()));
     // The grader's sandbox hides the path, and also the course.
     let program = program.unwrap_or_default();
-    let scoring = Arc::new(Scoring::prepare(tests, &program)?);
+    let scoring = Arc::new(match Scoring::prepare(tests, &program) {
+        // Under an emulator, this process may be unable to start another.
+        Err(error) if is_in_process => {
+            terminal::err(&terminal::fit(&format!("warning: using the default points: {error}\n")));
+            Scoring::plain(scoring::read_labs())
+        }
+        prepared => prepared?,
+    });
     if is_in_process {
         let scoring = Arc::clone(&scoring);
         worker::score_with(Box::new(move |outcome| scoring.points_of(outcome)));

@@ -12,41 +12,47 @@ use std::time::Duration;
 use labrecord::{About, Answer};
 
 use crate::event::Job;
-use crate::process::{Limits, Worker};
+use crate::process::{End, Limits, Worker};
 
 /// How long to wait for the next description, which normally takes microseconds.
 const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Describes those of these tests that have a scenario. `command` runs their binary.
 pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<Vec<About>> {
-    let mut abouts = ask(command(), tests)?;
+    // Without a name, a worker would run all tests.
+    if tests.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (mut abouts, end) = ask(command(), tests)?;
     // A binary runs its tests in alphabetical order, so any that were cut off follow the last description.
     let last = abouts.last().map(|about| about.test.clone()).unwrap_or_default();
     let mut rest: Vec<&String> = tests.iter().filter(|test| **test > last).collect();
     rest.sort();
-    // The first of them has already been called.
-    for test in rest.into_iter().skip(1) {
-        abouts.extend(ask(command(), slice::from_ref(test))?);
+    // The first of them has had its turn, unless the machine got in the way.
+    let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
+    for test in rest.into_iter().skip(usize::from(!was_disturbed)) {
+        let (described, end) = ask(command(), slice::from_ref(test))?;
+        if described.is_empty() && end.is_from_outside() {
+            return Err(io::Error::other(format!("another program killed the process of {test}")));
+        }
+        abouts.extend(described);
     }
     abouts.sort_by_key(|about| tests.iter().position(|test| *test == about.test));
     Ok(abouts)
 }
 
-/// Returns the descriptions that one worker sends before it ends. Without seeds, it runs no scenario.
-fn ask(mut command: Command, tests: &[String]) -> io::Result<Vec<About>> {
-    let mut abouts = Vec::new();
-    // Without a name, the worker would run all tests.
-    if tests.is_empty() {
-        return Ok(abouts);
-    }
+/// Returns the descriptions that one worker sends, and how it ends. Without seeds, it runs no scenario.
+fn ask(mut command: Command, tests: &[String]) -> io::Result<(Vec<About>, End)> {
     command.env("LAB_SUPERVISOR", "stdin");
     let limits = Limits { wall: PATIENCE, print: 1, stop: &AtomicBool::new(false) };
     let mut worker = Worker::start(command, tests, &Job::new(Vec::new(), None)?, &limits)?;
-    while let Ok(answer) = worker.receive() {
-        if let Answer::About(about) = answer {
-            abouts.push(about);
-            worker.allow(PATIENCE);
+    let mut abouts = Vec::new();
+    loop {
+        match worker.receive() {
+            Ok(Answer::About(about)) => abouts.push(about),
+            Ok(Answer::Record(_)) => {}
+            Err(end) => return Ok((abouts, end)),
         }
+        worker.allow(PATIENCE);
     }
-    Ok(abouts)
 }

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use labrecord::{Order, Record, Verdict};
+use labrecord::{Order, Record, TOO_MUCH_MEMORY, Verdict};
 use parking_lot::Mutex;
 
 /// The short limit. A step of a correct server takes microseconds.
@@ -58,7 +58,9 @@ impl<'a> Watch<'a> {
             places.lock().insert(suspect.signature);
             return true;
         }
-        if !self.is_short || record.verdict != Verdict::Stuck {
+        // The limit on memory does not depend on the time that a step gets.
+        let is_out_of_memory = record.report.as_ref().is_some_and(|it| it.title == TOO_MUCH_MEMORY);
+        if !self.is_short || record.verdict != Verdict::Stuck || is_out_of_memory {
             return true;
         }
         let place = &record.signature;

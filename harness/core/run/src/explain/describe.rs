@@ -10,7 +10,7 @@ use labrt::sim::Engine;
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker;
 
-use crate::explain::{child, notes};
+use crate::explain::{LONGEST_RECORDED, child, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
@@ -110,7 +110,9 @@ impl TestCase {
         let muted = worker::mute();
         // For `grade`, only the first failure of a test is rerun.
         let is_open = !options.settings.supervised && !run.does_not_repeat;
-        if is_open && self.fails_by_chance(seed, options, run, RERUNS) {
+        // A short run can take the same steps by chance. A long one is compared with its recording.
+        let tries = RERUNS.min(LONGEST_RECORDED / run.report.switches.max(1));
+        if is_open && self.fails_by_chance(seed, options, run, tries) {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
         }
         let shrunk = self.explain(seed, options, run, record);

@@ -17,8 +17,8 @@ use labpage::happened::{self, Stops};
 use labrecord::model::{FailureReport, micros};
 use labrecord::shell::{self, MAKE};
 use labrecord::words::clip;
-use labrecord::{DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
-use labrt::sim::Engine;
+use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
+use labrt::sim::{self, Engine};
 use labsupervisor::worker;
 use labworld::report::Attachment;
 
@@ -37,7 +37,7 @@ const LONGEST_RECORDED: u64 = 150_000;
 const END: u64 = 30_000;
 
 impl TestCase {
-    /// Returns `true` if the run has failed, but one of up to `tries` reruns of its seed turns out differently.
+    /// Returns `true` if the run has failed, but one of `tries` reruns of its seed turns out differently.
     pub(crate) fn fails_by_chance(
         &self,
         seed: Seed,
@@ -45,19 +45,24 @@ impl TestCase {
         run: &Run,
         tries: u64,
     ) -> bool {
-        if !run.is_worth_analysing() || options.settings.engine != Engine::Simulated {
+        // The machine decides when it runs out of stacks, and when a step takes too long.
+        let is_conclusive =
+            |run: &Run| !matches!(run.cause, Some(Cause::TooManyTasks | Cause::StuckTask));
+        if !run.is_worth_analysing()
+            || !is_conclusive(run)
+            || options.settings.engine != Engine::Simulated
+        {
             return false;
         }
-        // A short run can take the same steps by chance. A long one is compared with its recording.
-        let tries = tries.min(LONGEST_RECORDED / run.report.switches.max(1));
         let options = options.repeating(run);
-        (0..tries).any(|_| !self.run(seed, &options).repeats_failure_of(run))
+        let reruns = (0..tries).map(|_| self.run(seed, &options));
+        reruns.take_while(is_conclusive).any(|again| !again.repeats_failure_of(run))
     }
 
     fn warning_of_chance(&self, seed: Seed, record: &Record) -> DoesNotRepeat {
         let which = format!("LAB_CHECK=determinism LAB_SEED={seed}");
         let command = self.rerun(&which, record, &Values::from_env());
-        let hashers = match (cfg!(target_os = "linux"), self.test.seeds_std_hashers()) {
+        let hashers = match (sim::can_seed_std_hashers(), self.test.seeds_std_hashers()) {
             (true, true) => "",
             (true, false) => "std's HashMap or HashSet (see `Test::seed_std_hashers`), ",
             (false, _) => "std's HashMap or HashSet, ",
