@@ -56,6 +56,13 @@ fn ordinary_code_is_allowed() {
 fn students_may_use_the_names_of_the_standard_crates() {
     nothing("mod core; use crate::core::{Node, *}; struct S { core: core::Node, alloc: u8 }");
     nothing("fn f(core: Core, std: f64) { let alloc = core.step(std); debug!(?core); }");
+    nothing("mod core { pub use std::primitive::u64 as Ms; } static T: crate::core::Ms = 1;");
+    for import in ["crate::core::thread", "core::thread", "core::*"] {
+        let text = format!(
+            "mod core {{ pub use std::thread; }} use {import}; fn f() {{ thread::spawn(g) }}"
+        );
+        one(&text, Kind::Foreign, "std::thread::spawn");
+    }
     one("use std; fn f() { crate::std::fs::read(x) }", Kind::Foreign, "std::fs");
     one("use core::env as e;", Kind::Outside, "env");
     one("use core::arch::global_asm as g;", Kind::Linking, "global_asm");

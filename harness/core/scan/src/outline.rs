@@ -22,8 +22,7 @@ pub(crate) use self::paths::{End, MAX_SEGMENTS, Path, Usage};
 pub(crate) use self::tokens::CFG_SELECT;
 use self::tokens::Context;
 pub(crate) use self::types::TypeNames;
-use self::variables::Variables;
-pub(crate) use self::variables::{Input, Place};
+pub(crate) use self::variables::{Origin, Place};
 use crate::syntax::{self, Refusal, name_of};
 
 #[derive(Debug, Clone)]
@@ -42,13 +41,11 @@ pub(crate) enum Code {
     Member {
         name: String,
         is_bare_call: bool,
-        /// What a method is called on. It is `None` for a field, and in a macro.
+        /// What a method is called on. It is `None` for a field.
         receiver: Option<Place>,
     },
-    /// A variable or a field, with the path of its type or of the function that returns its value.
-    Binding(Place, Option<Arc<Path>>),
-    /// A call of `set` or `get_or_init` on this path, or on one of its fields or elements.
-    Store(Path, Input),
+    /// The declaration of a variable or a field.
+    Binding(Place, Arc<Origin>),
     Unsafe,
     /// An `extern` block, or an attribute such as `#[no_mangle]`.
     Linkage(String),
@@ -79,7 +76,6 @@ pub(crate) enum Item {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Static {
-    pub(crate) name: String,
     pub(crate) is_mut: bool,
     pub(crate) types: TypeNames,
     pub(crate) has_literal_value: bool,
@@ -106,28 +102,13 @@ pub(crate) struct Scope {
     pub(crate) in_block: bool,
     /// The enclosing macro calls, outermost first. A definition counts as a call of `macro_rules`.
     pub(crate) macros: Vec<Arc<str>>,
-    /// The outermost item with code that encloses it.
-    pub(crate) owner: Option<Owner>,
+    /// Tells the outermost enclosing function from the others in its file.
+    pub(crate) function: Option<usize>,
     /// The name of the macro whose definition encloses it.
     pub(crate) definition: Option<Arc<str>>,
     /// Under a `cfg` that may be false.
     pub(crate) is_conditional: bool,
     pub(crate) gate: Gate,
-}
-
-/// An item that has code.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Owner {
-    /// A function, constant or static in a module, by its path.
-    Value(Arc<str>),
-    /// An associated item or a macro, by its name. Only the compiler can tell which one a call refers to.
-    Member(Arc<str>),
-}
-
-impl Owner {
-    fn member(name: &Ident) -> Owner {
-        Owner::Member(name_of(name).into())
-    }
 }
 
 /// Whether `cfg` keeps grading from compiling code.
@@ -198,7 +179,10 @@ struct Collector {
     at_removable_node: bool,
     /// The line of the string literal whose contents are being read as code.
     string_line: Option<usize>,
-    variables: Variables,
+    /// The origin of the variables in the current pattern.
+    origin: Arc<Origin>,
+    /// In a macro, the variable or field that the previous token names.
+    previous: Place,
 }
 
 impl Collector {
@@ -242,20 +226,8 @@ impl Collector {
         Arc::make_mut(&mut self.scope).macros.push(name.into());
     }
 
-    fn enter_value(&mut self, name: &Ident) {
-        self.enter_owner(Owner::Value(format!("{}::{}", self.scope.module, name_of(name)).into()));
-    }
-
-    fn enter_definition(&mut self, name: &Ident) {
-        self.enter_owner(Owner::member(name));
-        Arc::make_mut(&mut self.scope).definition = Some(name_of(name).into());
-    }
-
-    fn enter_owner(&mut self, owner: Owner) {
-        if self.scope.owner.is_none() {
-            Arc::make_mut(&mut self.scope).owner = Some(owner);
-            self.variables = Variables::default();
-        }
+    fn enter_function(&mut self) {
+        Arc::make_mut(&mut self.scope).function.get_or_insert(self.facts.len());
     }
 
     fn enter_condition(&mut self, condition: Truth) {

@@ -8,14 +8,13 @@
 //! or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only of what is forbidden. It reports the
 //! rest for staff to read, so it also finds tricks that we have not thought of.
 //!
-//! Some verdicts depend on other files: whether a `static` can change (`statics`, `settings`), whether an import is used
+//! Some verdicts depend on other files: whether a `static` can change (`statics`), whether an import is used
 //! (`imports`), and whether a method is one of std's timed waits (`waits`).
 //!
 //! It does not expand macros, so a clean scan is not a proof. See "What cannot be stopped" in `grade/README.md`.
 
 mod checks;
 mod finding;
-mod graph;
 mod hash_order;
 mod imports;
 mod library;
@@ -23,7 +22,6 @@ mod macros;
 mod names;
 mod program;
 mod rules;
-mod settings;
 mod statics;
 mod test_files;
 mod waits;
@@ -40,7 +38,6 @@ use self::macros::Macros;
 use self::names::Names;
 use self::program::{Program, Site};
 use self::rules::Rules;
-use self::settings::Settings;
 use self::statics::Statics;
 use self::test_files::Compiled;
 use crate::allowed::Allowance;
@@ -54,6 +51,13 @@ struct Source<'a> {
     compiled: Compiled,
     facts: Vec<Fact>,
     names_std_path: bool,
+}
+
+impl Source<'_> {
+    /// Returns `false` if grading may well not compile this fact.
+    fn compiles(&self, fact: &Fact) -> bool {
+        self.compiled == Compiled::Yes && fact.scope.gate == Gate::None
+    }
 }
 
 fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
@@ -73,9 +77,9 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
         source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
     }
     // A library's macro could still call one of these, so they are not skipped.
-    let unused = macros::unused(&sources);
     for Fact { scope, .. } in sources.iter_mut().flat_map(|source| &mut source.facts) {
-        if scope.definition.as_deref().is_some_and(|name| unused.contains(name)) {
+        if scope.definition.as_deref().is_some_and(|name| macros.expansions(name).next().is_none())
+        {
             Arc::make_mut(scope).gate = Gate::Unclear;
         }
     }
@@ -108,7 +112,6 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
     let names = &Names::of(sources, macros, &all_rules);
     let program = &Program::new(sources, macros, names);
     let statics = &Statics::of(program);
-    let settings = &Settings::of(program);
 
     let mut objections = waits::objections(program);
     let mut crates: Vec<(Rules, &[Site])> = Vec::new();
@@ -123,7 +126,7 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
     for (rules, sites) in &crates {
         for site in *sites {
             let objections = &mut objections;
-            Checks { site, rules, macros, names, statics, settings, used, objections }.run();
+            Checks { site, rules, macros, names, statics, used, objections }.run();
         }
     }
     // Otherwise a submission could get anything past the scan by making it give up.

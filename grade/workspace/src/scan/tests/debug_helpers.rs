@@ -38,43 +38,34 @@ fn a_cached_switch_keeps_its_points_however_it_is_written() {
     assert!(mutable.contains(&(Kind::Static, "thread_local".to_owned())));
 }
 
-/// Returns `true` if the scan rejects a `OnceLock` named `CELL` with this code. Two other files read the environment.
-fn rejects_cell(code: &str) -> bool {
+/// Returns `true` if the scan rejects a `OnceLock` with a setter, given the code in another file.
+fn rejects_cell(util: &str) -> bool {
     let lib =
-        format!("mod config; mod util; static CELL: std::sync::OnceLock<u64> = new(); {code}");
-    let work = files([
-        ("raft/src/lib.rs", &*lib),
-        (
-            "raft/src/config.rs",
-            "pub struct Config; impl Config { fn load() { crate::util::read() } }",
-        ),
-        ("raft/src/util.rs", "use std::env::var as get; pub fn read() { get(name) }"),
-    ]);
+        "mod util; static CELL: std::sync::OnceLock<u8> = new(); fn set(n: u8) { CELL.set(n) }";
+    let work = files([("raft/src/lib.rs", lib), ("raft/src/util.rs", util)]);
     let found = objections(&work, &Labs::default());
     found.iter().find(|objection| objection.finding.kind == Kind::Static).unwrap().is_sure()
 }
 
 #[test]
-fn a_once_lock_is_judged_by_what_fills_it() {
-    for setting in [
-        "fn on() { CELL.get_or_init(util::read) }",
-        "fn log(me: u8) { CELL.get_or_init(|| start().map(|time| time + 1)) }",
-        "fn init() { let level = config::Config::load(); CELL.set(level) }",
-        "fn init() { if util::read() { CELL.set(1) } }",
-        "fn set(level: u64) { CELL.set(level) } fn init() { set(util::read()) }",
+fn a_once_lock_keeps_its_points_if_the_submission_reads_the_environment() {
+    for reader in [
+        "use std::env::var as get; fn on() { get(name) }",
+        "fn init() { configure(std::env::args()) } fn configure(a: Args) { crate::set(a.len()) }",
+        "const ON: bool = option_env!(\"V\").is_some();",
+        "macro_rules! never_called { () => { crate::set(std::env::var(name)) } }",
+        "#[cfg(feature = \"trace\")] fn init() { crate::set(std::env::var(name)) }",
     ] {
-        assert!(!rejects_cell(setting), "{setting}");
+        assert!(!rejects_cell(reader), "{reader}");
     }
-    for shared in [
-        "fn args(a: u8) {} fn f() { args(1); CELL.set(1) }",
-        "fn read() {} fn f() { CELL.set(read()) }",
-        "fn f(me: u64) { if util::read() {} CELL.set(me) }",
-        "mod a { impl Raft { fn f(&self) { crate::CELL.get_or_init(|| self.me) } } }",
+    for other in [
+        "fn args(a: u8) {} fn var() {} fn f() { args(1); var() }",
+        "mod env { pub fn var() {} } fn f(option_env: u8) { env::var(); option_env }",
+        "use std::env::var;",
+        "#[test] fn t() { std::env::var(name) }",
     ] {
-        assert!(rejects_cell(shared), "{shared}");
+        assert!(rejects_cell(other), "{other}");
     }
-    let own = "static CELL: OnceLock<u8> = f(); fn var() {} fn f() { CELL.get_or_init(|| var()) }";
-    one(own, Kind::Static, "static");
 }
 
 #[test]

@@ -10,6 +10,10 @@ fn an_unused_import_is_only_flagged() {
         "use std::fs::*; fn read() {} fn f() { read(); Vec::new(); }",
         "use std::fs::{metadata, write}; fn f(metadata: u8) { write!(out, \"{}\", metadata) }",
         "use labrt::node::Node;",
+        "use std::thread::sleep; fn f() { vec![S { sleep: 1 }]; dbg!(if s.sleep { 1 } else { 2 }) }",
+        "use std::fs::read; fn f() { assert!(all(|read| *read > 0)); debug!(read = 1) }",
+        "use std::time::Instant; macro_rules! now { () => { Instant::now() } }
+         mod a { use labrt::time::Instant; fn f() { now!() } }",
         "use std::time::Instant; #[cfg(test)] mod tests { use super::*; type T = Instant; }",
         "use std::fs::File; #[cfg(feature = \"trace\")] fn f() { File::create(x) }",
         "use std::time::Instant; macro_rules! d { ($e:expr) => {} }
@@ -23,6 +27,12 @@ fn an_unused_import_is_only_flagged() {
 fn any_use_of_an_import_is_rejected() {
     for (text, what) in [
         ("use std::thread::sleep; fn f() { times.for_each(sleep) }", "std::thread::sleep"),
+        ("use std::thread::sleep; fn f() { dbg!(sleep(d)) }", "std::thread::sleep"),
+        (
+            "macro_rules! now { () => { Instant::now() } } macro_rules! stamp { () => { now!() } }
+             mod a { use std::time::Instant; fn f() { stamp!() } } mod b { use labrt::time::Instant; }",
+            "std::time::Instant",
+        ),
         ("use std::fs::write as save; fn f() { save(a, b) }", "std::fs"),
         ("use std::fs::*; fn f() { read(x) }", "std::fs"),
         ("use std::fs; use fs::*; type F = File;", "std::fs"),

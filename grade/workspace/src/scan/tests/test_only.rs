@@ -1,5 +1,7 @@
 //! Test-only code is exempt wherever it is, and the exemption covers nothing else.
 
+use std::process::Command;
+
 use super::*;
 
 const CLOCK: &str = "std::time::Instant";
@@ -74,6 +76,26 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
 }
 
 #[test]
+fn the_options_are_those_of_rustc_for_x86_64_linux() {
+    let options = |target: &str| {
+        let output = Command::new("rustc").args(["--print", "cfg", "--target", target]).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    let usual = options("x86_64-unknown-linux-gnu");
+    assert!(usual.contains("unix"), "{usual}");
+    let others = options("aarch64-apple-darwin") + &options("i686-pc-windows-msvc");
+    for option in usual.lines().chain(others.lines()).chain(["target_abi", "unix = \"\""]) {
+        let mut marked = [option.to_owned(), format!("not({option})")]
+            .map(|condition| format!("#[cfg({condition})] type T = {CLOCK};"));
+        if !usual.lines().any(|usual| usual == option) {
+            marked.reverse();
+        }
+        one(&marked[0], Kind::Foreign, CLOCK);
+        unsure(&marked[1]);
+    }
+}
+
+#[test]
 fn only_the_chosen_arm_of_cfg_select_counts() {
     let select = |arms: &str| {
         let arms = arms.replace("BAD", "std::fs::read(x)");
@@ -111,8 +133,28 @@ fn a_macro_costs_points_only_if_it_is_expanded() {
         macro_rules! trace { () => { dump!(); trace!() } }";
     unsure(&format!("{macros} pub(crate) use trace;"));
     unsure(&format!("{macros} #[test] fn t() {{ trace!() }}"));
+    unsure(&format!("{macros} fn f() {{ #[cfg(feature = \"trace\")] trace!(); }}"));
+    unsure(&format!("{macros} fn f() {{ if cfg!(feature = \"trace\") {{ trace!() }} }}"));
+    unsure(&format!("{macros} fn f(dump: u8) {{ dbg!(dump); log::trace!() }}"));
+    unsure(&format!("{macros} use dump as d;"));
     one(&format!("{macros} fn f() {{ trace!() }}"), Kind::Foreign, "std::fs");
+    one(&format!("{macros} fn f() {{ crate::trace!() }}"), Kind::Foreign, "std::fs");
+    let call = "macro_rules! call { ($m:ident) => { $m!() } } call!(dump);";
+    one(&format!("{macros} {call}"), Kind::Foreign, "std::fs");
     one(&format!("{macros} use dump as d; fn f() {{ d!() }}"), Kind::Foreign, "std::fs");
+}
+
+#[test]
+fn a_branch_in_a_macro_costs_points_only_if_its_cfg_holds() {
+    let called = |body: &str| format!("macro_rules! m {{ () => {{ {body} }} }} m!();");
+    unsure(&called("if cfg!(feature = \"trace\") { std::fs::read(x) }"));
+    for body in [
+        "if cfg!(unix) { std::fs::read(x) }",
+        "if cfg!(windows) {} else { std::fs::read(x) }",
+        "if cfg!(windows) || on { std::fs::read(x) }",
+    ] {
+        one(&called(body), Kind::Foreign, "std::fs");
+    }
 }
 
 #[test]

@@ -13,11 +13,11 @@ use syn::{Attribute, Ident, LitStr, Meta, Token, parenthesized, token};
 use super::Gate;
 use crate::syntax::name_of;
 
-/// The options that are usually set. A name without a value stands for all of its values.
-const USUAL: &str =
-    "debug_assertions panic=unwind target_arch=x86_64 target_endian=little target_env=gnu
-    target_family=unix target_feature=sse target_feature=sse2 target_has_atomic target_os=linux
-    target_pointer_width=64 target_vendor=unknown unix";
+/// The options that are usually set: the output of `rustc --print cfg --target x86_64-unknown-linux-gnu`.
+const USUAL: &str = r#"debug_assertions panic="unwind" target_abi="" target_arch="x86_64" target_endian="little"
+    target_env="gnu" target_family="unix" target_feature="fxsr" target_feature="sse" target_feature="sse2"
+    target_has_atomic="16" target_has_atomic="32" target_has_atomic="64" target_has_atomic="8" target_has_atomic="ptr"
+    target_os="linux" target_pointer_width="64" target_vendor="unknown" unix"#;
 
 /// The value of a predicate. In this order, `all` is the minimum and `any` the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,9 +38,8 @@ impl Truth {
         }
     }
 
-    fn of_option(name: &str, value: &str) -> Truth {
-        let pair = format!("{name}={value}");
-        let is_usual = USUAL.split_whitespace().any(|option| option == name || option == pair);
+    fn of_option(option: &str) -> Truth {
+        let is_usual = USUAL.split_whitespace().any(|usual| usual == option);
         if is_usual { Truth::Likely } else { Truth::Unlikely }
     }
 }
@@ -63,14 +62,15 @@ impl Parse for Truth {
         let word = Ident::parse_any(input)?;
         let name = name_of(&word);
         if !input.peek(Token![=>]) && input.parse::<Option<Token![=]>>()?.is_some() {
-            return Ok(Truth::of_option(&name, &input.parse::<LitStr>()?.value()));
+            let value = input.parse::<LitStr>()?.value();
+            return Ok(Truth::of_option(&format!("{name}={value:?}")));
         }
         if !input.peek(token::Paren) {
             return Ok(match &*name {
                 "test" | "doc" | "doctest" | "false" => Truth::False,
                 // `_` is the last arm of `cfg_select!`. `r#true` is an ordinary option.
                 _ if word == "true" || word == "_" => Truth::True,
-                _ => Truth::of_option(&name, ""),
+                _ => Truth::of_option(&name),
             });
         }
         let content;
@@ -110,6 +110,11 @@ impl Parse for CfgAttr {
         input.parse::<Token![,]>()?;
         Ok(CfgAttr { condition, attributes: Punctuated::parse_terminated(input)? })
     }
+}
+
+/// Returns `true` for a `cfg!(..)` that is probably false in grading.
+pub(super) fn is_off(call: &syn::Macro) -> bool {
+    call.path.is_ident("cfg") && matches!(call.parse_body(), Ok(Truth::False | Truth::Unlikely))
 }
 
 /// Returns whether grading compiles code with these attributes.

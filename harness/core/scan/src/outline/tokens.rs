@@ -3,6 +3,8 @@
 //! A macro can rearrange its tokens, so every word counts, wherever it is. After a keyword such as `use` or `static`,
 //! `syn` parses the declaration. What it cannot parse is recorded as unknown.
 
+use std::mem;
+
 use proc_macro2::{Delimiter, Group, Ident, Span, TokenStream, TokenTree};
 use syn::buffer::Cursor;
 use syn::ext::IdentExt as _;
@@ -10,9 +12,9 @@ use syn::parse::discouraged::{AnyDelimiter as _, Speculative as _};
 use syn::parse::{Parse, ParseStream, Parser as _};
 use syn::{Attribute, Expr, Lifetime, Lit, Result, Stmt, Token, UseTree, token};
 
-use super::cfg::{CfgAttr, Truth, is_compiled};
+use super::cfg::{CfgAttr, Truth, is_compiled, is_off};
 use super::tree::names_package_variable;
-use super::{Ability, Code, Collector, End, Gate, Item, Static, TypeNames, Usage};
+use super::{Ability, Code, Collector, End, Gate, Item, Place, Static, TypeNames, Usage};
 use crate::syntax::{METAVARIABLE, name_of};
 
 #[derive(Clone, Copy, Default)]
@@ -107,7 +109,12 @@ impl Collector {
 
     /// Reads at least one token.
     fn fragment(&mut self, input: ParseStream, context: Context) -> Result<()> {
-        if let Some((word, _)) = input.cursor().ident() {
+        let previous = mem::take(&mut self.previous);
+        if let Some((word, rest)) = input.cursor().ident() {
+            if rest.punct().is_some_and(|(sign, _)| sign.as_char() == '.') {
+                let is_field = matches!(previous, Place::Field(_));
+                self.previous = if is_field { previous } else { Place::Variable(name_of(&word)) };
+            }
             return self.word(&word, input, context);
         }
         if is_group(input.cursor()) {
@@ -124,7 +131,7 @@ impl Collector {
             Some('$') => self.repetition(input, context),
             Some(':') if input.peek(Token![::]) => self.path_in_tokens(input, context),
             Some('.') if input.peek(Token![..]) => input.parse::<Token![..]>().map(drop),
-            Some('.') => self.member_in_tokens(input),
+            Some('.') => self.member_in_tokens(input, previous),
             // The name of the macro may come from a repetition.
             Some('!') => {
                 skip(input)?;
@@ -152,11 +159,15 @@ impl Collector {
         self.rewritable_group(input, context)
     }
 
-    fn member_in_tokens(&mut self, input: ParseStream) -> Result<()> {
+    fn member_in_tokens(&mut self, input: ParseStream, receiver: Place) -> Result<()> {
         skip(input)?;
         let Some((name, rest)) = input.cursor().ident() else { return Ok(()) };
         let arguments = rest.group(Delimiter::Parenthesis);
-        self.member(&name, arguments.is_some_and(|(inside, ..)| inside.eof()), None);
+        let is_bare_call = arguments.is_some_and(|(inside, ..)| inside.eof());
+        self.member(&name, is_bare_call, arguments.map(|_| receiver));
+        if arguments.is_none() {
+            self.previous = Place::Field(name_of(&name));
+        }
         // A macro could drop the dot, so the name is also read as a path, but not as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
             self.path(&[&name], End::Nothing, Usage::Method);
@@ -206,6 +217,10 @@ impl Collector {
             "use" if !input.peek2(Token![<]) => return self.import(input),
             "mod" => return self.module(input, context),
             "macro_rules" => return self.macro_definition(input, context),
+            "if" if let Some(end) = end_of_dead_branch(input) => {
+                skip(input)?;
+                return self.gated(Gate::Unclear, input, end, context);
+            }
             "unsafe" => self.add(span, Code::Unsafe),
             "extern" if input.peek2(Token![crate]) => match try_parse(input) {
                 Some(item) => {
@@ -360,6 +375,14 @@ fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>
     Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
 }
 
+/// Returns the end of the block after `if cfg!(..)`, if the condition is false in grading.
+fn end_of_dead_branch<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<Cursor<'a>> {
+    let ahead = input.fork();
+    skip(&ahead).ok()?;
+    ahead.parse().ok().filter(is_off)?;
+    ahead.cursor().group(Delimiter::Brace).map(|(_, _, end)| end)
+}
+
 /// Consumes an arm of `cfg_select!`, and returns its condition.
 fn skip_arm(input: ParseStream) -> Result<Truth> {
     let condition = input.parse()?;
@@ -388,18 +411,18 @@ fn static_head(input: ParseStream) -> Result<Static> {
     let keyword = input.parse::<Token![static]>()?;
     let is_mut = input.parse::<Option<Token![mut]>>()?.is_some();
     let is_lazy = input.parse::<Option<Token![ref]>>()?.is_some();
-    let name = name_of(&name_or_metavariable(input, keyword.span));
+    name_or_metavariable(input, keyword.span);
     let ty = input.parse::<Token![:]>().and_then(|_| input.parse());
     let mut types = ty.map_or_else(|_| TypeNames::opaque(), |ty| TypeNames::of_type(&ty));
     types.has_opaque |= is_lazy;
-    Ok(Static { name, is_mut, types, has_literal_value: false })
+    Ok(Static { is_mut, types, has_literal_value: false })
 }
 
 /// Returns how a path is used, given the tokens after it.
 fn usage_before(rest: Cursor) -> Usage {
     match rest.punct().map(|(sign, next)| (sign.as_char(), next)) {
         Some(('!', next)) if is_group(next) => Usage::MacroCall,
-        _ if is_group(rest) => Usage::Call,
+        _ if rest.group(Delimiter::Parenthesis).is_some() => Usage::Call,
         _ => Usage::Other,
     }
 }

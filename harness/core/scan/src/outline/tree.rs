@@ -3,15 +3,16 @@
 //! The tree is not changed. This uses `VisitMut` because only that trait passes all attributes of a node at once.
 
 use std::mem;
+use std::sync::Arc;
 
 use proc_macro2::{Ident, TokenStream};
 use syn::spanned::Spanned as _;
 use syn::visit_mut::{self, VisitMut};
 use syn::{Attribute, Expr, LitStr, StaticMutability, token};
 
-use super::cfg::{Truth, is_compiled};
+use super::cfg::{Truth, is_compiled, is_off};
 use super::tokens::{CFG_SELECT, Context};
-use super::{Code, Collector, Gate, Item, Owner, Path, Place, Static, TypeNames, Usage};
+use super::{Code, Collector, Gate, Item, Path, Place, Static, TypeNames, Usage};
 use crate::syntax::name_of;
 
 /// Implements the visitor for nodes that `cfg` can remove. On any other node, `cfg(test)` exempts nothing.
@@ -34,6 +35,7 @@ impl VisitMut for Collector {
         visit_generic_param_mut: GenericParam,
         visit_named_arg_mut: NamedArg,
         visit_stmt_macro_mut: StmtMacro,
+        visit_trait_item_mut: TraitItem,
         visit_variant_mut: Variant,
     }
 
@@ -49,14 +51,8 @@ impl VisitMut for Collector {
 
     fn visit_item_mut(&mut self, item: &mut syn::Item) {
         self.removable(|this| {
-            match item {
-                syn::Item::Fn(it) => this.enter_value(&it.sig.ident),
-                syn::Item::Const(it) => this.enter_value(&it.ident),
-                syn::Item::Static(it) => this.enter_value(&it.ident),
-                syn::Item::Macro(syn::ItemMacro { ident: Some(name), .. }) => {
-                    this.enter_definition(name);
-                }
-                _ => {}
+            if let syn::Item::Macro(syn::ItemMacro { ident: Some(name), .. }) = item {
+                Arc::make_mut(&mut this.scope).definition = Some(name_of(name).into());
             }
             visit_mut::visit_item_mut(this, item);
             this.declare(item);
@@ -66,11 +62,6 @@ impl VisitMut for Collector {
     fn visit_impl_item_mut(&mut self, item: &mut syn::ImplItem) {
         self.removable(|this| {
             this.enter_block();
-            match item {
-                syn::ImplItem::Const(it) => this.enter_owner(Owner::member(&it.ident)),
-                syn::ImplItem::Fn(it) => this.enter_owner(Owner::member(&it.sig.ident)),
-                _ => {}
-            }
             visit_mut::visit_impl_item_mut(this, item);
             // An associated type is reached only through its owner, so it does not name a type in the module.
             if let syn::ImplItem::Const(syn::ImplItemConst { ident, .. })
@@ -78,15 +69,6 @@ impl VisitMut for Collector {
             {
                 this.define(ident, Item::Value);
             }
-        });
-    }
-
-    fn visit_trait_item_mut(&mut self, item: &mut syn::TraitItem) {
-        self.removable(|this| {
-            if let syn::TraitItem::Fn(function) = item {
-                this.enter_owner(Owner::member(&function.sig.ident));
-            }
-            visit_mut::visit_trait_item_mut(this, item);
         });
     }
 
@@ -141,11 +123,11 @@ impl VisitMut for Collector {
 
     fn visit_signature_mut(&mut self, signature: &mut syn::Signature) {
         self.define(&signature.ident, Item::Value);
+        self.enter_function();
         if let syn::Safety::Unsafe(keyword) = signature.safety {
             self.unsafety(Some(keyword));
         }
         visit_mut::visit_signature_mut(self, signature);
-        self.end_parameters();
     }
 
     fn visit_expr_unsafe_mut(&mut self, block: &mut syn::ExprUnsafe) {
@@ -159,8 +141,7 @@ impl VisitMut for Collector {
         self.scoped(|this| {
             // The body of `if cfg!(test)` never runs, but it is compiled, so an `impl` in it takes effect.
             if let Expr::Macro(condition) = &*branch.cond
-                && condition.mac.path.is_ident("cfg")
-                && matches!(condition.mac.parse_body(), Ok(Truth::False | Truth::Unlikely))
+                && is_off(&condition.mac)
             {
                 this.enter_gate(Gate::Unclear);
             }
@@ -191,11 +172,9 @@ impl VisitMut for Collector {
         if let Some(turbofish) = &mut call.turbofish {
             self.visit_angle_bracketed_generic_arguments_mut(turbofish);
         }
-        let first_fact = self.facts.len();
         for argument in &mut call.args {
             self.visit_expr_mut(argument);
         }
-        self.store(call, first_fact);
     }
 
     fn visit_expr_path_mut(&mut self, expression: &mut syn::ExprPath) {
@@ -274,7 +253,6 @@ impl Collector {
             syn::Item::Static(it) => {
                 self.define(&it.ident, Item::Value);
                 let declaration = Static {
-                    name: name_of(&it.ident),
                     is_mut: !matches!(it.mutability, StaticMutability::None),
                     types: TypeNames::of_type(&it.ty),
                     has_literal_value: matches!(*it.expr, Expr::Lit(_)),

@@ -7,7 +7,6 @@ use super::library::Contents;
 use super::macros::Macros;
 use super::names::{Meaning, Names};
 use super::rules::{Rule, Rules};
-use super::settings::Settings;
 use super::statics::Statics;
 use super::{Kind, Objection, Site};
 use crate::forbidden::{DISK_METHODS, FILES, HARNESS, SETTINGS, has_forbidden_item};
@@ -24,7 +23,6 @@ pub(super) struct Checks<'a> {
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
     pub(super) statics: &'a Statics<'a>,
-    pub(super) settings: &'a Settings,
     /// The forbidden items that are used, and not merely imported.
     pub(super) used: &'a BTreeSet<String>,
     pub(super) objections: &'a mut Vec<Objection>,
@@ -59,11 +57,7 @@ impl Checks<'_> {
             Code::Linkage(what) => self.found(Kind::Linking, what, Sure),
             Code::Unparsed(what) => self.found(Kind::Unreadable, what, Unsure),
             Code::Refused(refusal) => self.found(Kind::Unreadable, &refusal.to_string(), Sure),
-            Code::Definition(..)
-            | Code::Binding(..)
-            | Code::Store(..)
-            | Code::Conditional
-            | Code::Ability(_) => {}
+            Code::Definition(..) | Code::Binding(..) | Code::Conditional | Code::Ability(_) => {}
         }
     }
 
@@ -72,10 +66,7 @@ impl Checks<'_> {
         let certainty = match self.statics.judge(declaration, scope) {
             Contents::Plain => return,
             Contents::Unknown => Unsure,
-            Contents::SetOnce => {
-                let path = format!("{}::{}", scope.module, declaration.name);
-                Certainty::of(!self.settings.may_include(&path))
-            }
+            Contents::SetOnce => Certainty::of(!self.statics.may_be_settings),
             Contents::Mutable => Sure,
         };
         self.found(Kind::Static, "static", certainty);
@@ -186,6 +177,8 @@ impl Checks<'_> {
         let in_macro = self.in_macro();
         let meanings = &self.site.meanings;
         let is_forbidden = |meaning: &Meaning| match meaning {
+            // The crate `core` has none of the forbidden items, so it casts no doubt on a path through a `mod core`.
+            Meaning::Library(item) if item.starts_with("core::") => true,
             Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
         };

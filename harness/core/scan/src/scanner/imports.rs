@@ -18,14 +18,14 @@ pub(super) fn used(program: &Program, sites: &[Site], rules: &Rules) -> BTreeSet
         let scope = &site.fact.scope;
         let name = match &site.fact.code {
             Code::Binding(Place::Variable(name), _) => {
-                variables.insert((&scope.module, &scope.owner, name));
+                variables.insert((site.source.file, scope.function, name));
                 continue;
             }
             Code::Member { name, .. } => name,
             Code::Path(path, usage) => {
                 let is_variable = path.names.len() == 1
                     && path.names[0].starts_with(char::is_lowercase)
-                    && variables.contains(&(&scope.module, &scope.owner, &path.names[0]));
+                    && variables.contains(&(site.source.file, scope.function, &path.names[0]));
                 if !is_variable || *usage != Usage::Other {
                     used.extend(used_by_path(program, rules, site, path, *usage));
                 }
@@ -54,13 +54,17 @@ fn used_by_path(
     if !site.meanings.iter().any(is_forbidden) {
         return Vec::new();
     }
-    // A macro may be expanded in any module. If the modules disagree, only the current one is evidence.
+    // A macro may be expanded in any module. If the modules disagree, only those that do expand it are evidence.
     let scope = &site.fact.scope;
     let in_macro = program.macros.enclose(scope);
-    let meanings = if in_macro && !site.meanings.iter().all(is_forbidden) {
-        &program.names.resolve(&scope.module, false, path)
-    } else {
-        &site.meanings
+    let resolve = |module: &str| program.names.resolve(module, false, path);
+    let meanings = match &scope.definition {
+        _ if !in_macro || site.meanings.iter().all(is_forbidden) => &site.meanings,
+        Some(name) => {
+            let expanded = program.macros.expansions(name).map(|module| resolve(module));
+            &expanded.filter(|meanings| meanings.iter().all(is_forbidden)).flatten().collect()
+        }
+        None => &resolve(&scope.module),
     };
 
     let is_word = path.names.len() == 1
@@ -76,6 +80,8 @@ fn used_by_path(
             Usage::MacroCall | Usage::Method => false,
             // The word is the module, which only a macro can extend.
             _ if is_module && last_name(item) == path.last() && item == what => in_macro,
+            // In a macro, the scan cannot tell a function that is passed on from a field or a variable.
+            Usage::Other if !scope.macros.is_empty() => false,
             // The word is a function from `*`, which the submission's own function would hide.
             _ if is_module && item == what => !meanings.iter().any(Meaning::is_value),
             Usage::Call | Usage::Other => true,

@@ -1,11 +1,15 @@
 //! The macros that a submission defines. The scan does not expand them, so it only asks what they could do.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::graph::Graph;
+use super::rules::is_built_in;
 use super::{Source, facts};
-use crate::outline::{Ability, CFG_SELECT, Code, End, Gate, Item, Path, Scope};
+use crate::outline::{Ability, CFG_SELECT, Code, End, Fact, Gate, Item, Path, Scope, Usage};
 use crate::syntax::METAVARIABLE;
+
+/// The number of modules that are recorded for one macro. It bounds the time that a hostile submission can take.
+const MAX_EXPANSIONS: usize = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Macros {
@@ -15,6 +19,8 @@ pub(super) struct Macros {
     /// `true` if a macro defines or imports something under a name that only the compiler can tell.
     has_unnamed: bool,
     abilities: BTreeSet<Ability>,
+    /// The modules in which compiled code expands each macro, directly or through other macros.
+    expansions: BTreeMap<String, BTreeSet<Arc<str>>>,
 }
 
 impl Macros {
@@ -40,7 +46,43 @@ impl Macros {
                 macros.abilities.insert(ability);
             }
         }
+        macros.follow_calls(sources);
         macros
+    }
+
+    fn follow_calls(&mut self, sources: &[Source]) {
+        // An alias counts as a macro that calls the original.
+        let mut callees: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut open = Vec::new();
+        for source in sources {
+            for Fact { code, scope, .. } in source.facts.iter().filter(|it| source.compiles(it)) {
+                let Code::Path(path, usage) = code else { continue };
+                let is_call = *usage == Usage::MacroCall
+                    || self.can(Ability::CallAnyMacro) && self.enclose(scope);
+                let caller = match &path.end {
+                    // `log::debug!` is not the submission's `debug!`.
+                    _ if path.names.len() > 1 && is_built_in(&path.names[0]) => continue,
+                    End::Renamed(alias) => Some(alias.as_str()),
+                    _ if is_call => scope.definition.as_deref(),
+                    _ => continue,
+                };
+                match caller {
+                    Some(caller) => _ = callees.entry(caller).or_default().insert(path.last()),
+                    None => open.push((path.last(), &scope.module)),
+                }
+            }
+        }
+        while let Some((name, module)) = open.pop() {
+            let modules = self.expansions.entry(name.to_owned()).or_default();
+            if modules.len() < MAX_EXPANSIONS && modules.insert(Arc::clone(module)) {
+                open.extend(callees.get(name).into_iter().flatten().map(|name| (*name, module)));
+            }
+        }
+    }
+
+    /// Returns the modules in which compiled code expands a macro.
+    pub(super) fn expansions(&self, name: &str) -> impl Iterator<Item = &Arc<str>> {
+        self.expansions.get(name).into_iter().flatten()
     }
 
     pub(super) fn can(&self, ability: Ability) -> bool {
@@ -65,25 +107,4 @@ impl Macros {
             self.has_unnamed || name == METAVARIABLE || self.aliases.contains(name);
         self.names.contains(name) || may_be_renamed && !self.names.is_empty()
     }
-}
-
-/// Returns the names of the macros that no compiled code mentions, so that they are never expanded.
-pub(super) fn unused(sources: &[Source]) -> BTreeSet<String> {
-    let mut unused: BTreeSet<&str> =
-        facts(sources).filter_map(|fact| fact.scope.definition.as_deref()).collect();
-    // `None` stands for all code outside of macro definitions.
-    let mut calls = Graph::default();
-    for fact in facts(sources) {
-        let Code::Path(path, usage) = &fact.code else { continue };
-        // After `pub(crate) use name;`, a call still has that name.
-        if usage.is_import() && path.end == End::Nothing {
-            continue;
-        }
-        for name in path.names.iter().filter(|name| unused.contains(name.as_str())) {
-            calls.add(fact.scope.definition.as_deref(), Some(name.as_str()));
-        }
-    }
-    let used = calls.reachable([None]);
-    unused.retain(|name| !used.contains(&Some(*name)));
-    unused.into_iter().map(str::to_owned).collect()
 }

@@ -251,7 +251,8 @@ impl<'a> Names<'a> {
             // In `crate::raft`, this is the module and not the crate.
             let is_member = position > 0 && !in_macro && !meanings.is_empty();
             // A crate can begin at any name: in a macro's `return ::std::fs`, the keyword looks like a module.
-            if self.rules.has(name) {
+            let is_own = is_member && meanings.iter().any(|it| matches!(it, Meaning::Module(_)));
+            if !is_own && self.rules.has(name) {
                 meanings.insert(Meaning::Library(name.clone()));
             }
             if !is_member && self.modules.contains_key(name) {

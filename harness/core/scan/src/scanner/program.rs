@@ -3,8 +3,7 @@
 use super::Source;
 use super::macros::Macros;
 use super::names::{Meaning, Meanings, Names};
-use super::test_files::Compiled;
-use crate::outline::{Code, Fact, Gate, Path, Scope, Usage};
+use crate::outline::{Code, Fact, Path, Scope, Usage};
 
 pub(super) struct Program<'a> {
     pub(super) sources: &'a [Source<'a>],
@@ -48,7 +47,7 @@ impl<'a> Program<'a> {
 impl Site<'_> {
     /// Returns `false` if grading may well not compile it.
     pub(super) fn is_compiled(&self) -> bool {
-        self.source.compiled == Compiled::Yes && self.fact.scope.gate == Gate::None
+        self.source.compiles(self.fact)
     }
 
     /// Returns the paths of the library items that it may use. An import uses none.

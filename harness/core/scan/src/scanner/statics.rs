@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::library::{self, Contents};
 use super::names::{Meaning, last_name};
-use super::{Program, facts};
-use crate::outline::{Ability, Code, Item, Path, Scope, Static, TypeNames};
+use super::{Program, Site, facts};
+use crate::outline::{Ability, Code, End, Item, Path, Scope, Static, TypeNames, Usage};
 
 /// The number of types that are examined for one `static`.
 const MAX_TYPES: usize = 256;
@@ -14,6 +14,10 @@ pub(super) struct Statics<'a> {
     program: &'a Program<'a>,
     /// The submission's types and aliases by path. Blocks and `cfg` can give a path several definitions.
     types: BTreeMap<String, Vec<(&'a Scope, &'a TypeNames)>>,
+    /// `true` if the submission reads the environment, so that any `OnceLock` may merely cache a debug switch. The scan
+    /// cannot follow values. Code that is probably not compiled counts too: a switch often outlives the last call of
+    /// its logging macro.
+    pub(super) may_be_settings: bool,
 }
 
 /// The examination of one `static`.
@@ -33,7 +37,7 @@ impl<'a> Statics<'a> {
                 types.entry(path).or_default().push((&*fact.scope, contents));
             }
         }
-        Statics { program, types }
+        Statics { program, types, may_be_settings: program.sites.iter().any(reads_environment) }
     }
 
     pub(super) fn judge(&self, declaration: &Static, scope: &Scope) -> Contents {
@@ -106,6 +110,14 @@ impl<'a> Statics<'a> {
         let contents = library::contents(name).filter(|_| !self.program.names.types.contains(name));
         contents.unwrap_or(Contents::Unknown)
     }
+}
+
+fn reads_environment(site: &Site) -> bool {
+    let Code::Path(path, usage) = &site.fact.code else { return false };
+    let is_macro = *usage == Usage::MacroCall || matches!(path.end, End::Renamed(_));
+    let is_reader =
+        |item: &str| item.starts_with("std::env::var") || item.starts_with("std::env::args");
+    is_macro && path.last() == "option_env" || site.used_items().any(is_reader)
 }
 
 /// Returns what is certain of a type that has any one of these contents, or `None` if there are none.
