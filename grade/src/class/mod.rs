@@ -83,6 +83,8 @@ pub(crate) struct Class {
     unused: Unused,
     /// The students' profile fields, which are not reported.
     profiles: Unused,
+    /// The subjects of the columns that show this assignment's grade in a form other than points.
+    symbols: Vec<String>,
     /// By student.
     groups: BTreeMap<String, String>,
 }
@@ -165,6 +167,7 @@ impl Class {
             platform,
             unused,
             profiles: Unused::default(),
+            symbols: Vec::new(),
         };
         class.note_unused(roster.as_ref(), times.as_ref(), tables.assignment.as_deref());
         Ok(class)
@@ -194,6 +197,7 @@ impl Class {
                 table.ignored().into_iter().filter(is_in_all).collect::<Vec<_>>()
             };
             let statements = Statements::new(table, &ignored(), self.sheet.as_ref(), assignment);
+            self.symbols.extend(statements.symbols());
             for (student, row) in rows {
                 let count = submissions.get(student).copied().unwrap_or(0);
                 self.unused.add(student, statements.facts(row, count));
@@ -237,10 +241,16 @@ impl Class {
         }
     }
 
-    /// Reports the profile fields that an earlier release has reported in the same folder, so that the reports in it
-    /// do not become outdated.
+    /// Reports profile fields and existing symbol grades only if the earlier run in the same folder did. Releases differ
+    /// in these, and a note that changes no score must not outdate a report that staff have annotated.
     pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
         self.unused.keep(&self.profiles, &earlier.unused);
+        let known = earlier.unused.subjects();
+        for column in &self.symbols {
+            if !known.contains(&(Kind::Grade, column)) && self.unused.remove(Kind::Grade, column) {
+                eprintln!("note: {column} already has grades; importing new scores replaces them");
+            }
+        }
     }
 
     pub(crate) fn circumstances(&self, clock: Clock, trusts_policy: bool) -> Circumstances {

@@ -1,7 +1,7 @@
 //! What a row of a table says about a student, other than names, times and deadlines.
 
 use super::claims::says_nothing;
-use super::platforms::{self, canvas};
+use super::platforms::{self, canvas, moodle};
 use super::routine::is_routine;
 use super::sheet::{self, Sheet};
 use super::table::{Row, Table};
@@ -12,9 +12,6 @@ use crate::files::text::{excerpt, key, normalized};
 const SUBMITTED: [&str; 3] = ["submitted", "graded", "ungraded"];
 const UNSUBMITTED: [&str; 5] = ["draft", "inprogress", "notsubmitted", "unsubmitted", "reopened"];
 const ABSENT: [&str; 2] = ["nosubmission", "missing"];
-
-/// Words in the header of a column in which staff write about individual students.
-const REMARKS: [&str; 7] = ["note", "remark", "comment", "feedback", "grade", "备注", "说明"];
 
 /// What a column is about.
 #[derive(Clone, Copy)]
@@ -40,7 +37,7 @@ enum Topic {
     Eligibility,
     /// An unknown column in which most rows have `no` or 0.
     Exception,
-    /// An unknown column that most rows fill in, such as a school's profile field. It singles out nobody.
+    /// A school's profile field in Moodle's gradebook, if most rows fill it in. It singles out nobody.
     Profile,
     Unknown,
 }
@@ -81,7 +78,7 @@ impl<'a> Statements<'a> {
         let is_mostly = |n: usize, is_such: fn(&str) -> bool| {
             2 * table.rows.iter().filter(|row| is_such(&row.cells[n])).count() > table.rows.len()
         };
-        let has_remarks = |n: usize| REMARKS.iter().any(|word| key(&headers[n]).contains(word));
+        let profile = moodle::profile_fields(table);
         let topic = |n: usize| match &*key(&headers[n]) {
             _ if Some(n) == grade => Some(Topic::Grade),
             "status" | "submissionstatus" => Some(Topic::Status),
@@ -101,7 +98,9 @@ impl<'a> Statements<'a> {
             _ if table.rows.iter().all(|row| row.cells[n] == table.rows[0].cells[n]) => None,
             "grade" | "score" => Some(Topic::OwnGrade),
             _ if is_mostly(n, is_negative) => Some(Topic::Exception),
-            _ if is_mostly(n, |cell| !is_blank(cell)) && !has_remarks(n) => Some(Topic::Profile),
+            _ if profile.contains(&n) && is_mostly(n, |cell| !is_blank(cell)) => {
+                Some(Topic::Profile)
+            }
             _ => Some(Topic::Unknown),
         };
         let columns = (0..table.header.cells.len()).filter_map(|n| Some((n, topic(n)?)));
@@ -126,12 +125,23 @@ impl<'a> Statements<'a> {
     /// Returns the profile fields of a row, as release 1782c429 reported them.
     pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
         let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
-        columns.map(|(n, _)| self.fact(Kind::Cell, row, *n)).collect()
+        let filled = columns.filter(|(n, _)| !is_blank(&row.cells[*n]));
+        filled.map(|(n, _)| self.fact(Kind::Cell, row, *n)).collect()
+    }
+
+    /// Returns the subjects of the columns that show this assignment's grade in a form other than points.
+    pub(super) fn symbols(&self) -> impl Iterator<Item = String> {
+        let columns =
+            self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Symbol { .. }));
+        columns.map(|(n, _)| self.subject(*n))
     }
 
     fn fact(&self, kind: Kind, row: &Row, column: usize) -> Fact {
-        let subject = format!("the column {}", self.table.headers(&[column]));
-        Fact::new(kind, &subject, &excerpt(&row.cells[column]))
+        Fact::new(kind, &self.subject(column), &excerpt(&row.cells[column]))
+    }
+
+    fn subject(&self, column: usize) -> String {
+        format!("the column {}", self.table.headers(&[column]))
     }
 }
 

@@ -86,11 +86,27 @@ impl Unused {
         }
     }
 
-    /// Adds the facts that both `optional` and `earlier` have.
+    /// Adds the facts in `optional` whose kind and subject `earlier` has for some student.
     pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
+        let known = earlier.subjects();
         for (student, facts) in &optional.0 {
-            self.add(student, earlier.of(student).filter(|fact| facts.contains(fact)).cloned());
+            let kept = facts.iter().filter(|fact| known.contains(&(fact.kind, &fact.subject)));
+            self.add(student, kept.cloned());
         }
+    }
+
+    pub(super) fn subjects(&self) -> BTreeSet<(Kind, &str)> {
+        self.0.values().flatten().map(|fact| (fact.kind, &*fact.subject)).collect()
+    }
+
+    /// Removes all facts with this kind and subject. Returns `true` if there were any.
+    pub(super) fn remove(&mut self, kind: Kind, subject: &str) -> bool {
+        let had_any = self.subjects().contains(&(kind, subject));
+        self.0.retain(|_, facts| {
+            facts.retain(|fact| fact.kind != kind || fact.subject != subject);
+            !facts.is_empty()
+        });
+        had_any
     }
 
     /// Returns the facts about a student, in the order of their kinds.

@@ -3,6 +3,8 @@
 //! The number is that of the participant in this assignment. A group has its own name and id in the same places, so
 //! only the name tells which kind of number it is.
 
+use std::ops::Range;
+
 use anyhow::Result;
 
 use super::canvas;
@@ -102,6 +104,17 @@ pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
 pub(super) fn symbol_title(header: &str) -> Option<&str> {
     let (item, form) = header.rsplit_once(' ')?;
     form.eq_ignore_ascii_case("(Letter)").then_some(item.split_once(": ")?.1)
+}
+
+/// Returns the positions of the profile fields, if the table is an export of the gradebook. They come first, and end at
+/// the optional column `Suspended` or at the first grade item.
+pub(in crate::class) fn profile_fields(table: &Table) -> Range<usize> {
+    let headers = &table.header.cells;
+    let is_item = |header: &String| assignment(header).is_some() || symbol_title(header).is_some();
+    let is_export =
+        table.has(Column::FirstName) && table.has(Column::LastName) && headers.iter().any(is_item);
+    let end = (0..headers.len()).find(|n| headers[*n] == "Suspended" || table.is_about_scores(*n));
+    0..end.filter(|_| is_export).unwrap_or(0)
 }
 
 /// Returns the grading worksheet. With `Last modified (grade)`, Moodle protects grades that were entered since the export.

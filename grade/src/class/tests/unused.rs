@@ -116,20 +116,42 @@ fn a_grade_in_another_form_than_points_is_read_too() {
     }
 }
 
-#[test]
-fn profile_fields_name_nobody() {
-    let roster = "student,Campus,Program\nal,North,CS\nbo,South,\ncy,North,Math";
-    assert_eq!(noted(&["al.zip"], roster, ""), "");
-    assert_eq!(noted(&["al.zip"], &roster.replace("Math", "excused"), ""), "cy Cell");
-    assert_eq!(noted(&["al.zip"], &roster.replace("Program", "Notes"), ""), "al Cell; cy Cell");
+const GRADEBOOK: &str = "First name,Last name,Username,Campus,Assignment: Lab 3 (Real),Penalty
+    A,L,al,North,-,
+    B,O,bo,,-,
+    C,Y,cy,South,-,";
 
-    // Otherwise the reports in a folder of release 1782c429 would become outdated.
-    let mut class = class(&["al.zip"], roster, "", Tables::default()).unwrap();
-    let mut earlier = Circumstances::default();
-    earlier.unused.add("al", [Fact::new(Kind::Cell, "the column `Campus`", "North")]);
-    earlier.unused.add("bo", [Fact::new(Kind::Cell, "the column `Campus`", "since corrected")]);
-    class.continue_from(&earlier);
-    assert_eq!(kinds(&class), "al Cell");
+#[test]
+fn only_moodles_profile_fields_name_nobody() {
+    let noted = |roster: &str| noted(&["al.zip"], roster, "");
+    assert_eq!(noted(GRADEBOOK), "");
+    assert_eq!(noted(&GRADEBOOK.replace("South", "excused")), "C Y Cell");
+    for (old, new) in
+        [("Campus", "Suspended"), ("Assignment: Lab 3 (Real)", "Lab 3"), ("h,-,", "h,-,copied")]
+    {
+        assert_eq!(noted(&GRADEBOOK.replace(old, new)), "A L Cell; C Y Cell", "{new}");
+    }
+    assert_eq!(noted("student,Penalty\nal,-5\nbo,\ncy,plagiarism -50%"), "al Cell; cy Cell");
+}
+
+#[test]
+fn a_note_that_changes_no_score_does_not_outdate_an_earlier_run() {
+    let continued = |roster: &str, fact: Option<Fact>| {
+        let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
+        let mut class = class(&["al.zip"], roster, "", options).unwrap();
+        let mut earlier = Circumstances::default();
+        earlier.unused.add("al", fact);
+        class.continue_from(&earlier);
+        kinds(&class)
+    };
+    let campus = Fact::new(Kind::Cell, "the column `Campus`", "North");
+    assert_eq!(continued(GRADEBOOK, Some(campus)), "A L Cell; C Y Cell");
+    assert_eq!(continued(GRADEBOOK, None), "");
+
+    let symbols = "Username,Lab 3 Scheme Symbol,End-of-Line Indicator\nal,94 %,#\nbo,Incomplete,#";
+    let grade = Fact::new(Kind::Grade, "the column `Lab 3 Scheme Symbol`", "90 %");
+    assert_eq!(continued(symbols, Some(grade)), "al Grade; bo UnknownGrade");
+    assert_eq!(continued(symbols, None), "bo UnknownGrade");
 }
 
 #[test]
