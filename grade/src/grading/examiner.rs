@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use labrecord::words::clip;
-use labrecord::{Cause, Record, RenderOptions, Rendered, RunRecord, Seed, Verdict};
+use labrecord::{Cause, Record, RenderOptions, Rendered, RunRecord, Seed, Verdict, shell};
 use labsupervisor::process::run_captured;
 
 use super::binary::Binary;
@@ -108,7 +108,10 @@ impl Examiner<'_> {
         failed: &Record,
     ) -> Result<Option<(String, Files)>> {
         let stem = outputs::stem(failed);
-        let path = |ending| PathBuf::from(format!("target/lab/{stem}.{ending}"));
+        // The runner names its files after the run that failed, which need not be the first of its seed's batch.
+        let seed = seed_to_rerun(failed);
+        let own_stem = outputs::stem(&Record { seed, ..failed.clone() });
+        let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
         for place in ["target", "target/lab"] {
             create_folder(&binary.folder().join(place), 0o711)?;
         }
@@ -128,7 +131,7 @@ impl Examiner<'_> {
         };
         let mut command = binary.command(&sandbox)?;
         command.args(["--exact", "--nocapture", &failed.test]);
-        command.env("LAB_SEED", failed.seed.to_string()).env("LAB_RECORDS", path("json"));
+        command.env("LAB_SEED", seed.to_string()).env("LAB_RECORDS", path("json"));
         command.env("LAB_SHRINK", SHRINK_SECONDS);
         // This process is its supervisor.
         command.env(process::NO_SUPERVISOR, "1");
@@ -152,18 +155,6 @@ impl Examiner<'_> {
             return Ok(None);
         }
 
-        // The sandbox's paths and CPU time mean nothing to the student, who gets the files next to the report.
-        again.artefacts.clear();
-        again.cpu = None;
-        // The test's result starts with these.
-        let notes: Vec<String> = again.notes().map(str::to_owned).collect();
-        again.warnings.retain(|warning| !notes.contains(warning));
-        let replay = format!("LAB_REPLAY={stem}.replay cargo test {} -- --exact", failed.test);
-        let replay = again.shrunk.is_some().then_some(&*replay);
-        let Rendered { evidence, conclusion } =
-            again.render(RenderOptions { replay, ..RenderOptions::default() });
-        let text = (conclusion + &evidence).trim_end().to_owned();
-
         let mut written = Files::new();
         for file in files {
             let (ending, file) = file?;
@@ -172,8 +163,28 @@ impl Examiner<'_> {
                 written.insert(format!("{stem}.{ending}"), contents.into_bytes());
             }
         }
+
+        // The sandbox's paths and CPU time mean nothing to the student, who gets the files next to the report.
+        again.artefacts.clear();
+        again.cpu = None;
+        // The test's result starts with these.
+        let notes: Vec<String> = again.notes().map(str::to_owned).collect();
+        again.warnings.retain(|warning| !notes.contains(warning));
+        let replay = format!("LAB_REPLAY={stem}.replay cargo test {} -- --exact", failed.test);
+        let has_replay = again.shrunk.is_some() && written.contains_key(&format!("{stem}.replay"));
+        let replay = has_replay.then_some(&*replay);
+        let Rendered { evidence, conclusion } =
+            again.render(RenderOptions { replay, ..RenderOptions::default() });
+        let text = (conclusion + &evidence).trim_end().to_owned();
         Ok(Some((text, written)))
     }
+}
+
+/// Returns the seed in the `rerun` command of a failure.
+fn seed_to_rerun(failed: &Record) -> Seed {
+    let words = failed.report.iter().flat_map(|report| report.rerun.split_whitespace());
+    let seed = words.filter_map(shell::variable).find(|(name, _)| *name == "LAB_SEED");
+    seed.and_then(|(_, value)| value.parse().ok()).unwrap_or(failed.seed)
 }
 
 /// Returns `true` if a run has ended its process, or has found no room for the stack of another task.

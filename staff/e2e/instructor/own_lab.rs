@@ -90,6 +90,31 @@ fn a_replay_that_fails_in_the_sandbox_is_reported() {
     home.ok("cat graded7/*/feedback/report.txt").has("4 of 10 points").has("a broken main");
 }
 
+const FAILS_IN_A_BATCH: &str = r#"
+#[test]
+fn batch() {
+    let test = lab("7A", "a batch").worth(1, &[ANSWERS_TWICE]).enumerated_cases(1);
+    test.run_as("counter_7A::batch".to_owned(), |world, seed| {
+        story(world, false);
+        if seed.case().is_some() {
+            Failure::safety("a later run fails").always().raise();
+        }
+    });
+}"#;
+
+#[test]
+#[ignore = "end to end"]
+fn a_failure_in_a_later_run_of_a_seed_gets_its_replay() {
+    let home = course();
+    let lab = Counter::new(&home, None);
+    lab.staff.append("counter/lab/counter_7A.rs", FAILS_IN_A_BATCH).keep();
+    lab.staff.ok("cargo metadata --format-version 1 > /dev/null && rm -rf ../graded7");
+    lab.staff.ok("../grade run . --labs 7 --build ../build --out ../graded7");
+    home.ok("ls graded7/*/feedback").has(".html");
+    let replay = "LAB_REPLAY=$(ls ../graded7/*/feedback/*.replay) cargo test 7A::batch";
+    lab.staff.fails(replay).has("a later run fails");
+}
+
 const ORDINARY_TESTS: &str = r#"
 #[test]
 fn plain_passes() { println!("some output"); }
