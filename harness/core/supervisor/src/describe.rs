@@ -13,6 +13,7 @@ use labrecord::{About, Answer};
 
 use crate::event::Job;
 use crate::process::{End, Limits, Worker};
+use crate::terminal;
 
 /// How long to wait for the next description, which normally takes microseconds.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -30,6 +31,12 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     rest.sort();
     // The first of them has had its turn, unless the machine got in the way.
     let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
+    if let Some(test) = rest.first().filter(|_| end == End::OutOfTime) {
+        terminal::err(&terminal::fit(&format!(
+            "note: waiting for {test}, or a test after it. Every test in a graded module is called to learn its points, \
+             so move plain tests to a module of your own.\n"
+        )));
+    }
     for test in rest.into_iter().skip(usize::from(!was_disturbed)) {
         let (described, end) = ask(command(), slice::from_ref(test))?;
         if described.is_empty() && end.is_from_outside() {
