@@ -18,6 +18,8 @@
 //!
 //! Only the most common operations are provided. For example, there is no `select_biased!`, `Select::ready` or `at`.
 //! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
+//! On the real engine, compute the message of a `send` arm before the [`select!`] if that takes a lock or waits:
+//! `crossbeam_channel` aborts the process if the task unwinds there, as it does when its node is killed.
 //!
 //! The remaining differences apply only in a simulation:
 //!
