@@ -28,6 +28,7 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     // A binary runs its tests in alphabetical order, so any that were cut off follow the last description.
     let last = abouts.last().map(|about| about.test.clone()).unwrap_or_default();
     let mut rest: Vec<&String> = tests.iter().filter(|test| **test > last).collect();
+    rest.retain(|test| abouts.iter().all(|about| about.test != **test));
     rest.sort();
     // The first of them has had its turn, unless the machine got in the way.
     let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
