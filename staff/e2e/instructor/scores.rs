@@ -70,7 +70,7 @@ fn students_see_the_graders_score_in_both_modes() {
     home.ok(&in_handout(&format!("cargo test {MIT_TEST} -- --exact"))).has("Points: 4.8 of 4.8");
 
     let _limit = home.append("lab7/grade/rubric.toml", "limits.cpu_seconds = 0");
-    for command in [&format!("cargo test {MIT_TEST}"), "../grade points"] {
+    for command in [&format!("cargo test {MIT_TEST} -- --exact"), "../grade points"] {
         home.ok(&in_handout(command)).has("s of CPU time here").has("Look for polling loops");
     }
 }
