@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::mpsc::{self, Receiver};
 use std::thread::{self, JoinHandle};
 
-use labrecord::{Cause, Seed};
+use labrecord::{Cause, Seed, wrap};
 use labrt::sim::Engine;
 use labsupervisor::worker;
 
@@ -69,11 +69,21 @@ impl Lookahead {
                 let alone = run_here();
                 match received {
                     // Other runs may have taken the room for its stacks.
-                    Ok((_, run)) if run.cause == Some(Cause::TooManyTasks) => alone,
+                    Ok((seed, run)) if run.cause == Some(Cause::TooManyTasks) => {
+                        if alone.1.failure.is_none() {
+                            let warning = format!(
+                                "warning: seed {seed} had too many tasks while other seeds were running, but passes alone"
+                            );
+                            worker::say(&(wrap(&warning, 4) + "\n"), Some(&warning));
+                        }
+                        alone
+                    }
                     Ok((seed, run)) if !alone.1.repeats_failure_of(&run) => {
                         // The report must not quote the output of the rerun.
                         worker::separate_output();
-                        (seed, Run { does_not_repeat: true, ..run })
+                        // A rerun that a busy machine has stalled proves nothing.
+                        let does_not_repeat = alone.1.cause != Some(Cause::StuckTask);
+                        (seed, Run { does_not_repeat, ..run })
                     }
                     _ => alone,
                 }
