@@ -2,10 +2,12 @@
 //!
 //! A report has two parts. The evidence comes first, so that the conclusion ends up on the last screen.
 
+use std::fmt;
+
 use crate::layout::{command_line, labelled_line, wrap};
 use crate::record::{Record, SHOWN_BY_VIEW, effort_line};
 use crate::report::{Report, Verdict};
-use crate::run_record::{DoesNotRepeat, HAPPENED, RunRecord};
+use crate::run_record::{DoesNotRepeat, RunRecord};
 use crate::{advice, shell};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
@@ -36,12 +38,6 @@ impl Record {
     pub fn heading(&self) -> String {
         let Record { part, title, .. } = self;
         if part.is_empty() { format!("Test: {title}") } else { format!("Test ({part}): {title}") }
-    }
-
-    /// Returns [`RunRecord::happened`] for a record in the version 1 format, which stores it among the warnings.
-    #[doc(hidden)]
-    pub fn happened(&self) -> Option<&str> {
-        self.warnings.iter().find_map(|warning| warning.strip_prefix(HAPPENED))
     }
 }
 
@@ -98,7 +94,7 @@ impl RunRecord {
             lines.push(command_line("debug", &command));
         }
 
-        for (number, event) in self.happened().unwrap_or_default().lines().enumerate() {
+        for (number, event) in self.happened.as_deref().unwrap_or_default().lines().enumerate() {
             let line = format!("  {:<10} {event}", if number == 0 { "happened" } else { "" });
             // The first column is reserved for times.
             lines.push(wrap(&line, 24));
@@ -133,8 +129,14 @@ impl RunRecord {
     }
 }
 
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(Conclusion::new(self.clone()).text().trim_end_matches('\n'))
+    }
+}
+
 /// The final section of a report. All fields except `report` are already formatted.
-pub(crate) struct Conclusion {
+struct Conclusion {
     preface: Vec<String>,
     report: Report,
     earlier: Option<String>,
@@ -143,7 +145,7 @@ pub(crate) struct Conclusion {
 }
 
 impl Conclusion {
-    pub(crate) fn new(report: Report) -> Conclusion {
+    fn new(report: Report) -> Conclusion {
         Conclusion { preface: Vec::new(), report, earlier: None, advice: None, replay: None }
     }
 
@@ -164,7 +166,7 @@ impl Conclusion {
         conclusion
     }
 
-    pub(crate) fn text(&self) -> String {
+    fn text(&self) -> String {
         let Report { title, expected, observed, hint, rerun } = &self.report;
         let field = |label, text: &str| (!text.is_empty()).then(|| labelled_line(label, text));
         let mut lines = self.preface.clone();

@@ -20,6 +20,7 @@
 //! This crate does not depend on any lab crate, so the grader builds even if a student's Raft does not.
 
 mod advice;
+mod compat;
 mod explained;
 mod layout;
 #[doc(hidden)]
@@ -34,6 +35,7 @@ mod record;
 mod report;
 mod risk;
 mod run_record;
+mod seed;
 #[doc(hidden)]
 pub mod shell;
 mod shrunk;
@@ -41,28 +43,32 @@ mod shrunk;
 pub mod standing;
 mod stop;
 mod text;
+mod time;
 mod track;
 #[doc(hidden)]
 pub mod words;
 
 #[doc(hidden)]
+pub use compat::Message;
+#[doc(hidden)]
 pub use explained::{RenderOptions, Rendered};
 #[doc(hidden)]
 pub use layout::{LABELS, WIDTH, command_line, labelled_line, set_width, width, wrap};
 #[doc(hidden)]
-pub use order::{About, Answer, Message, Order};
+pub use order::{Answer, Order};
 #[doc(hidden)]
 pub use passes::Passes;
 pub use quorum::Quorum;
 #[doc(hidden)]
-pub use record::{GRADED_ELSEWHERE, ViewViolation};
-pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, Seed, effort_line, fail_line};
+pub use record::{About, GRADED_ELSEWHERE, ViewViolation};
+pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, effort_line, fail_line};
 #[doc(hidden)]
 pub use report::{
     BLOCKED_HINT, LOCKED_WAIT, LOCKS_HINT, STUCK_TASK, TOO_LONG, TOO_MANY_TASKS, TOO_MUCH_MEMORY,
 };
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
 pub use run_record::{Cause, DoesNotRepeat, RunRecord};
+pub use seed::Seed;
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 #[doc(hidden)]
 pub use stop::Stop;

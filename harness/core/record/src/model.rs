@@ -3,24 +3,16 @@
 //! Times are in microseconds of virtual time since the start of the run. Servers are numbered from 0, and other message
 //! senders follow them in [`Run::peers`].
 
-use std::time::Duration;
+mod raft;
 
 use serde::{Deserialize, Serialize};
 
 #[doc(inline)]
 pub use crate::raft::{Change, Elected, Extension, Restart, Role};
-pub use crate::risk::{FromFindings, Jump, Risk, Sample};
+use crate::report::Verdict;
+pub use crate::risk::{Jump, Risk, Sample};
+pub use crate::time::{Micros, micros, seconds};
 pub use crate::track::{Marker, Span, Track};
-#[doc(inline)]
-pub use crate::words::seconds;
-
-/// Microseconds since the run began.
-pub type Micros = u64;
-
-/// Converts a time to microseconds.
-pub fn micros(at: Duration) -> Micros {
-    u64::try_from(at.as_micros()).unwrap_or(u64::MAX)
-}
 
 /// A recording of one test run: its events, RPCs, checks and client operations.
 ///
@@ -97,6 +89,25 @@ impl Run {
     /// and extensions, and its servers always run Raft.
     pub const VERSION: u32 = 2;
 
+    /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
+    pub fn track(&mut self, name: &str) -> &mut Track {
+        self.find_or_add_track(None, name)
+    }
+
+    /// Like [`Run::track`], for a track below the lane of a server.
+    pub fn server_track(&mut self, server: usize, name: &str) -> &mut Track {
+        self.find_or_add_track(Some(server), name)
+    }
+
+    fn find_or_add_track(&mut self, server: Option<usize>, name: &str) -> &mut Track {
+        let found = self.tracks.iter().position(|it| it.server == server && it.name == name);
+        let position = found.unwrap_or_else(|| {
+            self.tracks.push(Track { name: name.to_owned(), server, ..Track::default() });
+            self.tracks.len() - 1
+        });
+        &mut self.tracks[position]
+    }
+
     /// Adds a history's operations to the run. Each item in `orders` is a valid linearization, given as indices into
     /// `operations`. Any consistent linearization points would do, so each operation gets the earliest one.
     #[doc(hidden)]
@@ -119,6 +130,23 @@ impl Run {
     #[doc(hidden)]
     pub fn note_undecided_history(&mut self) {
         self.gaps.push("It is not known whether the clients' history is linearizable.".to_owned());
+    }
+}
+
+/// Builds a [`Risk`], using an analysis's findings to describe its jumps. Implemented by the crate that defines
+/// `Finding`.
+pub trait FromFindings<Finding> {
+    /// See [`Risk::of`].
+    fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
+}
+
+impl Risk {
+    /// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
+    pub fn of<Finding>(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
+    where
+        Risk: FromFindings<Finding>,
+    {
+        Risk::from_findings(run, findings, samples)
     }
 }
 
@@ -173,7 +201,7 @@ pub enum Awaited {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureReport {
     /// The kind of failure.
-    pub kind: crate::Verdict,
+    pub kind: Verdict,
     /// A short description of the failure.
     pub title: String,
     /// The rule that was broken.
@@ -449,4 +477,22 @@ pub enum Mark {
     Twice,
     /// An operation that had already returned, but whose effect is missing from the culprit's result.
     Missing,
+}
+
+#[test]
+fn a_span_lasts_until_another_label_begins_or_it_is_ended() {
+    let mut run = Run::default();
+    for (at, label) in [(1, "G1"), (2, "G1"), (3, "G2")] {
+        run.track("shard 0").begin(at, label);
+    }
+    run.track("shard 0").end(4);
+    run.track("shard 0").begin(6, "G2");
+    run.server_track(0, "shard 0").mark(5, "on another track");
+
+    let spans = run.tracks[0].spans.iter().map(|span| (span.from, span.to, span.label.as_str()));
+    assert_eq!(
+        spans.collect::<Vec<_>>(),
+        [(1, Some(3), "G1"), (3, Some(4), "G2"), (6, None, "G2")]
+    );
+    assert_eq!(run.tracks.len(), 2);
 }

@@ -9,8 +9,9 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::record::{Record, Seed};
+use crate::record::About;
 use crate::run_record::RunRecord;
+use crate::seed::Seed;
 
 /// A request from a supervisor to a test process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,21 +31,6 @@ impl Order {
     /// The environment variable with which a supervisor sets how many milliseconds of CPU time make a task count as
     /// stuck.
     pub const PATIENCE_MS: &str = "SUPERVISOR_PATIENCE_MS";
-}
-
-/// The description of a test, sent before it runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct About {
-    /// Path of the test, such as `raft_3A::re_election`.
-    pub test: String,
-    /// The crate under test, such as `raft` or `kvraft`.
-    pub lab: String,
-    /// Part of the lab, such as `3A`; `torture` for a stress test.
-    pub part: String,
-    /// What the test is about, in a few words.
-    pub title: String,
-    /// Points for passing, unless a policy says otherwise.
-    pub points: u32,
 }
 
 /// A message from a test process to its supervisor.
@@ -71,36 +57,12 @@ impl Answer {
     }
 }
 
-/// An [`Answer`] that holds a version 1 record. Each of the two types can parse the other's lines.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Message {
-    /// This test is about to run.
-    About(About),
-    /// The result of a run.
-    Record(Box<Record>),
-}
-
-impl Message {
-    /// Like [`Answer::to_line`].
-    #[must_use]
-    pub fn to_line(&self, token: &str) -> String {
-        to_line(self, token)
-    }
-
-    /// Like [`Answer::from_line`].
-    #[must_use]
-    pub fn from_line(line: &str, token: &str) -> Option<Message> {
-        from_line(line, token)
-    }
-}
-
-fn to_line(answer: &impl Serialize, token: &str) -> String {
+pub(crate) fn to_line(answer: &impl Serialize, token: &str) -> String {
     let json = serde_json::to_string(answer).expect("plain data");
     format!("{token} {json}\n")
 }
 
-fn from_line<T: DeserializeOwned>(line: &str, token: &str) -> Option<T> {
+pub(crate) fn from_line<T: DeserializeOwned>(line: &str, token: &str) -> Option<T> {
     let json = line.strip_prefix(token)?.strip_prefix(' ')?;
     serde_json::from_str(json).ok()
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Record, WIDTH, effort_line, width, wrap};
+use crate::layout::{WIDTH, width, wrap};
+use crate::record::{Record, effort_line};
 
 /// The minimum width at which a result is printed on one line. Truncating titles further would make them ambiguous.
 const ONE_LINE: usize = 100;

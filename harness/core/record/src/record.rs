@@ -1,92 +1,17 @@
-//! Seeds, and the record of one run of a test. All output about a run is generated from its record.
+//! The record of one run of a test. All output about a run is generated from its record.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
 use std::path::Path;
-use std::str::FromStr;
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::layout::wrap;
-use crate::order::About;
 use crate::report::{Report, Verdict};
+use crate::seed::Seed;
 use crate::shrunk::{EarlierViolation, Shrunk};
-
-/// The random seed of a run. The same test, code and settings produce the same run for the same seed.
-///
-/// Seeds are displayed and serialized in hexadecimal, and can also be parsed from decimal.
-///
-/// ```
-/// let seed: labrecord::Seed = "24301".parse().unwrap();
-/// assert_eq!(seed.to_string(), "0x5eed");
-/// ```
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Seed(pub u64);
-
-impl Seed {
-    /// Returns the seed for a test's `n`-th run, derived from the test's name.
-    ///
-    /// Derived seeds are 32 bits wide: short enough to type, but unlikely to collide within a thousand runs.
-    #[must_use]
-    pub fn derived(test: &str, n: u64) -> Seed {
-        let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ n.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        for byte in test.bytes() {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3); // FNV-1a
-        }
-        hash = (hash ^ (hash >> 32)).wrapping_mul(0xd6e8_feb8_6659_fd93);
-        Seed(hash >> 32)
-    }
-
-    /// Tags this seed with an enumerated case. The tag goes in the upper 32 bits, which derived seeds do not use.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_case(self, case: u64) -> Seed {
-        Seed(((case + 1) << 32) | (self.0 & u64::from(u32::MAX)))
-    }
-
-    /// Returns the case from [`with_case`](Self::with_case), if any.
-    #[doc(hidden)]
-    pub fn case(self) -> Option<u64> {
-        (self.0 >> 32).checked_sub(1)
-    }
-}
-
-impl fmt::Display for Seed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:#x}", self.0)
-    }
-}
-
-/// Accepts `0x5eed` and `24301`.
-impl FromStr for Seed {
-    type Err = std::num::ParseIntError;
-
-    fn from_str(text: &str) -> Result<Seed, Self::Err> {
-        let number = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
-            // `from_str_radix` accepts a sign, which no seed has.
-            Some(hex) if !hex.starts_with('+') => u64::from_str_radix(hex, 16),
-            _ => text.parse(),
-        };
-        number.map(Seed)
-    }
-}
-
-/// Serializes as a string, because many JSON parsers lose precision on large integers.
-impl Serialize for Seed {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for Seed {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Seed, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        text.parse().map_err(serde::de::Error::custom)
-    }
-}
 
 // A record encodes the kind of each warning as one of these prefixes, so they are part of the stored format.
 
@@ -117,6 +42,21 @@ impl ViewViolation {
             rerun: format!("LAB_VIEW=strict LAB_SEED={seed} cargo test {test} -- --exact"),
         })
     }
+}
+
+/// The description of a test, sent before it runs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct About {
+    /// Path of the test, such as `raft_3A::re_election`.
+    pub test: String,
+    /// The crate under test, such as `raft` or `kvraft`.
+    pub lab: String,
+    /// Part of the lab, such as `3A`; `torture` for a stress test.
+    pub part: String,
+    /// What the test is about, in a few words.
+    pub title: String,
+    /// Points for passing, unless a policy says otherwise.
+    pub points: u32,
 }
 
 /// The result of running one test on one seed, in version 1 of the record format.

@@ -1,10 +1,6 @@
 //! Verdicts, the core of a failure report, and the failure titles and hints that several crates share.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
-
-use crate::explained::Conclusion;
 
 /// The failure title for a client operation that misses its deadline.
 pub const SLOW_OPERATION: &str = "an operation takes too long";
@@ -87,10 +83,4 @@ pub struct Report {
     /// The shell command that reproduces the run.
     #[serde(alias = "again")]
     pub rerun: String,
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(Conclusion::new(self.clone()).text().trim_end_matches('\n'))
-    }
 }

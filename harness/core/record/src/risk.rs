@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Micros, Run, seconds};
+use crate::time::{Micros, seconds};
 
 /// The smallest rise between two samples that counts as a jump, in percentage points. With 30 runs per sample, smaller
 /// rises may be noise.
@@ -59,23 +59,6 @@ pub struct Jump {
     pub after: u32,
     /// The most notable event in it.
     pub what: String,
-}
-
-/// Builds a [`Risk`], using an analysis's findings to describe its jumps. Implemented by the crate that defines
-/// `Finding`.
-pub trait FromFindings<Finding> {
-    /// See [`Risk::of`].
-    fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
-}
-
-impl Risk {
-    /// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
-    pub fn of<Finding>(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
-    where
-        Risk: FromFindings<Finding>,
-    {
-        Risk::from_findings(run, findings, samples)
-    }
 }
 
 /// Formats the `lost` line of a report.

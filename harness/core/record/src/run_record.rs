@@ -122,12 +122,6 @@ impl RunRecord {
         matches!(self.cause, Some(Cause::Unwritten { .. }))
     }
 
-    /// Shadows `Record::happened`, which searches the warnings and would find nothing here.
-    #[doc(hidden)]
-    pub fn happened(&self) -> Option<&str> {
-        self.happened.as_deref()
-    }
-
     /// Appends the record to a file as one line of JSON.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{micros, seconds};
+use crate::time::{micros, seconds};
 
 /// The first protocol violation in a run, when it precedes the failure that the test reported.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

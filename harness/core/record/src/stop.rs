@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::model::Micros;
+use crate::time::Micros;
 
 /// A server or client at a virtual time: `S1@2.996`.
 #[derive(Debug, Clone, PartialEq, Eq)]

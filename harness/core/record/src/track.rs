@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Micros, Run};
+use crate::time::Micros;
 
 /// A labelled row of spans and markers, such as "which group serves this shard" or "does this server hold a lease".
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,43 +66,4 @@ impl Track {
     pub fn mark(&mut self, at: Micros, text: impl Into<String>) {
         self.markers.push(Marker { at, text: text.into() });
     }
-}
-
-impl Run {
-    /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
-    pub fn track(&mut self, name: &str) -> &mut Track {
-        self.find_or_add_track(None, name)
-    }
-
-    /// Like [`Run::track`], for a track below the lane of a server.
-    pub fn server_track(&mut self, server: usize, name: &str) -> &mut Track {
-        self.find_or_add_track(Some(server), name)
-    }
-
-    fn find_or_add_track(&mut self, server: Option<usize>, name: &str) -> &mut Track {
-        let found = self.tracks.iter().position(|it| it.server == server && it.name == name);
-        let position = found.unwrap_or_else(|| {
-            self.tracks.push(Track { name: name.to_owned(), server, ..Track::default() });
-            self.tracks.len() - 1
-        });
-        &mut self.tracks[position]
-    }
-}
-
-#[test]
-fn a_span_lasts_until_another_label_begins_or_it_is_ended() {
-    let mut run = Run::default();
-    for (at, label) in [(1, "G1"), (2, "G1"), (3, "G2")] {
-        run.track("shard 0").begin(at, label);
-    }
-    run.track("shard 0").end(4);
-    run.track("shard 0").begin(6, "G2");
-    run.server_track(0, "shard 0").mark(5, "on another track");
-
-    let spans = run.tracks[0].spans.iter().map(|span| (span.from, span.to, span.label.as_str()));
-    assert_eq!(
-        spans.collect::<Vec<_>>(),
-        [(1, Some(3), "G1"), (3, Some(4), "G2"), (6, None, "G2")]
-    );
-    assert_eq!(run.tracks.len(), 2);
 }

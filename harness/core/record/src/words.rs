@@ -1,14 +1,9 @@
 //! Helpers that format times, names, lists and long text for reports.
 
-use crate::model::Micros;
+pub use crate::time::seconds;
 
 /// The log topic for events that name the client or track involved in a failure.
 pub const SUBJECT: &str = "subject";
-
-/// Formats a time as `3.210 s`. Like the log, it truncates instead of rounding.
-pub fn seconds(time: Micros) -> String {
-    format!("{}.{:03} s", time / 1_000_000, time / 1000 % 1000)
-}
 
 /// Returns `true` if this is the name of a client, such as `C3`.
 #[inline]

@@ -4,7 +4,8 @@
 //! generated from the book, so to change it, edit "Bugs by symptom" and run
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
 
-use crate::{Record, Verdict};
+use crate::report::Verdict;
+use crate::run_record::RunRecord;
 
 const TESTS: &str = include_str!("tests.tsv");
 const SYMPTOMS: &str = include_str!("symptoms.tsv");
@@ -16,7 +17,7 @@ const METHOD: &str = "general: find the first event that you did not expect, and
     from there to the code that caused it.\nbook/en/src/debugging/index.md#working-backwards";
 
 /// Returns the advice for a graded test that failed without a hint. Its last line links to a section of the book.
-pub(crate) fn of(record: &Record) -> Option<String> {
+pub(crate) fn of(record: &RunRecord) -> Option<String> {
     let report = record.report.as_ref().filter(|it| it.hint.is_empty() && record.points > 0)?;
     let advice = purpose(&record.part, &record.test, record.verdict)
         .or_else(|| usual_causes(&record.part, &report.title));

@@ -8,7 +8,7 @@ pub mod titles;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Event, EventKind, Micros, Run};
+use crate::time::Micros;
 
 /// A server's role in a term (Raft Figure 4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -99,60 +99,4 @@ pub struct Restart {
     pub method: String,
     /// The contents of that request.
     pub request: String,
-}
-
-impl Run {
-    /// Returns whether the whole state of this server was observed. If not, rules about it are not checked.
-    pub fn shows(&self, server: usize) -> bool {
-        !self.derived.contains(&server)
-    }
-
-    /// Returns whether its servers run Raft: their states were observed, or inferred from their messages.
-    pub fn is_raft(&self) -> bool {
-        let is_state = |event: &Event| matches!(event.what, EventKind::State(_));
-        !self.derived.is_empty() || self.events.iter().any(is_state)
-    }
-}
-
-impl EventKind {
-    /// Describes an event on this server, or returns `None` if it is not the kind of event that can lead to a failure.
-    pub fn describe(&self, server: usize) -> Option<String> {
-        Some(match self {
-            EventKind::Started => format!("S{server} starts from its disk"),
-            EventKind::Crashed => format!("S{server} crashes"),
-            EventKind::Applied { index, term, command } => {
-                format!("S{server} applies T{term}:i{index} {command}")
-            }
-            EventKind::Command { index, term, command } => {
-                format!("S{server} accepts {command} as T{term}:i{index}")
-            }
-            EventKind::State(change) => {
-                let role = change.role.map(|role| match role {
-                    Role::Leader => "leads".to_owned(),
-                    Role::Candidate => "asks for votes".to_owned(),
-                    Role::Follower => "follows".to_owned(),
-                });
-                let log = change.log.as_ref().map(|(kept, terms)| match terms.last() {
-                    Some(term) => {
-                        format!("holds T{term}:i{}", kept.saturating_add(terms.len() as u64))
-                    }
-                    None => format!("cuts its log after i{kept}"),
-                });
-                let vote = change.vote.filter(|vote| *vote >= 0);
-                let parts = [
-                    change.term.map(|term| format!("is in T{term}")),
-                    role,
-                    vote.map(|vote| format!("votes for S{vote}")),
-                    log,
-                    change.commit.map(|commit| format!("commits up to i{commit}")),
-                ];
-                let parts: Vec<String> = parts.into_iter().flatten().collect();
-                if parts.is_empty() {
-                    return None;
-                }
-                format!("S{server} {}", parts.join(", "))
-            }
-            _ => return None,
-        })
-    }
 }

@@ -11,11 +11,11 @@ pub const SLOW_AGREEMENT: &str = "agreement is slow";
 /// Commands take longer than necessary under continuous load.
 pub const SLOW_UNDER_LOAD: &str = "agreement is slow under load";
 /// The test reached its virtual time limit.
-pub const TOO_LONG: &str = crate::TOO_LONG;
+pub const TOO_LONG: &str = crate::report::TOO_LONG;
 /// A server skipped an index, or applied one twice.
 pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
 /// A client operation missed its deadline.
-pub const SLOW_OPERATION: &str = crate::SLOW_OPERATION;
+pub const SLOW_OPERATION: &str = crate::report::SLOW_OPERATION;
 /// No server was elected in time.
 pub const NO_LEADER: &str = "no leader";
 /// The server with the best log was not elected in time.
@@ -29,7 +29,7 @@ pub const NOT_APPLIED: &str = "an accepted command was not applied";
 /// Heartbeats do not repair a log.
 pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
 /// A client operation never returned.
-pub const ENDLESS_OPERATION: &str = crate::ENDLESS_OPERATION;
+pub const ENDLESS_OPERATION: &str = crate::report::ENDLESS_OPERATION;
 /// A client completed too few operations.
 pub const LITTLE_PROGRESS: &str = "a client makes little progress";
 /// A server restarted in an older term.
