@@ -15,8 +15,7 @@ use labsupervisor::process::{End, Limits, Worker};
 use labsupervisor::{abort, arguments, terminal};
 
 use crate::dispatch::PASSED_ON;
-use crate::functions::PASSED;
-use crate::{FAILED, io_error};
+use crate::exit::{FAILED, PASSED, io_error};
 
 /// How many bytes to keep from the end of a test's output.
 const PRINT_KEPT: u64 = 1 << 20;

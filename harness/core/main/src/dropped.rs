@@ -11,8 +11,8 @@ use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 use syn::{Attribute, Item};
 
-use crate::Result;
 use crate::dispatch::{attribute_names, is_test_attribute};
+use crate::exit::Result;
 use crate::functions;
 
 /// Returns an error if the command line selects a dropped test.

@@ -12,6 +12,7 @@ use labsupervisor::report;
 use labsupervisor::terminal::{fit, out};
 use serde_json::{Value, json};
 
+use crate::exit::io_error;
 use crate::functions::{self, TestFn};
 
 pub(crate) fn list(tests: &[&TestFn], arguments: &Arguments) {
@@ -156,7 +157,7 @@ pub(crate) fn end(
     let line =
         |outcome: &Outcome| format!("{} {}\n", word(&outcome.status).to_lowercase(), outcome.name);
     fs::write(&file, outcomes.iter().map(line).collect::<String>())
-        .map_err(|error| crate::io_error("write", file.as_ref(), &error))
+        .map_err(|error| io_error("write", file.as_ref(), &error))
 }
 
 /// Formats results as libtest does for `--format junit`. The grader has a separate writer because it follows nextest,

@@ -8,11 +8,8 @@ use labrun::variables::is_set;
 use labsupervisor::arguments::Arguments;
 use labsupervisor::worker;
 
-use crate::{FAILED, Result, scoring};
-
-/// The exit code of a `cargo test` worker whose test passed. It is nonzero so that a solution cannot pass by calling
-/// `exit(0)`.
-pub(crate) const PASSED: u8 = 50;
+use crate::course::read_labs;
+use crate::exit::{FAILED, PASSED, Result};
 
 inventory::collect!(TestFn);
 
@@ -87,7 +84,7 @@ pub(crate) fn selected(arguments: &Arguments) -> Vec<&'static TestFn> {
     let mut tests = all();
     tests.retain(|test| arguments.selects(test.name()));
     if is_set("LAB_TESTS") && !is_set("LAB_SUPERVISOR") {
-        let course = scoring::read_labs();
+        let course = read_labs();
         let mit = course.mit_tests();
         tests.retain(|test| mit.contains(test.name()));
     }

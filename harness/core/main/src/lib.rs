@@ -19,14 +19,16 @@
 //! - `session.rs` runs the tests in the order chosen by `history.rs`, and `attempt.rs` supervises each test's worker.
 //!   `statics.rs` decides whether a worker may run several seeds at once.
 //! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
-//! - `scoring.rs` computes the score from the course's rubric and the source scan.
+//! - `scoring.rs` computes the score from the source scan and the rubric, which `course.rs` reads.
 //! - Out of scope: process management (`labsupervisor`) and everything that happens inside a test (`labrun`).
 
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the simulation")]
 
 mod attempt;
+mod course;
 mod dispatch;
 mod dropped;
+mod exit;
 mod formats;
 mod functions;
 mod history;
@@ -35,10 +37,8 @@ mod session;
 mod statics;
 mod summary;
 
-use std::error::Error;
-use std::path::Path;
+use std::env;
 use std::process::ExitCode;
-use std::{env, io};
 
 use console::style;
 #[doc(hidden)]
@@ -49,18 +49,9 @@ use labsupervisor::arguments::{self, Arguments};
 use labsupervisor::pinned::Pinned;
 use labsupervisor::terminal;
 
+use self::exit::{Conclusion, FAILED, Result};
 #[doc(hidden)]
 pub use self::functions::TestFn;
-
-/// The exit code for failed tests. With any other code, cargo adds a message about an abnormal exit.
-const FAILED: u8 = 101;
-
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
-
-/// Adds the action and the file to an I/O error.
-fn io_error(action: &str, path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
-}
 
 /// Runs the tests selected on the command line. Returns exit code 101 on failure, as libtest does.
 pub fn main() -> ExitCode {
@@ -93,7 +84,7 @@ fn run() -> Result<ExitCode> {
     let has_passed = dispatch::run(&arguments, !tests.is_empty(), || {
         if arguments.has("list") {
             formats::list(&tests, &arguments);
-            return Ok(session::Conclusion::Passed);
+            return Ok(Conclusion::Passed);
         }
         session::run(&tests, &arguments, &settings, binary.as_ref())
     })?;

@@ -5,20 +5,21 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
+use labrecord::About;
 use labrecord::shell::MAKE;
-use labrecord::{About, words};
 use labrun::variables::{VARIABLES, is_set};
 use labscan::course::Course;
-use labscan::manifest::{self, Lab};
+use labscan::manifest::Lab;
 use labscan::rubric::Rubric;
 use labscan::scorecard::{self, Mark};
 use labscan::{Warning, test_names};
 use labsupervisor::describe;
 use labsupervisor::outcome::{Outcome, Status};
-use labsupervisor::terminal::{err, fit};
+use labsupervisor::terminal::fit;
 
+use crate::course::read_course;
+use crate::exit::{Result, io_error};
 use crate::functions::{self, TestFn};
-use crate::{Result, io_error};
 
 /// If any of these variables is set, a run's duration does not predict how long grading will take.
 const SLOW_MODES: [&str; 7] =
@@ -111,28 +112,6 @@ impl Scoring {
         let caveats = fit(&self.warning.caveats.iter().cloned().collect::<String>());
         counts + &caveats + &scorecard::notes(&marks, &self.course.rubric) + &scores.points()
     }
-}
-
-/// Reads the labs of the workspace, with the default rubric.
-pub(crate) fn read_labs() -> Course {
-    let root = labrun::workspace();
-    Course { labs: manifest::read_all(&root).unwrap_or_default(), root, rubric: Rubric::default() }
-}
-
-fn read_course() -> Course {
-    let mut course = read_labs();
-    let Some(file) = Rubric::locate(&course.root) else { return course };
-    let read = || -> Result<Rubric> { Ok(Rubric::parse(&labrecord::read_text_within(&file, 1)?)?) };
-    // An invalid rubric is only a warning, because the verdicts are still useful without it.
-    match read() {
-        Ok(rubric) => course.rubric = rubric,
-        Err(error) => err(&format!(
-            "warning: using the default points, because {} is invalid: {}\n",
-            file.display(),
-            words::clip(&error.to_string(), 400)
-        )),
-    }
-    course
 }
 
 /// Returns the warnings for a lab that runs under libtest, whose own `Points:` lines ignore the scan and the rubric.

@@ -17,9 +17,11 @@ use labsupervisor::pinned::Pinned;
 use labsupervisor::{process, terminal, worker};
 
 use crate::attempt::Supervisor;
+use crate::course::read_labs;
+use crate::exit::{Conclusion, Result};
 use crate::functions::TestFn;
-use crate::scoring::{self, Scoring};
-use crate::{Result, dispatch, formats, history, statics, summary};
+use crate::scoring::Scoring;
+use crate::{dispatch, formats, history, statics, summary};
 
 /// How often the progress line is updated.
 const TICK: Duration = Duration::from_millis(250);
@@ -29,14 +31,6 @@ const SILENCE: Duration = Duration::from_secs(30);
 
 /// Stop starting tests if none has passed and the hanging ones have taken this long in total.
 const HOPELESS: Duration = Duration::from_secs(30);
-
-#[derive(PartialEq, Eq)]
-pub(crate) enum Conclusion {
-    Passed,
-    /// A test failed, or was selected but never run.
-    Failed,
-    AllIgnored,
-}
 
 /// Returns `true` if the tests run without workers. A debugger sees only this process, and needs Ctrl-C for itself.
 pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
@@ -62,7 +56,7 @@ pub(crate) fn run(
         // Under an emulator, this process may be unable to start another.
         Err(error) if is_in_process => {
             terminal::err(&terminal::fit(&format!("warning: using the default points: {error}\n")));
-            Scoring::plain(scoring::read_labs())
+            Scoring::plain(read_labs())
         }
         prepared => prepared?,
     });

@@ -11,7 +11,7 @@ use labscan::manifest::Lab;
 use labsupervisor::arguments::{self, Arguments};
 use serde::Deserialize;
 
-use crate::io_error;
+use crate::exit::io_error;
 
 /// The environment variable that marks a binary started with forwarded filters, so that it does not forward them again.
 pub(crate) const PASSED_ON: &str = "FILTERS_PASSED_ON";

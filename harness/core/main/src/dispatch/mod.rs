@@ -17,9 +17,9 @@ use self::cargo::Program;
 pub(crate) use self::cargo::{PASSED_ON, stop_with_the_first_program};
 pub(crate) use self::sources::{attribute_names, is_test_attribute};
 use self::workspace::{Workspace, is_like_a_part, names};
+use crate::exit::{Conclusion, Result};
 use crate::functions::{self, TestFn};
-use crate::session::Conclusion;
-use crate::{Result, scoring};
+use crate::scoring;
 
 const NO_TESTS: &str =
     "this lab's test binary has no tests: add `#[macro_use] extern crate labmain;` to its main.rs";

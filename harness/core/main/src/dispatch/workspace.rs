@@ -9,7 +9,8 @@ use labsupervisor::terminal::{err, fit};
 
 use super::cargo::{self, Program};
 use super::sources;
-use crate::{Result, functions};
+use crate::exit::Result;
+use crate::functions;
 
 pub(super) struct Workspace {
     pub(super) root: PathBuf,
