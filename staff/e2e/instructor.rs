@@ -41,7 +41,7 @@ fn set_up() -> Folder {
     staff.ok(r#"sed -i -E 's/opt-level = ("s"|[0-9])/opt-level = 0/' Cargo.toml"#);
     // With this process's settings, cargo reuses what it has built for the workspace's tests.
     let incremental =
-        std::env::var("CARGO_INCREMENTAL").map(|it| format!("CARGO_INCREMENTAL={it}"));
+        std::env::var("CARGO_INCREMENTAL").map(|value| format!("CARGO_INCREMENTAL={value}"));
     let build = incremental.unwrap_or_default()
         + " cargo build --workspace --bin grade --target-dir target";
     Folder::workspace().ok(&format!("{build} && cp target/debug/grade '{}'", home.0.display()));

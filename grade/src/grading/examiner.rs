@@ -69,7 +69,8 @@ impl Examiner<'_> {
         let user = User::reserve()?;
         let sandbox = allowed.sandbox(terms.seeds, user.uid);
         let sandbox = if is_real { real::sandbox(sandbox, allowed) } else { sandbox };
-        let mut hit_a_limit = records.iter().any(|it| may_have_hit_a_limit(&it.clone().into()));
+        let mut hit_a_limit =
+            records.iter().any(|record| may_have_hit_a_limit(&record.clone().into()));
         let mut possible = seeds.len() as u64;
         let Notes { forged, printed, mut disturbed, timed_out } = trial.run_while(
             || binary.command(&sandbox),

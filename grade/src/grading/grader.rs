@@ -109,7 +109,7 @@ impl Grader<'_> {
         let recipes = self.builder.labs.recipes();
         let recipe = recipes
             .iter()
-            .find(|it| self.builder.is_of(&first.about, it))
+            .find(|recipe| self.builder.is_of(&first.about, recipe))
             .context("the first graded test does not belong to any lab")?;
         let binary = match self.builder.build(recipe, &Files::new(), self.examiner.stop) {
             Err(_) if self.is_stopped() => return Ok(()),

@@ -143,7 +143,9 @@ fn scripts_get_libtests_formats() {
     assert!(listed["event"] == "discovered" && listed["source_path"] == "counter/lab/main.rs");
     let xml = lab.staff.fails(&test("plain --format junit")).0;
     let junit = roxmltree::Document::parse(&xml).expect(&xml);
-    assert!(junit.descendants().filter_map(|it| it.text()).any(|it| it.contains("red ]]> <&")));
+    assert!(
+        junit.descendants().filter_map(|node| node.text()).any(|text| text.contains("red ]]> <&"))
+    );
 }
 
 #[test]

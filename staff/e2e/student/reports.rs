@@ -160,7 +160,10 @@ fn check_files(labs: &Folder, text: &str) {
         }
         let contents = labs.read(file);
         if word.contains('#') {
-            assert!(contents.lines().filter_map(anchor).any(|it| it == within), "no {word}");
+            assert!(
+                contents.lines().filter_map(anchor).any(|anchor| anchor == within),
+                "no {word}"
+            );
         } else if let Ok(line) = within.trim_end_matches(':').parse() {
             assert!(contents.lines().count() >= line, "no {word}");
         }
@@ -179,7 +182,9 @@ fn check_commands(labs: &Folder, bug: &str, report: &str) {
     let label = if report.count("LAB_REPLAY=") > 0 { "replay" } else { "rerun" };
     let again = labs.fails(&format!("BUG={bug} LAB_SHRINK=no LAB_WHEN=no {}", report.field(label)));
     again.has(&report.field("observed"));
-    for quoted in testkit::words(&report.0).split('`').filter(|it| it.starts_with("cargo test ")) {
+    for quoted in
+        testkit::words(&report.0).split('`').filter(|text| text.starts_with("cargo test "))
+    {
         labs.ok(&format!("{quoted} -- --list")).has(": test");
     }
 }
@@ -191,7 +196,9 @@ fn all_advice_cites_pages_of_the_folder() {
     let advice = labs.read("harness/core/record/src/advice/tests.tsv");
     let sections = advice.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
     // The folder has only Lab 3.
-    sections.filter(|it| !it.contains("kvraft/")).for_each(|section| check_files(&labs, section));
+    sections
+        .filter(|section| !section.contains("kvraft/"))
+        .for_each(|section| check_files(&labs, section));
 }
 
 #[test]

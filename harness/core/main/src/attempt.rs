@@ -71,7 +71,7 @@ impl Supervisor<'_> {
         {
             // Parallel seeds need more memory, for which the system may kill the process or refuse an allocation.
             let is_out_of_memory =
-                record.report.as_ref().is_some_and(|it| it.title == TOO_MUCH_MEMORY);
+                record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
             if !first.lacks_verdict && !is_out_of_memory {
                 let compare = format!("LAB_CHECK=determinism cargo test {test} -- --exact");
                 record.does_not_repeat = Some(DoesNotRepeat::new(DIED_ONCE.to_owned(), compare));

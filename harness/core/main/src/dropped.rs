@@ -22,14 +22,16 @@ pub(crate) fn check(arguments: &Arguments) -> Result<()> {
     let mut folders = registered.iter().flat_map(|test| Path::new(test.file).ancestors().skip(1));
     let folder = folders.find(|folder| root.join(folder).join("main.rs").exists());
     // Parsing takes longer than a short test, and few labs use such a macro.
-    let Some(folder) = folder.map(|it| root.join(it)).filter(|it| mentions_test_macro(it)) else {
+    let Some(folder) =
+        folder.map(|folder| root.join(folder)).filter(|folder| mentions_test_macro(folder))
+    else {
         return Ok(());
     };
 
     for name in generated_tests(&items_in(&folder.join("main.rs")), &folder, "") {
         let cases = format!("{name}::");
         let is_kept =
-            registered.iter().any(|it| it.name() == name || it.name().starts_with(&cases));
+            registered.iter().any(|test| test.name() == name || test.name().starts_with(&cases));
         let names_a_case = arguments.filters.iter().any(|filter| filter.starts_with(&cases));
         if is_kept || !arguments.selects(&name) && !names_a_case {
             continue;
@@ -62,7 +64,11 @@ fn mentions_test_macro(path: &Path) -> bool {
         let text = fs::read_to_string(path).unwrap_or_default();
         return attribute_names(&text).any(is_test_macro);
     }
-    fs::read_dir(path).into_iter().flatten().flatten().any(|it| mentions_test_macro(&it.path()))
+    fs::read_dir(path)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .any(|entry| mentions_test_macro(&entry.path()))
 }
 
 fn items_in(file: &Path) -> Vec<Item> {
@@ -82,7 +88,7 @@ fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
                         .path()
                         .segments
                         .iter()
-                        .map(|it| it.ident.to_string())
+                        .map(|segment| segment.ident.to_string())
                         .collect::<Vec<_>>()
                         .join("::")
                 });

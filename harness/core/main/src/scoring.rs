@@ -95,7 +95,8 @@ impl Scoring {
 
     /// Returns the closing lines of the output. If only one test ran, they omit the counts of passed tests.
     pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
-        let mut marks: Vec<Mark> = outcomes.iter().filter_map(|it| self.mark(it)).collect();
+        let mut marks: Vec<Mark> =
+            outcomes.iter().filter_map(|outcome| self.mark(outcome)).collect();
         if SLOW_MODES.into_iter().any(is_set) || !self.course.has_grader() {
             for mark in &mut marks {
                 mark.seconds = 0.0;

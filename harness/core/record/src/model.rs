@@ -100,7 +100,8 @@ impl Run {
     }
 
     fn find_or_add_track(&mut self, server: Option<usize>, name: &str) -> &mut Track {
-        let found = self.tracks.iter().position(|it| it.server == server && it.name == name);
+        let found =
+            self.tracks.iter().position(|track| track.server == server && track.name == name);
         let position = found.unwrap_or_else(|| {
             self.tracks.push(Track { name: name.to_owned(), server, ..Track::default() });
             self.tracks.len() - 1

@@ -59,7 +59,8 @@ impl<'a> Watch<'a> {
             return true;
         }
         // Running out of memory does not depend on the step timeout, so a retry would not help.
-        let is_out_of_memory = record.report.as_ref().is_some_and(|it| it.title == TOO_MUCH_MEMORY);
+        let is_out_of_memory =
+            record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
         if !self.is_short || record.verdict != Verdict::Stuck || is_out_of_memory {
             return true;
         }

@@ -59,14 +59,14 @@ impl Encoding {
     fn value(self, value: Value) -> Value {
         let fields = match value {
             Value::Object(fields) => fields,
-            Value::Array(items) => return items.into_iter().map(|it| self.value(it)).collect(),
+            Value::Array(items) => return items.into_iter().map(|item| self.value(item)).collect(),
             _ => return value,
         };
         let mut new = Map::new();
         for (name, value) in fields {
             let value = self.value(value);
             let is_index =
-                ["index", "idx", "slot", "commit", "stable"].iter().any(|it| name.contains(it));
+                ["index", "idx", "slot", "commit", "stable"].iter().any(|word| name.contains(word));
             match (self, value.as_i64()) {
                 (Encoding::Meaningless, _) => new.insert(meaningless(&name), value),
                 (Encoding::Synonyms, _) if name == "last_included" => {

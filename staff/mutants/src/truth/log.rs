@@ -86,7 +86,7 @@ impl Log {
         let (at, text) = line.trim().split_once(" s  ")?;
         let at = micros(at)? / 1000;
         let words: Vec<&str> =
-            text.split(' ').map(|it| it.trim_end_matches([':', ',', ';'])).collect();
+            text.split(' ').map(|word| word.trim_end_matches([':', ',', ';'])).collect();
         Some(match words[..] {
             ["test", verb, ..] => {
                 let ends = time_after(text, "until ").is_none_or(|end| self.has(end, "fault", ""));
@@ -169,7 +169,8 @@ impl Log {
 
     /// Checks that a message of an earlier call arrived, and that it was the only one if it is said to have had an effect.
     fn confirms_arrival(&self, at: u64, node: &str, text: &str) -> bool {
-        let arrivals = |from, to| self.find(from, to, "rpc", "").filter(|it| it.is_arrival(node));
+        let arrivals =
+            |from, to| self.find(from, to, "rpc", "").filter(|line| line.is_arrival(node));
         arrivals(at, at).any(|line| {
             let call = self.of_the_call(line);
             let is_rival = |other: &Line| {
@@ -187,8 +188,10 @@ impl Log {
 /// Returns `true` if the lines of a call agree with what a text says about its messages.
 fn fares(call: &[&Line], text: &str) -> bool {
     let any = |part: &str| call.iter().any(|line| line.text.contains(part));
-    let replies: Vec<_> =
-        call.iter().filter(|it| it.text.contains(" reply #") && it.text.contains(": ")).collect();
+    let replies: Vec<_> = call
+        .iter()
+        .filter(|line| line.text.contains(" reply #") && line.text.contains(": "))
+        .collect();
     let is_then = |at| call.iter().any(|line| line.millis() == at);
     let claims = [
         (" (lost)", any("is lost")),
@@ -201,7 +204,9 @@ fn fares(call: &[&Line], text: &str) -> bool {
         ("success:false", !any(" accepted")),
     ];
     claims.iter().all(|(words, holds)| *holds || !text.contains(words))
-        && ["(arrives at ", "; reply at "].iter().all(|it| time_after(text, it).is_none_or(is_then))
+        && ["(arrives at ", "; reply at "]
+            .iter()
+            .all(|label| time_after(text, label).is_none_or(is_then))
 }
 
 #[cfg(test)]

@@ -43,13 +43,13 @@ pub(crate) fn run(
     sources: &Sources,
     only_quotes: bool,
 ) -> Result<bool> {
-    let buggy: Vec<&Mutant> = mutants.iter().copied().filter(|it| it.is_buggy()).collect();
+    let buggy: Vec<&Mutant> = mutants.iter().copied().filter(|mutant| mutant.is_buggy()).collect();
     let quotes_are_true =
         options.recorded || buggy.is_empty() || quotes::run(options, &buggy, sources)?;
 
     // Other labs infer nothing, or share the rules of these two.
     let mut rafts = mutants.to_vec();
-    rafts.retain(|it| matches!(&*it.lab.name, "3" | "4") && it.number != WRONG_VIEW);
+    rafts.retain(|mutant| matches!(&*mutant.lab.name, "3" | "4") && mutant.number != WRONG_VIEW);
     let inferences_are_true =
         only_quotes || rafts.is_empty() || inferences(options, &rafts, sources)?;
     Ok(quotes_are_true && inferences_are_true)
@@ -132,10 +132,11 @@ fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
         real.server == found.server && (real.rule == found.rule || is_old_reply)
     };
     // Views show which votes were given. The specification also knows which of them had arrived.
-    let unelected = labspec::check(with_view).refusal.filter(|it| it.conjunct == Conjunct::Elected);
+    let unelected =
+        labspec::check(with_view).refusal.filter(|refusal| refusal.conjunct == Conjunct::Elected);
     let is_refused = |found: &Finding| {
         found.rule == Rule::Majority
-            && unelected.as_ref().is_some_and(|it| it.server == found.server)
+            && unelected.as_ref().is_some_and(|refusal| refusal.server == found.server)
     };
     let first = findings(without_view)
         .into_iter()
@@ -147,7 +148,7 @@ fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
             format!(
                 "not confirmed: {}; with a view: {:?}",
                 found.text,
-                real.first().map(|it| &it.text)
+                real.first().map(|finding| &finding.text)
             )
         })
         .collect()

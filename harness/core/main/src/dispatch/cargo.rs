@@ -96,7 +96,7 @@ pub(super) fn members(root: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(metadata
         .packages
         .iter()
-        .filter_map(|it| it.manifest_path.parent())
+        .filter_map(|package| package.manifest_path.parent())
         .map(Path::to_owned)
         .collect())
 }

@@ -145,7 +145,8 @@ impl Workspace {
             return None;
         }
         let members = cargo::members(&self.root).ok()?;
-        let folders = members.iter().filter_map(|it| it.strip_prefix(&self.root).ok()?.to_str());
+        let folders =
+            members.iter().filter_map(|member| member.strip_prefix(&self.root).ok()?.to_str());
         folders
             .flat_map(|folder| sources::of_package(&self.root, folder))
             .find(|listing| listing.tests.iter().any(|test| arguments.matches(filter, test)))

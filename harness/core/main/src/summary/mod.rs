@@ -52,7 +52,7 @@ pub(crate) fn print(
     let failures = in_order(outcomes, scoring);
     let Some(&(outcome, failed)) = failures.first() else {
         let has_passed =
-            left_out.is_empty() && outcomes.iter().all(|it| it.status != Status::Failed);
+            left_out.is_empty() && outcomes.iter().all(|outcome| outcome.status != Status::Failed);
         let advice = if has_passed { sweep_advice(&parts) } else { String::new() };
         err(&(warnings + &advice + &points));
         return;

@@ -18,7 +18,8 @@ const METHOD: &str = "general: find the first event that you did not expect, and
 
 /// Returns the advice for a graded test that failed without a hint. Its last line links to a section of the book.
 pub(crate) fn of(record: &RunRecord) -> Option<String> {
-    let report = record.report.as_ref().filter(|it| it.hint.is_empty() && record.points > 0)?;
+    let report =
+        record.report.as_ref().filter(|report| report.hint.is_empty() && record.points > 0)?;
     let advice = purpose(&record.part, &record.test, record.verdict)
         .or_else(|| usual_causes(&record.part, &report.title));
     Some(advice.unwrap_or_else(|| METHOD.to_owned()))

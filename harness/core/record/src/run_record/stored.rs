@@ -86,7 +86,8 @@ impl TryFrom<Stored> for RunRecord {
 impl From<RunRecord> for Record {
     fn from(new: RunRecord) -> Record {
         let hidden = [
-            new.does_not_repeat.map(|it| format!("{DOES_NOT_REPEAT}{}\n{}", it.advice, it.compare)),
+            new.does_not_repeat
+                .map(|warning| format!("{DOES_NOT_REPEAT}{}\n{}", warning.advice, warning.compare)),
             new.happened.map(|events| format!("{HAPPENED}{events}")),
             new.stop.map(|stop| format!("{STOP}{stop}")),
             new.at_home.map(|lines| format!("{AT_HOME}{lines}")),
@@ -119,7 +120,8 @@ impl From<Record> for RunRecord {
 /// Removes the first warning that has this prefix and a valid remainder, and returns the parsed value.
 fn take<T>(warnings: &mut Vec<String>, prefix: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
     let mut numbered = warnings.iter().enumerate();
-    let (n, field) = numbered.find_map(|(n, it)| Some((n, parse(it.strip_prefix(prefix)?)?)))?;
+    let (n, field) =
+        numbered.find_map(|(n, text)| Some((n, parse(text.strip_prefix(prefix)?)?)))?;
     warnings.remove(n);
     Some(field)
 }

@@ -56,8 +56,9 @@ pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
             Event::Began(_) => child.allow(Duration::MAX),
             Event::Progress(line) => terminal::progress(&line),
             Event::Failed(again) => {
-                let is_same =
-                    |it: &RunRecord| it.trace == failed.trace && it.signature == failed.signature;
+                let is_same = |record: &RunRecord| {
+                    record.trace == failed.trace && record.signature == failed.signature
+                };
                 latest = Some(again.record).filter(is_same);
             }
             Event::Ended => {

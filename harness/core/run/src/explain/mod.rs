@@ -99,7 +99,7 @@ impl TestCase {
         }
         let stack = self.call_stack(seed, options, run);
         // Discard the shrunk run if its call stack differs: the same helper may be panicking because of another bug.
-        smaller.take_if(|it| self.call_stack(seed, &it.options, &it.run) != stack);
+        smaller.take_if(|shrunk| self.call_stack(seed, &shrunk.options, &shrunk.run) != stack);
         if let Some(smaller) = &smaller {
             self.switch_to(seed, smaller, record);
         }
@@ -107,7 +107,8 @@ impl TestCase {
             report.hint.extend(stack);
         }
 
-        let (options, run) = smaller.as_ref().map_or((options, run), |it| (&it.options, &it.run));
+        let (options, run) =
+            smaller.as_ref().map_or((options, run), |shrunk| (&shrunk.options, &shrunk.run));
         let mut page = None;
         if is_explicable {
             page = guarded(record, |record| self.analyse(seed, options, run, record));
@@ -156,8 +157,9 @@ impl TestCase {
         // Include `log` messages in the timeline, unless evaluating their arguments changes the run.
         let forwarding = worker::is_exclusive().then(Forwarding::begin).flatten();
         let with_log = forwarding.map(|_forwarding| record_run());
-        let mut recording =
-            with_log.filter(|it| it.trace == format!("{trace:016x}")).unwrap_or_else(record_run);
+        let mut recording = with_log
+            .filter(|logged| logged.trace == format!("{trace:016x}"))
+            .unwrap_or_else(record_run);
 
         let is_same = recording.trace == format!("{trace:016x}");
         if is_same {

@@ -76,7 +76,7 @@ impl Exits {
                 );
                 let what = EventKind::Log { topic: EXITED.to_owned(), text };
                 let event = Event { at: *ended, server: Some(server), task: None, what };
-                run.events.insert(run.events.partition_point(|it| it.at <= *ended), event);
+                run.events.insert(run.events.partition_point(|other| other.at <= *ended), event);
             }
         }
     }
