@@ -65,20 +65,20 @@
 pub mod class;
 #[doc(hidden)]
 pub mod commands;
+mod compat;
 #[doc(hidden)]
 pub mod files;
 mod grading;
 pub mod outputs;
 pub mod policy;
-mod released;
 #[doc(hidden)]
 pub mod sandbox;
 pub mod submission;
 
+#[doc(hidden)]
+pub use compat::*;
 pub use labstudent::print;
 use labstudent::testing;
 #[cfg(test)]
 use labworkspace::fixtures;
 pub use labworkspace::labs;
-#[doc(hidden)]
-pub use released::*;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use grade::workspace;
 use regex::Regex;
 
-/// The order is that of the table in `lib.rs`. A path of `released.rs` names no layer, so it is refused as well.
+/// The order is that of the table in `lib.rs`. A re-export in `compat.rs` names no layer, so it is refused as well.
 #[test]
 fn a_layer_uses_only_those_below_it() {
     let rows =
