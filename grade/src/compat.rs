@@ -1,4 +1,6 @@
-//! Re-exports that keep released paths working for other crates. This crate itself does not use them.
+//! Code that exists only for earlier releases: their paths, and the wording of their output files.
+
+pub(crate) mod wording;
 
 pub use crate::class::grade;
 pub use crate::commands::{diff, doctor, handout, luck, merge, run, similar, sweep};
@@ -19,4 +21,36 @@ pub mod submit {
 pub mod suite {
     pub use crate::labs::test_names::{crate_and_part, is_graded, is_hidden, select, sort};
     pub use crate::testing::suite::TestBinary;
+}
+
+/// Functions from before a course could choose its labs.
+pub(crate) mod labs_3_and_4 {
+    use std::path::Path;
+
+    use anyhow::Result;
+    use labrecord::About;
+
+    use crate::commands::run::selected_for;
+    use crate::labs::Labs;
+    use crate::policy::{Policy, Terms};
+    use crate::submission::Submission;
+
+    /// Like [`selected_for`], for Labs 3 and 4.
+    pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
+        selected_for(policy, suite, filters, &Labs::default())
+    }
+
+    impl Policy {
+        /// Like [`terms_for`](Self::terms_for), for Labs 3 and 4.
+        pub fn terms(&self, suite: &[About]) -> Result<Vec<Terms>> {
+            self.terms_for(suite, &Labs::default())
+        }
+    }
+
+    impl Submission {
+        /// Like [`read_for`](Self::read_for), for Labs 3 and 4.
+        pub fn read(path: &Path) -> Result<Submission> {
+            Submission::read_for(path, &Labs::default())
+        }
+    }
 }

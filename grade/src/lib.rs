@@ -23,6 +23,7 @@
 //! | `commands` | one module per subcommand; `grade --help` lists them |
 //! | `grading` | builds and tests a class's submissions in parallel |
 //! | `outputs` | writes the results of a grading run in each output format |
+//! | `compat` | the paths and output files of earlier releases |
 //! | `class` | tracks who submitted what and when, and each submission's grade |
 //! | `testing` | builds test binaries, runs their tests, and aggregates the results |
 //! | `policy` | parses `grade.toml`: points, seeds, limits and deadlines |

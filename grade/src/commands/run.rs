@@ -19,6 +19,7 @@ use crate::class::gradebook::{Marks, Row};
 use crate::class::metadata::Metadata;
 use crate::class::reserved::GRADEBOOK;
 use crate::class::{Class, Entry, Layout, Tables, spreadsheet};
+pub use crate::compat::labs_3_and_4::selected;
 use crate::files::workspace::{self, resolved};
 use crate::files::{Files, hash, read_json, scratch};
 use crate::grading::builder::{Builder, LOCK};
@@ -235,11 +236,6 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let good = gradebook.rows.iter().filter_map(|row| row.marks.as_ref()).all(Marks::is_final);
     let has_findings = gradebook.rows.iter().any(Row::has_findings);
     Ok(if good && is_settled && !has_findings { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-/// Like [`selected_for`], for Labs 3 and 4.
-pub fn selected(policy: &Policy, suite: &[About], filters: &[String]) -> Result<Vec<Terms>> {
-    selected_for(policy, suite, filters, &Labs::default())
 }
 
 /// Returns the grading terms for the tests that `filters` select.

@@ -14,6 +14,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
 use crate::class::{Class, Entry, Layout, Platform, Tables};
+use crate::compat::wording::is_unstamped_similarity_page;
 use crate::files::workspace::{self};
 use crate::files::{Files, ledger};
 use crate::labs::{Labs, crates_of};
@@ -132,7 +133,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 /// Writes the page. It overwrites a page from an earlier release, but no other unrecognized file.
 fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
-        fs::read_to_string(file).ok().filter(|it| page::is_of_earlier_release(it))
+        fs::read_to_string(file).ok().filter(|it| is_unstamped_similarity_page(it))
     {
         let (ledger, name) = ledger::beside(file)?;
         ledger.adopt(name, &[earlier])?;

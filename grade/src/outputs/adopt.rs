@@ -7,7 +7,6 @@ use anyhow::Result;
 
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::released::{as_released, with_released_layout};
 use super::results::{GRADE, class_files};
 use super::{FEEDBACK, Formats, csv, gradescope, stem};
 use crate::class::circumstances::Circumstances;
@@ -15,6 +14,7 @@ use crate::class::grade::Grade;
 use crate::class::gradebook::{FINDINGS, Gradebook};
 use crate::class::reserved::{GRADEBOOK, SUMMARY};
 use crate::class::spreadsheet;
+use crate::compat::wording::{as_released, with_released_layout};
 use crate::files::ledger::Ledger;
 use crate::files::read_json;
 

@@ -14,7 +14,6 @@ pub(crate) mod overview;
 mod page;
 mod points;
 pub mod prairielearn;
-mod released;
 pub mod report;
 pub(crate) mod results;
 mod summary;

@@ -269,11 +269,6 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Like [`terms_for`](Self::terms_for), for Labs 3 and 4.
-    pub fn terms(&self, suite: &[About]) -> Result<Vec<Terms>> {
-        self.terms_for(suite, &Labs::default())
-    }
-
     /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
     pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
         let others: Vec<&Lab> = labs.all().iter().filter(|lab| !labs.is_chosen(lab)).collect();

@@ -99,11 +99,6 @@ impl Submission {
         search::anywhere(path, &Wanted { originals: Some(originals), ..Wanted::of(labs) })
     }
 
-    /// Like [`read_for`](Self::read_for), for Labs 3 and 4.
-    pub fn read(path: &Path) -> Result<Submission> {
-        Submission::read_for(path, &Labs::default())
-    }
-
     /// Reads the workspace at `root`, and looks at nothing but the `src` folders of its labs.
     pub fn of_workspace(root: &Path) -> Result<Submission> {
         let labs = Labs::of_course(root)?;

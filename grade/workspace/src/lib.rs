@@ -17,6 +17,7 @@
 )]
 
 pub mod cargo;
+mod compat;
 pub mod files;
 pub mod labs;
 pub mod links;

@@ -5,13 +5,9 @@ mod tests;
 
 pub use labscan::scanner::{Finding, HashOrder, Kind, Objection, Report, scanned, tokens};
 
+pub use crate::compat::scan;
 use crate::files::Files;
 use crate::labs::Labs;
-
-/// Like [`scan_for`], for Labs 3 and 4.
-pub fn scan(files: &Files) -> Vec<Finding> {
-    scan_for(files, &Labs::default())
-}
 
 /// Scans a submission. Test-only code is skipped, because it is not compiled.
 pub fn scan_for(files: &Files, labs: &Labs) -> Vec<Finding> {

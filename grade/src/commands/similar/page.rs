@@ -19,13 +19,6 @@ pub(super) fn head() -> String {
         + "<p>Marked lines are in both submissions, and not in the skeleton. Click one to find it on the other side.</p>\n"
 }
 
-/// Returns `true` if a page starts and ends like those written by releases that recorded no checksums.
-pub(super) fn is_of_earlier_release(page: &str) -> bool {
-    let start = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Similar submissions</title>";
-    let ends = ["</pre>\n</div></details>\n", "on the other side.</p>\n"];
-    page.starts_with(start) && ends.iter().any(|end| page.ends_with(end))
-}
-
 /// Appends the section with this number.
 pub(super) fn section(
     html: &mut String,

@@ -10,16 +10,14 @@ pub use labscan::is_source_of;
 use walkdir::{DirEntry, WalkDir};
 
 pub use super::Files;
+#[expect(deprecated, reason = "a released path")]
+pub use crate::compat::LAB_CRATES;
 
 /// The name of a lab's manifest.
 pub const MANIFEST: &str = "lab.toml";
 
 /// The path, within a handout, of the archive that holds its original files.
 pub const PRISTINE: &str = "grade/pristine.tar.gz";
-
-/// The crates whose `src` folders students write in Labs 3 and 4.
-#[deprecated(note = "use `labs::Labs::crates`")]
-pub const LAB_CRATES: [&str; 2] = ["raft", "kvraft"];
 
 /// Top-level folders that do not contain source files.
 const SKIPPED: [&str; 2] = ["target", ".git"];

@@ -127,7 +127,7 @@ const REWORDED: &[(&str, &str)] = &[
 ];
 
 /// Returns a grade whose failures render as in release 36622d98: without advice, and with labels on empty fields.
-pub(super) fn with_released_layout(grade: &Grade) -> Grade {
+pub(crate) fn with_released_layout(grade: &Grade) -> Grade {
     let mut grade = grade.clone();
     let detailed = grade.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
     for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
@@ -141,7 +141,7 @@ pub(super) fn with_released_layout(grade: &Grade) -> Grade {
 }
 
 /// Converts the contents of an output file to the wording of release 36622d98 and earlier.
-pub(super) fn as_released(text: &str) -> String {
+pub(crate) fn as_released(text: &str) -> String {
     REWORDED
         .iter()
         .fold(text.to_owned(), |text, (released, current)| text.replace(current, released))
@@ -149,7 +149,14 @@ pub(super) fn as_released(text: &str) -> String {
 
 /// Converts an output file's contents to those of release 1782c429, whose advice cited pages by their paths in the
 /// staff workspace.
-pub(super) fn with_workspace_paths(text: &str) -> String {
+pub(crate) fn with_workspace_paths(text: &str) -> String {
     text.replace("book/en/src/raft/", "raft/book/en/")
         .replace("book/en/src/kvraft/", "kvraft/book/en/")
+}
+
+/// Returns `true` if a page starts and ends like those written by releases that recorded no checksums.
+pub(crate) fn is_unstamped_similarity_page(page: &str) -> bool {
+    let start = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Similar submissions</title>";
+    let ends = ["</pre>\n</div></details>\n", "on the other side.</p>\n"];
+    page.starts_with(start) && ends.iter().any(|end| page.ends_with(end))
 }
