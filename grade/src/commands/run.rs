@@ -1,7 +1,7 @@
 //! `grade run`: loads the class and the policy, starts or resumes a grading run, and passes the work to `grading`.
 
-pub(crate) mod record;
 mod scope;
+pub(crate) mod settings;
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,8 @@ use std::{env, fs};
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 
-use self::record::Record;
 use self::scope::Scope;
+use self::settings::Settings;
 use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Marks, Row};
 use crate::class::metadata::Metadata;
@@ -190,10 +190,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         Originals::new(&pristine, move || super::handout::files(&root).unwrap_or_default());
     // The policy is compared separately, because parts of it may change when a grading run resumes.
     pristine.remove("grade.toml");
-    let mut record = options.record(&out, &scope, &policy, &pristine)?;
-    (record.sheet, record.identities) = (sheet, class.identities.clone());
-    record.write(&out)?;
-    let grading = record.grading;
+    let mut settings = options.settings(&out, &scope, &policy, &pristine)?;
+    (settings.sheet, settings.identities) = (sheet, class.identities.clone());
+    settings.write(&out)?;
+    let grading = settings.grading;
     let building =
         (!options.quiet).then(|| phase(&format!("building the tests {}", cargo::FIRST_TIME), None));
     let builder = Builder::open(&build, pristine, &grading.policy, scope.labs(&grading.choice)?)?;
@@ -360,10 +360,16 @@ impl Options {
     }
 
     /// Returns the settings shared by all submissions. If `out` contains an earlier grading run, it is resumed.
-    fn record(&self, out: &Path, scope: &Scope, policy: &Policy, files: &Files) -> Result<Record> {
+    fn settings(
+        &self,
+        out: &Path,
+        scope: &Scope,
+        policy: &Policy,
+        files: &Files,
+    ) -> Result<Settings> {
         // Ignore an earlier command that failed before grading anything, for example because of a policy error.
-        let before = Record::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
-        let regraded = self.regrade.as_deref().map(Record::read).transpose()?;
+        let before = Settings::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
+        let regraded = self.regrade.as_deref().map(Settings::read).transpose()?;
         let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
         {
             (Some(file), ..) => {
@@ -392,11 +398,11 @@ impl Options {
             choice: first.map_or_else(|| Ok(scope.choice.clone()), |it| it.choice_for(scope))?,
             tests: scope.tests.clone(),
         };
-        let mut record = Record::new(grading, scope, files)?;
+        let mut settings = Settings::new(grading, scope, files)?;
         if let Some(before) = before {
-            record.resume(before, scope, out)?;
+            settings.resume(before, scope, out)?;
         }
-        Ok(record)
+        Ok(settings)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::identity::Identity;
 use crate::class::sheet::{self, Sheet};
-use crate::commands::run::record::Record;
+use crate::commands::run::settings::Settings;
 use crate::files::workspace::resolved;
 use crate::labs::Labs;
 use crate::policy::course::{Assignment, Course};
@@ -55,7 +55,7 @@ pub(super) fn assign(
             ensure!(name.is_none(), "{shown} is specified twice");
             continue;
         }
-        let Some(record) = Record::find(folder)? else {
+        let Some(settings) = Settings::find(folder)? else {
             ensure!(name.is_none(), "{shown} does not contain a grading run");
             if !is_out {
                 eprintln!("{shown}: skipped, because it does not contain a grading run");
@@ -68,14 +68,14 @@ pub(super) fn assign(
             named.insert(&*assignment.name);
             assignment
         } else {
-            let candidates = candidates(&record, &book, course, labs);
+            let candidates = candidates(&settings, &book, course, labs);
             if !candidates.is_empty() && candidates.iter().all(|one| named.contains(&*one.name)) {
                 eprintln!("{shown}: skipped, because NAME=FOLDER selects another grading run");
                 continue;
             }
-            only(&candidates, &record, &book, labs).with_context(|| shown.to_string())?
+            only(&candidates, &settings, &book, labs).with_context(|| shown.to_string())?
         };
-        let graded = Graded::new(folder, record, book, Circumstances::read(folder)?);
+        let graded = Graded::new(folder, settings, book, Circumstances::read(folder)?);
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
                 "{} and {shown} are both grading runs for {name}: select one with {name}=FOLDER, \
@@ -99,26 +99,26 @@ fn split(argument: &Path) -> (Option<&str>, &Path) {
 
 /// Returns the assignment that a grading run was made for or, failing that, all assignments with the same parts.
 fn candidates<'a>(
-    record: &Record,
+    settings: &Settings,
     book: &Gradebook,
     course: &'a Course,
     labs: &Labs,
 ) -> Vec<&'a Assignment> {
-    match record.assignment.as_ref().and_then(|name| course.assignment(name).ok()) {
+    match settings.assignment.as_ref().and_then(|name| course.assignment(name).ok()) {
         Some(assignment) => vec![assignment],
-        None => course.assignments.iter().filter(|one| fits(one, record, book, labs)).collect(),
+        None => course.assignments.iter().filter(|one| fits(one, settings, book, labs)).collect(),
     }
 }
 
 fn only<'a>(
     candidates: &[&'a Assignment],
-    record: &Record,
+    settings: &Settings,
     book: &Gradebook,
     labs: &Labs,
 ) -> Result<&'a Assignment> {
     let parts = Vec::from_iter(parts(book)).join(", ");
     match candidates {
-        [one] if fits(one, record, book, labs) => Ok(one),
+        [one] if fits(one, settings, book, labs) => Ok(one),
         [Assignment { name, parts: assigned, .. }] => bail!(
             "this run covers parts {parts}, but {name} consists of {}: grade it again, or pass it \
              as {name}=FOLDER",
@@ -142,7 +142,7 @@ fn only<'a>(
 
 /// Returns `true` if a grading run covers the same parts as an assignment. A run of whole labs may include extra parts,
 /// such as stress tests, and may omit parts that have no points or tests.
-fn fits(assignment: &Assignment, record: &Record, book: &Gradebook, labs: &Labs) -> bool {
+fn fits(assignment: &Assignment, settings: &Settings, book: &Gradebook, labs: &Labs) -> bool {
     let graded = parts(book);
     let is_assigned = |part: &&str| {
         assignment.parts.iter().any(|assigned| assigned == part)
@@ -150,7 +150,7 @@ fn fits(assignment: &Assignment, record: &Record, book: &Gradebook, labs: &Labs)
     };
     let is_graded = |part: &String| graded.contains(&**part);
     let is_of_whole_lab = |part: &String| {
-        record.grading.tests.is_empty()
+        settings.grading.tests.is_empty()
             && labs.of_part(part).is_some_and(|lab| lab.parts.iter().any(is_graded))
     };
     graded.iter().all(is_assigned)
@@ -164,7 +164,7 @@ fn parts(book: &Gradebook) -> BTreeSet<&str> {
 impl Graded {
     pub(super) fn new(
         folder: &Path,
-        mut record: Record,
+        mut settings: Settings,
         book: Gradebook,
         circumstances: Circumstances,
     ) -> Graded {
@@ -174,12 +174,13 @@ impl Graded {
             members.entry(row.student.clone()).or_default().rows.push(row.clone());
         }
         for (name, member) in &mut members {
-            member.identity = record.identities.remove(name).unwrap_or_else(|| infer(name, &book));
+            member.identity =
+                settings.identities.remove(name).unwrap_or_else(|| infer(name, &book));
         }
         Graded {
             folder: folder.to_owned(),
-            sheet: book.sheet.clone().or(record.sheet),
-            stands_alone: record.assignment.is_none(),
+            sheet: book.sheet.clone().or(settings.sheet),
+            stands_alone: settings.assignment.is_none(),
             book,
             circumstances,
             members,

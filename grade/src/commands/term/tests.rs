@@ -12,7 +12,7 @@ use super::*;
 use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Gradebook, Marks, Row};
 use crate::class::identity::Identity;
-use crate::commands::run::record::Record;
+use crate::commands::run::settings::Settings;
 use crate::fixtures::about;
 use crate::policy::time::Time;
 
@@ -68,11 +68,12 @@ fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
         }
         identities.insert(student, identity);
     }
-    let record = json!({
+    let settings = json!({
         "secret": "s", "sources": "", "policy": {}, "assignment": "any", "identities": identities
     });
-    let record: Record = serde_json::from_value(record).unwrap();
-    (words != "-").then(|| Graded::new(Path::new("graded"), record, book, Circumstances::default()))
+    let settings: Settings = serde_json::from_value(settings).unwrap();
+    (words != "-")
+        .then(|| Graded::new(Path::new("graded"), settings, book, Circumstances::default()))
 }
 
 fn try_term(policy: &str, gradings: [&str; 3], exceptions: &str) -> Result<Term> {

@@ -23,7 +23,7 @@ const FILE: &str = "grading.json";
 const VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Record {
+pub(crate) struct Settings {
     #[serde(default)]
     version: u32,
     #[serde(flatten)]
@@ -39,9 +39,9 @@ pub(crate) struct Record {
     pub(crate) identities: BTreeMap<String, Identity>,
 }
 
-impl Record {
-    pub(super) fn new(grading: Grading, scope: &Scope, workspace: &Files) -> Result<Record> {
-        Ok(Record {
+impl Settings {
+    pub(super) fn new(grading: Grading, scope: &Scope, workspace: &Files) -> Result<Settings> {
+        Ok(Settings {
             version: VERSION,
             used_sources: Some(used_sources(workspace, &scope.tested(&grading.choice)?)),
             grading,
@@ -51,27 +51,27 @@ impl Record {
         })
     }
 
-    pub(super) fn read(folder: &Path) -> Result<Record> {
-        let record: Record = read_json(&folder.join(FILE))?;
+    pub(super) fn read(folder: &Path) -> Result<Settings> {
+        let settings: Settings = read_json(&folder.join(FILE))?;
         ensure!(
-            record.version <= VERSION,
+            settings.version <= VERSION,
             "{} was written by a newer release of raftlab",
             folder.display()
         );
-        Ok(record)
+        Ok(settings)
     }
 
-    /// Reads the record from a folder, or returns `None` if the folder does not contain a grading run.
-    pub(crate) fn find(folder: &Path) -> Result<Option<Record>> {
-        folder.join(FILE).exists().then(|| Record::read(folder)).transpose()
+    /// Reads the settings from a folder, or returns `None` if the folder does not contain a grading run.
+    pub(crate) fn find(folder: &Path) -> Result<Option<Settings>> {
+        folder.join(FILE).exists().then(|| Settings::read(folder)).transpose()
     }
 
     pub(super) fn write(&self, folder: &Path) -> Result<()> {
         replace_text(&folder.join(FILE), &(serde_json::to_string_pretty(self)? + "\n"))
     }
 
-    /// Makes this record resume the grading run in `folder`, or fails with a description of what changed.
-    pub(super) fn resume(&mut self, before: Record, scope: &Scope, folder: &Path) -> Result<()> {
+    /// Adjusts these settings to resume the grading run in `folder`, or fails with a description of what changed.
+    pub(super) fn resume(&mut self, before: Settings, scope: &Scope, folder: &Path) -> Result<()> {
         self.check_same(&before, scope).with_context(|| {
             format!("{} belongs to another grading run", folder.join(FILE).display())
         })?;
@@ -80,7 +80,7 @@ impl Record {
         Ok(())
     }
 
-    fn check_same(&self, before: &Record, scope: &Scope) -> Result<()> {
+    fn check_same(&self, before: &Settings, scope: &Scope) -> Result<()> {
         // If the course has no assignment by that name, assume that it was renamed.
         if let Some(name) = &before.assignment
             && let Ok(assignment) = scope.course.assignment(name)
