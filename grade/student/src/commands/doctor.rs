@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
-use labrecord::{About, Record, Verdict};
+use labrecord::{About, RunRecord, Verdict};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
 
@@ -15,7 +15,7 @@ use crate::print::print;
 use crate::testing::cargo::Build;
 use crate::testing::parallel;
 use crate::testing::suite::TestBinary;
-use crate::testing::trial::run_all;
+use crate::testing::trial::run_each;
 
 /// The result of one check: `good`, `note` or `BAD`. The last two come with a line of advice.
 pub struct Finding {
@@ -104,18 +104,19 @@ fn read_number(file: &str, begin: &str) -> Option<f64> {
 }
 
 fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Finding>> {
-    let records = run_all(abouts, SPEED_SEEDS, false, || binary.command())?;
+    let records = run_each(abouts, SPEED_SEEDS, false, || binary.command())?;
     let mut findings = Vec::new();
     for lab in labs {
         let Some(limit) = lab.cpu_seconds else { continue };
-        let runs: Vec<&Record> =
+        let runs: Vec<&RunRecord> =
             records.iter().filter(|run| lab.parts.contains(&run.part)).collect();
         let failed = runs.iter().filter(|record| record.verdict != Verdict::Pass).count();
         if runs.is_empty() {
             continue;
         }
         // Unlike wall time, CPU time hardly depends on what else the machine does.
-        let seconds = |run: &&Record| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
+        let seconds =
+            |run: &&RunRecord| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
         let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
         let mut said = format!(
             "{}: running each test once takes {:.0} ms of CPU time (expected at most {} ms)",
@@ -136,12 +137,12 @@ fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Fin
 
 /// Runs each test twice on one seed, and some tests on both backends, and compares the steps.
 fn repeatable(binary: &TestBinary, abouts: &[About]) -> Result<Finding> {
-    let twice = run_all(abouts, 1, true, || binary.command())?;
+    let twice = run_each(abouts, 1, true, || binary.command())?;
     // OS threads are slow, so only the ten shortest tests run on them.
-    let mut light: Vec<(&Record, &About)> = twice.iter().zip(abouts).collect();
+    let mut light: Vec<(&RunRecord, &About)> = twice.iter().zip(abouts).collect();
     light.sort_by(|(a, _), (b, _)| a.wall_seconds.total_cmp(&b.wall_seconds));
     let light: Vec<About> = light.into_iter().take(10).map(|(_, about)| about.clone()).collect();
-    let threads = run_all(&light, 1, false, || {
+    let threads = run_each(&light, 1, false, || {
         let mut command = binary.command();
         command.env("LAB_BACKEND", "threads");
         command
@@ -149,7 +150,7 @@ fn repeatable(binary: &TestBinary, abouts: &[About]) -> Result<Finding> {
     Ok(compare(&twice, &threads))
 }
 
-fn compare(twice: &[Record], threads: &[Record]) -> Finding {
+fn compare(twice: &[RunRecord], threads: &[RunRecord]) -> Finding {
     if let Some(record) = twice.iter().find(|record| record.verdict == Verdict::Nondeterministic) {
         let what = record.report.as_ref().map_or("", |report| &report.observed);
         return bad(
@@ -157,15 +158,15 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
             "check your code for statics, std's clock and threads, and std's HashMap except on Linux; if it uses none, please report it",
         );
     }
-    let differs = |other: &&Record| {
-        let same = |record: &&Record| (&record.test, record.seed) == (&other.test, other.seed);
+    let differs = |other: &&RunRecord| {
+        let same = |record: &&RunRecord| (&record.test, record.seed) == (&other.test, other.seed);
         // A run that exceeded its time limit has no trace to compare.
         other.verdict != Verdict::Missing
             && twice.iter().find(same).is_none_or(|record| record.trace != other.trace)
     };
-    if let Some(Record { test, .. }) = threads.iter().find(differs) {
+    if let Some(record) = threads.iter().find(differs) {
         return bad(
-            &format!("{test} behaves differently on OS threads and on coroutines"),
+            &format!("{} behaves differently on OS threads and on coroutines", record.test),
             "this is a bug in the harness; please report it and include your operating system and processor",
         );
     }
@@ -175,7 +176,7 @@ fn compare(twice: &[Record], threads: &[Record]) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use labrecord::Seed;
+    use labrecord::{Record, Seed};
 
     use super::*;
     use crate::testing::trial::no_record;
@@ -194,7 +195,7 @@ mod tests {
     fn runs_that_do_not_repeat_are_bad() {
         let run = |verdict, trace: &str| {
             let record = no_record(&about("raft_3A::a", 5), Seed(1), "");
-            [Record { verdict, trace: trace.to_owned(), ..record }]
+            [RunRecord::new(Record { verdict, trace: trace.to_owned(), ..record })]
         };
         let same = run(Verdict::Pass, "abc");
         assert_eq!(compare(&same, &same).mark, "good");

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use labrecord::{Record, Verdict, words};
+use labrecord::{RunRecord, Verdict, words};
 use labscan::scorecard;
 use labscan::work::{UNUSED, Work};
 use labworkspace::files::workspace::{self, PRISTINE};
@@ -171,11 +171,12 @@ fn replacements(labs: &Labs, submission: &Work) -> String {
 }
 
 fn table(tests: &[Test]) -> Result<String, fmt::Error> {
-    let records: Vec<&Record> = tests.iter().filter_map(|test| test.record.as_deref()).collect();
+    let records: Vec<&RunRecord> = tests.iter().filter_map(|test| test.record.as_ref()).collect();
     let mut text =
         String::from("results with one seed per graded test (use `grade sweep` for more):\n");
-    let part =
-        |record: &Record| crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"));
+    let part = |record: &RunRecord| {
+        crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"))
+    };
     for group in records.chunk_by(|a, b| part(a) == part(b)) {
         let passed = group.iter().filter(|record| record.verdict == Verdict::Pass).count();
         let name = part(group[0]).unwrap_or_else(|| group[0].part.clone());
