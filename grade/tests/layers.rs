@@ -16,7 +16,7 @@ fn a_layer_uses_only_those_below_it() {
         let Some((folder, _)) = file.split_once('/').filter(|_| !file.contains("/tests")) else {
             continue;
         };
-        let allowed = &layers[layers.iter().position(|it| *it == folder).expect(folder)..];
+        let allowed = &layers[layers.iter().position(|layer| *layer == folder).expect(folder)..];
         let source = String::from_utf8(source).unwrap();
         let code = source.split("mod tests {").next().unwrap();
         for path in paths.captures_iter(code) {

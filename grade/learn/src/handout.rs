@@ -70,7 +70,10 @@ fn lock_file(tree: &Files) -> Result<Vec<u8>> {
     // Blank out the sources: cargo only needs them to exist, and other users may be able to read temporary files.
     let mut outline = tree.clone();
     outline.retain(|path, _| has_extension(path, "rs") || path.contains("Cargo."));
-    outline.iter_mut().filter(|(path, _)| has_extension(path, "rs")).for_each(|(_, it)| it.clear());
+    outline
+        .iter_mut()
+        .filter(|(path, _)| has_extension(path, "rs"))
+        .for_each(|(_, contents)| contents.clear());
     let scratch = Scratch::new(&env::temp_dir())?;
     workspace::write(&outline, &scratch.0)?;
 

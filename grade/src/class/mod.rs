@@ -148,7 +148,7 @@ impl Class {
             roster.add_claims(tables, &mut entries);
         }
         let is_roster =
-            |table: &Table| roster.as_ref().is_some_and(|it| it.table.is_copy_of(table));
+            |table: &Table| roster.as_ref().is_some_and(|roster| roster.table.is_copy_of(table));
         if let Some(table) = times.as_ref().filter(|table| !is_roster(table)) {
             times::add_claims(table, tables, platform, &mut entries, people);
         }

@@ -90,9 +90,9 @@ fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> R
         if included.is_chosen(lab) || !earlier.contains(&lab.name) {
             continue;
         }
-        let reason = if let Some(name) = lab.crates.iter().find(|it| with_work.contains(*it)) {
+        let reason = if let Some(name) = lab.crates.iter().find(|name| with_work.contains(*name)) {
             format!("{name}/src contains work")
-        } else if let Some(name) = supplied.iter().find(|it| labs.writing(it)[0] == lab) {
+        } else if let Some(name) = supplied.iter().find(|name| labs.writing(name)[0] == lab) {
             format!("students may have written {name}/src; use a new folder to omit the lab")
         } else {
             continue;

@@ -381,7 +381,7 @@ impl Options {
             (None, None, None) => hash::secret()?,
         };
         ensure!(!secret.is_empty(), "the secret is empty");
-        if let Some(seeds) = regraded.as_ref().map(|it| it.grading.policy.seeds)
+        if let Some(seeds) = regraded.as_ref().map(|earlier| earlier.grading.policy.seeds)
             && seeds != policy.seeds
         {
             eprintln!(
@@ -395,7 +395,8 @@ impl Options {
             sources: hash::of_files(files),
             // These two settings apply to finished grades, so they can change without rerunning any test.
             policy: Policy { late: None, counts: Counts::default(), ..policy.clone() },
-            choice: first.map_or_else(|| Ok(scope.choice.clone()), |it| it.choice_for(scope))?,
+            choice: first
+                .map_or_else(|| Ok(scope.choice.clone()), |first| first.choice_for(scope))?,
             tests: scope.tests.clone(),
         };
         let mut settings = Settings::new(grading, scope, files)?;

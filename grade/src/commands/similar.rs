@@ -133,7 +133,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 /// Writes the page. It overwrites a page from an earlier release, but no other unrecognized file.
 fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
-        fs::read_to_string(file).ok().filter(|it| is_unstamped_similarity_page(it))
+        fs::read_to_string(file).ok().filter(|page| is_unstamped_similarity_page(page))
     {
         let (ledger, name) = ledger::beside(file)?;
         ledger.adopt(name, &[earlier])?;

@@ -276,7 +276,7 @@ fn ensure_raftd(built: &Output) -> Result<()> {
 fn profile(labs: &Labs, codegen_units: u32) -> Vec<String> {
     let settings = |name| {
         [format!("codegen-units={codegen_units}"), "debug=false".to_owned()]
-            .map(|it| format!("--config=profile.dev.package.{name}.{it}"))
+            .map(|setting| format!("--config=profile.dev.package.{name}.{setting}"))
     };
     crates_of(labs.all()).into_iter().flat_map(settings).collect()
 }

@@ -137,7 +137,8 @@ impl Concern<'_> {
     }
 
     fn rank(&self) -> (usize, Option<usize>) {
-        let position = |list: &[(&str, &str)]| list.iter().position(|(it, _)| *it == self.title);
+        let position =
+            |list: &[(&str, &str)]| list.iter().position(|(title, _)| *title == self.title);
         (position(&URGENT).unwrap_or(URGENT.len()), position(&MINOR))
     }
 

@@ -23,7 +23,9 @@ impl Overview<'_> {
     /// Returns the summary with every test that fails, and every name.
     pub(crate) fn in_full(&self) -> String {
         let mut rates: Vec<String> = self.rates.iter().map(|rate| self.rate(rate)).collect();
-        for (line, _) in rates.iter_mut().zip(&self.rates).filter(|(_, it)| it.nearly_all_fail()) {
+        for (line, _) in
+            rates.iter_mut().zip(&self.rates).filter(|(_, rate)| rate.nearly_all_fail())
+        {
             line.push_str("  (nearly all fail: check the test, its limits and the assignment)");
         }
         if !rates.is_empty() {

@@ -89,7 +89,7 @@ pub enum Curve {
     All,
     /// Full points if at least this fraction of seeds passes, and none otherwise.
     Threshold(f64),
-    /// No points up to `from`, full points at 1, and `((share - from) / (1 - from)) ^ power` in between.
+    /// No points up to `from`, full points at 1, and `((pass_rate - from) / (1 - from)) ^ power` in between.
     Slope {
         /// The pass rate at which points start to be earned, from 0 to 1.
         #[serde(default)]
@@ -204,12 +204,12 @@ impl Exceptions {
 
 impl Curve {
     pub fn share(self, passed: u64, seeds: u64) -> f64 {
-        let share = if seeds == 0 { 0.0 } else { passed as f64 / seeds as f64 };
+        let pass_rate = if seeds == 0 { 0.0 } else { passed as f64 / seeds as f64 };
         match self {
             Curve::All => f64::from(u8::from(seeds > 0 && passed == seeds)),
-            Curve::Threshold(least) => f64::from(u8::from(share >= least)),
+            Curve::Threshold(least) => f64::from(u8::from(pass_rate >= least)),
             Curve::Slope { from, power } => {
-                ((share - from) / (1.0 - from)).clamp(0.0, 1.0).powf(power)
+                ((pass_rate - from) / (1.0 - from)).clamp(0.0, 1.0).powf(power)
             }
         }
     }
@@ -312,12 +312,16 @@ impl Policy {
         let (rubric, labs) = (self.rubric(), labs.chosen());
         if self.graded == Graded::Mit {
             for test in labs.iter().flat_map(|lab| lab.mits_tests()) {
-                ensure!(suite.iter().any(|it| it.test == test), "MIT's test {test} does not exist");
+                ensure!(
+                    suite.iter().any(|about| about.test == test),
+                    "MIT's test {test} does not exist"
+                );
             }
         }
 
         let points = rubric.points(suite, &labs);
-        let terms = suite.iter().filter_map(|it| Some(self.terms_of(it, *points.get(&it.test)?)));
+        let terms =
+            suite.iter().filter_map(|about| Some(self.terms_of(about, *points.get(&about.test)?)));
         let terms: Vec<Terms> = terms.collect();
         let totals = rubric.totals(suite, &labs);
         self.warn_of_open_totals(&terms, &totals);

@@ -136,7 +136,7 @@ fn a_lab_is_graded_if_chosen_and_on_the_chosen_raft() {
     staff.insert("grade.toml".to_owned(), staffs.replace("3, 5", "4, 5").into());
     let tree = |reader| handout::write(&staff, reader, &course.with_file_name("tree")).unwrap();
     let works = |tree: &Files| {
-        ["raft", "shardkv"].map(|it| tree[&format!("{it}/src/lib.rs")] != FAILS.as_bytes())
+        ["raft", "shardkv"].map(|name| tree[&format!("{name}/src/lib.rs")] != FAILS.as_bytes())
     };
     // The toy's tests of Lab 3 cannot do without Lab 4.
     let said = refused(&course, &["handout", "--no-build", "--labs=5"]);

@@ -34,9 +34,10 @@ pub fn target(root: &Path) -> PathBuf {
 /// Returns `true` if `folder` is inside a cargo target folder, whether this workspace's or another's.
 pub fn is_in_target(folder: &Path, root: &Path) -> bool {
     let configured = resolved(&target(root)).ok();
-    folder.ancestors().any(|it| {
-        let tag = fs::read_to_string(it.join("CACHEDIR.TAG")).unwrap_or_default();
-        let is_default = it.ends_with("target") && it.with_file_name("Cargo.toml").exists();
-        is_default || tag.contains("cargo") || configured.as_deref() == Some(it)
+    folder.ancestors().any(|ancestor| {
+        let tag = fs::read_to_string(ancestor.join("CACHEDIR.TAG")).unwrap_or_default();
+        let is_default =
+            ancestor.ends_with("target") && ancestor.with_file_name("Cargo.toml").exists();
+        is_default || tag.contains("cargo") || configured.as_deref() == Some(ancestor)
     })
 }

@@ -74,7 +74,8 @@ pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String
 
 /// Returns the link from a page to a file.
 fn relative(page: &str, file: &str) -> String {
-    let folders: Vec<&str> = page.split_inclusive('/').filter(|it| it.ends_with('/')).collect();
+    let folders: Vec<&str> =
+        page.split_inclusive('/').filter(|segment| segment.ends_with('/')).collect();
     let names: Vec<&str> = file.split_inclusive('/').collect();
     let shared = folders.iter().zip(&names).take_while(|(ours, theirs)| ours == theirs).count();
     "../".repeat(folders.len() - shared) + &names[shared..].concat()

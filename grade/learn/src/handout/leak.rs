@@ -16,7 +16,8 @@ const RUN: usize = 3;
 /// Returns the lines that `reader` must not see, each with its location. They come from all labs' solutions and their
 /// tests, the mutants, and the hidden tests. Lines that also appear in a skeleton are not secret.
 pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<String, String> {
-    let is_in = |folders: &[String], path: &str| folders.iter().any(|it| path.starts_with(it));
+    let is_in =
+        |folders: &[String], path: &str| folders.iter().any(|folder| path.starts_with(folder));
     let mut secret = Vec::new();
     let mut hidden = Vec::new();
     let mut tests = Vec::new();

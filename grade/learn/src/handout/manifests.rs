@@ -18,7 +18,7 @@ const PARTS: &str = "tests/parts.rs";
 /// Removes omitted packages from the Cargo manifests, and staff lints from the student crates.
 pub(super) fn adapt(tree: &mut Files) -> Result<()> {
     let folders: Vec<String> = Packages::of(tree)?.0.into_keys().collect();
-    let is_there = |folder: &str| folders.iter().any(|it| it == folder);
+    let is_there = |folder: &str| folders.iter().any(|other| other == folder);
     let mut missing = Vec::new();
     edit(tree, "Cargo.toml", |manifest| {
         let workspace = &mut manifest["workspace"];
@@ -43,7 +43,9 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
             is_kept
         });
         // Change the version, or cargo would confuse handout crates with staff crates in a shared target folder.
-        if let Some(version) = table(workspace, &["package"]).and_then(|it| it.get_mut("version")) {
+        if let Some(version) =
+            table(workspace, &["package"]).and_then(|package| package.get_mut("version"))
+        {
             *version = value(format!("{}+handout", version.as_str().unwrap_or_default()));
         }
     })?;
@@ -58,7 +60,7 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
                 retain_tests(manifest, |file| paths.contains(&format!("{folder}/{file}")));
             }
             let dev_dependencies = table(manifest.as_item_mut(), &["dev-dependencies"]);
-            retain(dev_dependencies, |name, _| !missing.iter().any(|it| it == name));
+            retain(dev_dependencies, |name, _| !missing.iter().any(|other| other == name));
             if labs.all().iter().all(|lab| lab.tests != *folder) && folder != ALL_TESTS {
                 // The sources of these targets are not handed out.
                 manifest.retain(|key, _| !["bench", "example", "test"].contains(&key));
@@ -128,7 +130,8 @@ fn for_students(manifest: &mut DocumentMut) {
     manifest["lints"] = Item::Table(lints);
 
     let description = manifest["package"].get("description").and_then(Item::as_str);
-    if let Some((subject, _)) = description.and_then(|it| it.split_once(": the reference solution"))
+    if let Some((subject, _)) =
+        description.and_then(|text| text.split_once(": the reference solution"))
     {
         manifest["package"]["description"] = value(format!("{subject}."));
     }
@@ -204,7 +207,8 @@ fn edit(tree: &mut Files, path: &str, change: impl FnOnce(&mut DocumentMut)) -> 
 
 /// Returns the table at a path of keys. Unlike indexing, this does not create it.
 fn table<'a>(item: &'a mut Item, keys: &[&str]) -> Option<&'a mut dyn TableLike> {
-    keys.iter().try_fold(item.as_table_like_mut()?, |it, key| it.get_mut(key)?.as_table_like_mut())
+    keys.iter()
+        .try_fold(item.as_table_like_mut()?, |table, key| table.get_mut(key)?.as_table_like_mut())
 }
 
 fn retain(table: Option<&mut dyn TableLike>, mut is_kept: impl FnMut(&str, &Item) -> bool) {

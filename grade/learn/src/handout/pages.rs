@@ -29,7 +29,7 @@ pub(super) fn adapt(tree: &mut Files, labs: &Labs) {
         *contents = text.into_bytes();
     }
     tree.retain(|path, _| {
-        let figure = path.strip_prefix("book/").filter(|it| it.starts_with("figures/"));
+        let figure = path.strip_prefix("book/").filter(|rest| rest.starts_with("figures/"));
         figure.is_none_or(|figure| book.contains(figure))
     });
 }
@@ -62,7 +62,8 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
         }
         let first = format!("book/en/src/{}", lab.page);
         let folder = format!("book/en/src/{}/", lab.folder);
-        let page = paths.get(&first).or_else(|| paths.iter().find(|it| it.starts_with(&folder)));
+        let page =
+            paths.get(&first).or_else(|| paths.iter().find(|path| path.starts_with(&folder)));
         let links = page.map(|en| {
             let zh = paths.get(&en.replacen("/en/", "/zh/", 1)).map(|zh| format!(", [中文]({zh})"));
             format!("[English]({en}){}", zh.unwrap_or_default())
@@ -111,7 +112,7 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
     if is_contents {
         // Keep the title, which is the first section, and drop any other section that has no pages left.
         let sections =
-            text.split("\n# ").enumerate().filter(|(n, it)| *n == 0 || it.contains("]("));
+            text.split("\n# ").enumerate().filter(|(n, section)| *n == 0 || section.contains("]("));
         text = sections.map(|(_, section)| section).collect::<Vec<_>>().join("\n# ");
     }
     // In a handout, the skeleton that a page quotes lives in the student's `src` folder.

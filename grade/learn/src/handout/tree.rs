@@ -120,8 +120,10 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
             contents = sections::without("hidden", path, &contents)?;
         }
         // A supplied crate needs the libraries of all labs that are written in it.
-        if let Some(name) = path.strip_suffix("/Cargo.toml").filter(|it| supplied.contains(it)) {
-            let names: Vec<String> = labs.writing(name).iter().map(|it| it.name.clone()).collect();
+        if let Some(name) = path.strip_suffix("/Cargo.toml").filter(|name| supplied.contains(name))
+        {
+            let names: Vec<String> =
+                labs.writing(name).iter().map(|lab| lab.name.clone()).collect();
             return sections::of_labs(&labs.clone().choose(&names)?, path, &contents);
         }
         sections::of_labs(labs, path, &contents)
@@ -196,7 +198,7 @@ impl Selection<'_> {
             let is_used = used.contains(&lab);
             let mut for_staff =
                 lab.skeleton.values().chain(lab.without.values()).chain([&lab.mutants]);
-            if for_staff.any(|it| inside(it, path).is_some()) {
+            if for_staff.any(|folder| inside(folder, path).is_some()) {
                 return None;
             }
             if path.starts_with(&lab.hidden()) {
@@ -233,7 +235,9 @@ impl Selection<'_> {
     fn is_needed_by_its_package(&self, path: &str) -> bool {
         // Folders are sorted, so the last match is the innermost.
         let mut folders = self.packages.0.keys().rev();
-        let Some((folder, file)) = folders.find_map(|it| Some((&**it, inside(it, path)?))) else {
+        let Some((folder, file)) =
+            folders.find_map(|folder| Some((&**folder, inside(folder, path)?)))
+        else {
             return false;
         };
         if !self.needed.contains(folder) {

@@ -13,7 +13,8 @@ pub(super) fn remove(tree: &mut Files, is_harness: impl Fn(&str) -> bool) {
         }
         let (rest, modules) = without_tests(&String::from_utf8_lossy(contents));
         let parent = ["/lib.rs", "/mod.rs", ".rs"].iter().find_map(|end| path.strip_suffix(end));
-        test_files.extend(modules.iter().map(|it| format!("{}/{it}.rs", parent.unwrap_or(path))));
+        test_files
+            .extend(modules.iter().map(|module| format!("{}/{module}.rs", parent.unwrap_or(path))));
         *contents = rest.into_bytes();
     }
     tree.retain(|path, _| !test_files.contains(path));

@@ -204,7 +204,8 @@ impl Handout {
 
     fn step(&self, path: &str, ours: &[u8]) -> Result<Step> {
         let base = self.base.get(path).map(Vec::as_slice);
-        let is_unsettled = self.folder.beside(path)?.iter().any(|(_, it)| *it != Found::Nothing);
+        let is_unsettled =
+            self.folder.beside(path)?.iter().any(|(_, found)| *found != Found::Nothing);
         let is_deleted = |module: &str| {
             let file = format!("{}{module}.rs", path.trim_end_matches("lib.rs"));
             self.base.contains_key(&file) && matches!(self.folder.find(&file), Ok(Found::Nothing))

@@ -41,7 +41,8 @@ impl Git<'_> {
         // The output looks like `git version 2.39.5 (Apple Git-154)`.
         let said = String::from_utf8_lossy(&output.stdout);
         let version = said.split_whitespace().nth(2).unwrap_or_default();
-        let numbers: Vec<u32> = version.split('.').map_while(|it| it.parse().ok()).collect();
+        let numbers: Vec<u32> =
+            version.split('.').map_while(|number| number.parse().ok()).collect();
         let [major, minor] = OLDEST;
         ensure!(
             numbers.is_empty() || numbers[..] >= OLDEST[..],

@@ -40,13 +40,13 @@ impl Grade {
     pub(crate) fn remarks(&self) -> Vec<Remark> {
         let mut skipped: BTreeMap<&str, (Vec<usize>, Vec<&str>)> = BTreeMap::new();
         for (n, test) in self.tests.iter().enumerate() {
-            let Some(why) = test.skipped.as_ref().and_then(|it| it.strip_prefix(NOT_RUN)) else {
+            let Some(why) = test.skipped.as_ref().and_then(|why| why.strip_prefix(NOT_RUN)) else {
                 continue;
             };
             let (title, details) = why.split_once("\n\n").unwrap_or((why, ""));
             let (tests, texts) = skipped.entry(title).or_default();
             tests.push(n);
-            texts.extend(Some(details).filter(|it| !it.is_empty() && !texts.contains(it)));
+            texts.extend(Some(details).filter(|text| !text.is_empty() && !texts.contains(text)));
         }
         let skipped = skipped.into_iter().map(|(title, (tests, texts))| Remark {
             title: format!("{}: {title}", self.parts_of(&tests)),

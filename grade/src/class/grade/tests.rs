@@ -28,7 +28,7 @@ fn another_attempt_does_not_erase_a_failure() {
 
 #[test]
 fn a_failure_that_does_not_repeat_counts_and_needs_a_review() {
-    let suite = ["raft_3A::a", "raft_3A_hidden::secret", "raft_3A::b"].map(|it| about(it, 1));
+    let suite = ["raft_3A::a", "raft_3A_hidden::secret", "raft_3A::b"].map(|test| about(test, 1));
     let terms = Policy::default().terms(&suite).unwrap();
     let empty =
         Grade { tests: terms.into_iter().map(TestGrade::new).collect(), ..Grade::default() };
@@ -57,7 +57,7 @@ fn a_failure_that_does_not_repeat_counts_and_needs_a_review() {
 #[test]
 fn what_happened_to_single_labs_is_remarked() {
     let suite =
-        ["raft_3A::a", "kvraft_4A::a", "kvraft_4B::a", "kvraft_4B::b"].map(|it| about(it, 1));
+        ["raft_3A::a", "kvraft_4A::a", "kvraft_4B::a", "kvraft_4B::b"].map(|test| about(test, 1));
     let terms = Policy::default().terms(&suite).unwrap();
     let mut grade =
         Grade { tests: terms.into_iter().map(TestGrade::new).collect(), ..Grade::default() };
@@ -68,7 +68,7 @@ fn what_happened_to_single_labs_is_remarked() {
     // A resumed grading run lists the ignored files again.
     grade.ignore([("notes.txt".to_owned(), "not a source".to_owned())].into());
     let remarks = grade.remarks();
-    let remarks: Vec<_> = remarks.iter().map(|it| (&*it.title, &*it.text)).collect();
+    let remarks: Vec<_> = remarks.iter().map(|remark| (&*remark.title, &*remark.text)).collect();
     let expected = [
         ("4A, 4B: does not compile", "error\n\nmore"),
         ("3A: does not compile with the staff's rsm, graded on the student's", "no such method"),

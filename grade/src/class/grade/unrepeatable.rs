@@ -16,7 +16,9 @@ impl TestGrade {
 
     /// Records that rerunning the first failure produced a different run.
     pub(crate) fn mark_unrepeatable(&mut self) {
-        let Some(failed) = self.records.iter_mut().find(|it| it.report.is_some()) else { return };
+        let Some(failed) = self.records.iter_mut().find(|record| record.report.is_some()) else {
+            return;
+        };
         let Record { seed, test, .. } = &failed;
         let compare = format!("LAB_CHECK=determinism LAB_SEED={seed} cargo test {test} -- --exact");
         let mut marked = RunRecord::from(failed.clone());

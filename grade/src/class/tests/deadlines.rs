@@ -82,7 +82,7 @@ fn gradescopes_lateness_shows_the_students_own_deadline() {
             "Name,Submission ID,Submission Time,Lateness (H:M:S)\nAl,500,2026-11-28 12:00:00 +0000,{lateness}"
         )
     };
-    let read = |it| scores(&["submission_500"], &table(it), &table(it), Tables::default());
+    let read = |text| scores(&["submission_500"], &table(text), &table(text), Tables::default());
     assert_eq!(read("60:01:00"), "Al 70");
     assert_eq!(read("12:01:00"), "Al 90 extended on the platform");
     assert_eq!(read("00:00:00"), EXTENDED);
@@ -171,7 +171,7 @@ fn a_refusal_says_what_to_export() {
 #[cfg(feature = "formats")]
 fn late_days_follow_the_clocks_of_the_zone() {
     let days = |due: &str, grace, at: &str| {
-        let [due, at] = [due, at].map(|it| format!("2026-{it} America/New_York"));
+        let [due, at] = [due, at].map(|time| format!("2026-{time} America/New_York"));
         Clock::new(Some(&due), grace).days(time(&due), time(&at))
     };
     for (due, grace, at, expected) in [

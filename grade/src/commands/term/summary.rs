@@ -33,13 +33,14 @@ impl Term {
         let mut text = String::new();
         for (n, assignment) in self.course.assignments.iter().enumerate() {
             let entries = self.accounts.iter().map(|account| &account.entries[n]);
-            let entries =
-                entries.filter(|it| it.score.is_some() && it.notes.contains(&Note::Findings));
-            let names: Vec<&str> = entries.filter_map(|it| it.submission.as_deref()).collect();
+            let entries = entries
+                .filter(|entry| entry.score.is_some() && entry.notes.contains(&Note::Findings));
+            let names: Vec<&str> =
+                entries.filter_map(|entry| entry.submission.as_deref()).collect();
             if names.is_empty() {
                 continue;
             }
-            let place = match self.gradings[n].as_ref().and_then(|it| it.sheet.as_ref()) {
+            let place = match self.gradings[n].as_ref().and_then(|graded| graded.sheet.as_ref()) {
                 Some(sheet) => format!("{}-{}", assignment.name, sheet.file),
                 None => format!("{} in {TABLE}", assignment.name),
             };

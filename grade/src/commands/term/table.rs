@@ -48,8 +48,9 @@ impl Term {
         let mut notes: Vec<String> =
             account.other_names.iter().map(|name| format!("also named {name}")).collect();
         for (assignment, entry) in self.course.assignments.iter().zip(&account.entries) {
-            notes
-                .extend(entry.notes.iter().map(|it| format!("{}: {}", assignment.name, it.text())));
+            notes.extend(
+                entry.notes.iter().map(|note| format!("{}: {}", assignment.name, note.text())),
+            );
         }
         notes.join("; ")
     }

@@ -90,7 +90,8 @@ fn results(policy: &str, gradings: [&str; 3], exceptions: &str) -> String {
     let mut lines = Vec::new();
     for row in rows(&try_term(policy, gradings, exceptions).unwrap()) {
         let [one, two, three] = ["one", "two", "three"].map(|name| {
-            let [score, days] = ["score", "slip_days"].map(|it| &row[&format!("{name}_{it}")]);
+            let [score, days] =
+                ["score", "slip_days"].map(|column| &row[&format!("{name}_{column}")]);
             format!("{}/{}", shown(score), shown(days))
         });
         let (student, left) = (&row["student"], shown(&row["slip_days_left"]));

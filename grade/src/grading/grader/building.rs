@@ -125,7 +125,9 @@ impl<'a> Builds<'a> {
     /// Scans a recipe's student crates and builds them, reusing an earlier build if possible.
     fn binary(&mut self, recipe: &Recipe<'a>) -> Result<Arc<Binary>, Problem> {
         let Grader { builder, examiner, .. } = self.grader;
-        if let Some(why) = recipe.students.iter().find_map(|it| self.submission.why_left_out(it)) {
+        if let Some(why) =
+            recipe.students.iter().find_map(|name| self.submission.why_left_out(name))
+        {
             return Err(Problem::Unreadable(why.to_owned()));
         }
         let files = workspace::sources(&self.submission.files, &recipe.students);
@@ -133,7 +135,9 @@ impl<'a> Builds<'a> {
         self.hash_order.merge(report.hash_order);
         self.grade.note_hash_order(&self.hash_order);
         // Code that the scan cannot parse needs a review only if it compiles.
-        let is_unparsed = |it: &Objection| it.finding.kind == Kind::Unreadable && !it.is_sure();
+        let is_unparsed = |objection: &Objection| {
+            objection.finding.kind == Kind::Unreadable && !objection.is_sure()
+        };
         let (unparsed, others) = report.objections.into_iter().partition(is_unparsed);
         self.accept(others)?;
         if let Some((_, binary)) = self.done.iter().find(|(done, _)| done.serves(recipe)) {

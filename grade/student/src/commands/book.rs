@@ -77,7 +77,9 @@ fn with_inline_figures(page: &str) -> String {
 fn runs(sources: &Files) -> impl Iterator<Item = &str> {
     let pages = sources.iter().filter(|(path, _)| has_extension(path, "md"));
     let pages = pages.filter_map(|(_, page)| str::from_utf8(page).ok());
-    pages.flat_map(|page| page.split("data-run=\"").skip(1)).filter_map(|it| it.split('"').next())
+    pages
+        .flat_map(|page| page.split("data-run=\"").skip(1))
+        .filter_map(|rest| rest.split('"').next())
 }
 
 #[cfg(test)]

@@ -57,13 +57,13 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if debugger.ends_with("gdb") {
         command.args(["--quiet", "-x"]).arg(folder.join(scripts::GDB));
         command
-            .args(commands.flat_map(|it| ["-ex", it]))
+            .args(commands.flat_map(|line| ["-ex", line]))
             .arg("--args")
             .arg(&binary.path)
             .args(arguments);
     } else {
         command.arg("--source").arg(folder.join(scripts::LLDB));
-        command.args(commands.flat_map(|it| ["--one-line", it]));
+        command.args(commands.flat_map(|line| ["--one-line", line]));
     }
     // Ignore Ctrl-C in this process, so that it only interrupts the debugger.
     signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::default())?;
@@ -79,7 +79,11 @@ fn find(wanted: Option<&str>) -> Result<String> {
     let usual = if cfg!(target_os = "linux") { vec!["gdb", "lldb"] } else { vec!["lldb"] };
     let names = wanted.map_or(usual, |name| vec![name]);
     for program in names.iter().flat_map(|name| [format!("rust-{name}"), (*name).to_owned()]) {
-        if Command::new(&program).arg("--version").output().is_ok_and(|it| it.status.success()) {
+        if Command::new(&program)
+            .arg("--version")
+            .output()
+            .is_ok_and(|output| output.status.success())
+        {
             return Ok(program);
         }
     }

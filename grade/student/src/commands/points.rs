@@ -99,7 +99,8 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         }
         standings.push(standing);
     }
-    let tests: Vec<&Test> = standings.iter().flat_map(|it| it.tests.iter().flatten()).collect();
+    let tests: Vec<&Test> =
+        standings.iter().flat_map(|standing| standing.tests.iter().flatten()).collect();
     print(&table(&standings)?);
     print(
         &(scoring::notes(&tests, &course)
@@ -139,13 +140,15 @@ fn table(standings: &[Standing]) -> Result<String, fmt::Error> {
         write!(text, "{earned:>3} of {worth:>3}")?;
         let parts = lab.parts.iter().chain(marks.iter().map(|mark| &mark.about.part));
         for part in parts.collect::<BTreeSet<_>>() {
-            let (earned, worth) = points(marks.iter().copied().filter(|it| it.about.part == *part));
+            let (earned, worth) =
+                points(marks.iter().copied().filter(|mark| mark.about.part == *part));
             write!(text, "    {part} {earned:>2}/{worth:<2}")?;
         }
         writeln!(text)?;
     }
-    let (earned, worth) =
-        points(scoring::marks(standings.iter().flat_map(|it| it.tests.iter().flatten())));
+    let (earned, worth) = points(scoring::marks(
+        standings.iter().flat_map(|standing| standing.tests.iter().flatten()),
+    ));
     writeln!(text, "total   {earned:>3} of {worth:>3}    on the {SEEDS} seeds of `cargo test`")?;
     Ok(text)
 }

@@ -47,8 +47,9 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
     at_risk.dedup();
 
     let mut lines = Vec::from_iter(problems);
-    let mut findings: Vec<_> = rejected.iter().map(|it| (it, "the grader may reject it")).collect();
-    findings.extend(flagged.iter().map(|it| (it, labscan::UNSURE)));
+    let mut findings: Vec<_> =
+        rejected.iter().map(|finding| (finding, "the grader may reject finding")).collect();
+    findings.extend(flagged.iter().map(|finding| (finding, labscan::UNSURE)));
     for (Objection { finding, advice, .. }, fate) in findings.iter().take(most) {
         lines.push(format!("{finding}: {fate}\n    {advice}\n"));
     }

@@ -219,7 +219,8 @@ fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
     super::switch::remind(&build.root, &labs);
-    let known: Vec<&str> = labs.all().iter().flat_map(|lab| &lab.hunts).map(|it| &**it).collect();
+    let known: Vec<&str> =
+        labs.all().iter().flat_map(|lab| &lab.hunts).map(|hunt| &**hunt).collect();
     ensure!(!known.is_empty(), "no hunts are available for these labs");
     for test in &options.tests {
         ensure!(known.contains(&&**test), "unknown hunt `{test}`; available: {}", known.join(", "));

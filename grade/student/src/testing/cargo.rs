@@ -175,7 +175,9 @@ impl Build {
             return Err(CompileError(text.trim_end().to_owned()).into());
         }
         // Warnings also mention the test target, so look for the message that has an executable.
-        let tests = messages.iter().find(|it| is_about_tests(it) && it["executable"].is_string());
+        let tests = messages
+            .iter()
+            .find(|message| is_about_tests(message) && message["executable"].is_string());
         let path = |key: &str| tests.and_then(|tests| tests[key].as_str()).map(PathBuf::from);
         let binary = path("executable").context("cargo did not produce a test binary")?;
         let manifest = path("manifest_path").unwrap_or_else(|| self.root.join("Cargo.toml"));

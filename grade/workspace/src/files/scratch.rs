@@ -39,7 +39,8 @@ pub fn create_folder(folder: &Path, mode: u32) -> Result<()> {
     #[cfg(unix)]
     {
         const STICKY: u32 = 0o1000;
-        let is_shared = fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & STICKY != 0);
+        let is_shared =
+            fs::metadata(folder).is_ok_and(|metadata| metadata.permissions().mode() & STICKY != 0);
         anyhow::ensure!(
             !is_shared,
             "{} is shared by all users; use a subdirectory instead",

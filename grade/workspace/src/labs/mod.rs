@@ -220,7 +220,8 @@ impl Labs {
 
     /// Returns `true` if a lab is graded with the staff's version of a crate.
     pub fn is_staffs(&self, name: &str, lab: &Lab) -> bool {
-        let is_named = self.reference.iter().any(|it| it == name) || self.supplied.contains(name);
+        let is_named =
+            self.reference.iter().any(|other| other == name) || self.supplied.contains(name);
         is_named && !lab.crates.iter().any(|own| own == name)
     }
 

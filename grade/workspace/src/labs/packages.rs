@@ -59,7 +59,8 @@ impl Packages {
 
     /// Returns the folders of a package and of everything that it and its tests depend on.
     pub fn needed_by(&self, folder: &str) -> BTreeSet<&str> {
-        let for_tests = self.0.get(folder).into_iter().flat_map(|it| &it.dev_dependencies);
+        let for_tests =
+            self.0.get(folder).into_iter().flat_map(|package| &package.dev_dependencies);
         let folders = for_tests.filter_map(|name| self.folder_of(name)).chain([folder]);
         folders.flat_map(|folder| self.linked_by(folder)).collect()
     }
@@ -121,7 +122,8 @@ impl Labs {
 
             let used = self.used_by(self.hosted_by(lab));
             // Student crates are always top-level folders. Nested packages belong to the harness.
-            for folder in packages.needed_by(&lab.tests).into_iter().filter(|it| !it.contains('/'))
+            for folder in
+                packages.needed_by(&lab.tests).into_iter().filter(|folder| !folder.contains('/'))
             {
                 let lists_it = |lab: &&super::Lab| {
                     lab.crates.iter().chain(&lab.packages).any(|listed| listed == folder)

@@ -43,7 +43,7 @@ impl Labs {
     fn recipe<'a>(&'a self, lab: &'a Lab, subject: &str) -> Recipe<'a> {
         let is_staffs = |name: &&str| {
             let is_supplied = self.supplied.contains(*name);
-            (is_supplied || self.reference.iter().any(|it| it == name))
+            (is_supplied || self.reference.iter().any(|other| other == name))
                 && lab.replaces(name, subject, is_supplied)
         };
         let (staffs, students) = crates_of(self.used_by([lab])).into_iter().partition(is_staffs);
@@ -57,7 +57,7 @@ impl<'a> Recipe<'a> {
     pub fn title(&self) -> String {
         let Lab { name, crates, .. } = self.lab;
         let own: Vec<&str> =
-            crates.iter().map(String::as_str).filter(|it| self.students.contains(it)).collect();
+            crates.iter().map(String::as_str).filter(|name| self.students.contains(name)).collect();
         if own.len() == crates.len() {
             format!("Lab {name}")
         } else {

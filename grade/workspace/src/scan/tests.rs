@@ -139,7 +139,10 @@ fn a_lab_can_allow_a_module_without_some_names() {
     let found = |file| {
         let text =
             "use std::path; use labfs as fs; fn f() { path::absolute(x); fs::Volume::of(x); }";
-        scan_for(&files([(file, text)]), &labs).into_iter().map(|it| it.what).collect::<Vec<_>>()
+        scan_for(&files([(file, text)]), &labs)
+            .into_iter()
+            .map(|finding| finding.what)
+            .collect::<Vec<_>>()
     };
     assert_eq!(found("mr/src/lib.rs"), ["Volume", "absolute", "labfs::Volume"]);
     assert_eq!(found("raft/src/lib.rs"), ["std::path, which may be harmless"]);

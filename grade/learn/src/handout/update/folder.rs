@@ -28,9 +28,9 @@ impl Folder {
     /// Returns `true` if the folder does not exist, or contains nothing except `names`.
     pub(super) fn has_only(&self, names: &[&str]) -> Result<bool> {
         match fs::read_dir(&self.0) {
-            Ok(entries) => {
-                Ok(entries.flatten().all(|it| names.iter().any(|name| it.file_name() == *name)))
-            }
+            Ok(entries) => Ok(entries
+                .flatten()
+                .all(|entry| names.iter().any(|name| entry.file_name() == *name))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(true),
             Err(error) => Err(error).with_context(|| self.name("")),
         }

@@ -80,8 +80,9 @@ impl Versions<'_> {
                 merged.push('\n');
             }
             let mut lines: Vec<&str> = merged.split_inclusive('\n').collect();
-            let is_before =
-                |line: &&str| line.ends_with(";\n") && module(line).is_some_and(|it| it < name);
+            let is_before = |line: &&str| {
+                line.ends_with(";\n") && module(line).is_some_and(|other| other < name)
+            };
             lines.insert(lines.iter().rposition(is_before).map_or(lines.len(), |at| at + 1), item);
             merged = lines.concat();
         }
@@ -99,7 +100,9 @@ impl Versions<'_> {
         // Removing or replacing a key also drops its comments, so reject the merge if one of the user's comments was
         // lost.
         let mut comments = self.theirs.lines().filter_map(|line| Some(&line[line.find('#')?..]));
-        comments.all(|it| merged.contains(it) || self.base.contains(it)).then_some(merged)
+        comments
+            .all(|comment| merged.contains(comment) || self.base.contains(comment))
+            .then_some(merged)
     }
 }
 
@@ -147,7 +150,9 @@ fn merge_names(base: &Array, theirs: &mut Array, ours: &Array) -> Option<()> {
         list.iter().map(|name| name.as_str()).collect()
     }
     let (base, ours) = (names(base)?, names(ours)?);
-    theirs.retain(|it| it.as_str().is_none_or(|it| ours.contains(&it) || !base.contains(&it)));
+    theirs.retain(|item| {
+        item.as_str().is_none_or(|item| ours.contains(&item) || !base.contains(&item))
+    });
     for name in ours.into_iter().filter(|name| !base.contains(name)) {
         if !names(theirs)?.contains(&name) {
             theirs.push(name);

@@ -47,7 +47,7 @@ impl Trial {
     fn expect<const N: usize>(&self, expected: [(&str, &str); N]) {
         let mut present = workspace::read(&self.0.0).unwrap();
         assert!(present.remove(PRISTINE).is_some());
-        let present = present.iter().map(|(path, it)| (&**path, str::from_utf8(it).unwrap()));
+        let present = present.iter().map(|(path, bytes)| (&**path, str::from_utf8(bytes).unwrap()));
         assert_eq!(present.collect::<std::collections::BTreeMap<_, _>>(), expected.into());
     }
 }

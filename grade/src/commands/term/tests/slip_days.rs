@@ -2,7 +2,8 @@ use super::{COURSE, results};
 
 /// Returns the results of a class that has only `ada`.
 fn of_ada(policy: &str, work: [&str; 3], exceptions: &str) -> String {
-    let [one, two, three] = work.map(|it| if it == "-" { it.into() } else { format!("ada {it}") });
+    let [one, two, three] =
+        work.map(|work| if work == "-" { work.into() } else { format!("ada {work}") });
     results(policy, [&one, &two, &three], &format!("[students.ada]\n{exceptions}"))
         .replace("ada ", "")
 }

@@ -50,8 +50,9 @@ impl Request {
         }
         let stop = stop.with_context(|| format!("missing stop point: expected {}", Stop::FORM))?;
         stop.parse::<Stop>().map_err(Error::msg)?;
-        let has_run =
-            variables.iter().any(|it| it.starts_with("LAB_SEED=") || it.starts_with("LAB_REPLAY="));
+        let has_run = variables.iter().any(|variable| {
+            variable.starts_with("LAB_SEED=") || variable.starts_with("LAB_REPLAY=")
+        });
         let paste = format!(
             "missing test or seed; paste the report's `rerun` or `replay` command after {stop}"
         );

@@ -73,8 +73,8 @@ end
     );
 
     let [program, onward, arrive] = [program, &folder.join(ONWARD), &folder.join(Stop::LLDB_FILE)]
-        .map(|it| quoted(&it.to_string_lossy()));
-    let arguments = arguments.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
+        .map(|path| quoted(&path.to_string_lossy()));
+    let arguments = arguments.iter().map(|argument| quoted(argument)).collect::<Vec<_>>().join(" ");
     let lldb = format!(
         "target create {program}\n\
          settings set -- target.run-args {arguments}\n\

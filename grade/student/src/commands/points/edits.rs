@@ -39,8 +39,8 @@ impl<'a> Edits<'a> {
     pub(super) fn check_dependencies(&self, lab: &Lab, tests: &mut [Test]) -> Result<()> {
         for recipe in self.labs.recipes().iter().filter(|recipe| recipe.lab == lab) {
             let mut marks: Vec<_> = tests.iter_mut().map(|test| &mut test.mark).collect();
-            marks.retain(|it| {
-                it.forfeit.is_none() && self.labs.recipe_for(lab, &it.about) == *recipe
+            marks.retain(|mark| {
+                mark.forfeit.is_none() && self.labs.recipe_for(lab, &mark.about) == *recipe
             });
             let added = dependencies::added(self.root, &recipe.students);
             if added.is_empty() || marks.is_empty() {
@@ -59,7 +59,9 @@ impl<'a> Edits<'a> {
             };
             error.downcast::<CompileError>()?;
 
-            let names = labrecord::words::list(added.iter().map(|it| format!("`{}`", it.name)));
+            let names = labrecord::words::list(
+                added.iter().map(|dependency| format!("`{}`", dependency.name)),
+            );
             for mark in marks {
                 mark.forfeit = Some(format!(
                     "does not compile without {names}, which the grader does not provide"
@@ -74,8 +76,9 @@ impl<'a> Edits<'a> {
         let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
         let present = self.pristine.keys().filter_map(read).collect();
         let changes = changes::elsewhere(&self.pristine, &present, &self.labs);
-        let mut paths =
-            changes.into_keys().filter(|it| has_extension(it, "rs") || has_extension(it, "toml"));
+        let mut paths = changes
+            .into_keys()
+            .filter(|path| has_extension(path, "rs") || has_extension(path, "toml"));
         let first = paths.next()?;
         let others = match paths.count() {
             0 => String::new(),

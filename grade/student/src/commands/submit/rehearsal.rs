@@ -75,7 +75,7 @@ impl Rehearsal<'_> {
             for mut test in scoring::list(&binary, built.lab, self.labs, self.course)? {
                 let about = &test.mark.about;
                 let recipe = self.labs.recipe_for(self.labs.of_test(about, built.lab)?, about);
-                let Some((forfeit, _)) = served.iter().find(|(_, it)| *it == recipe) else {
+                let Some((forfeit, _)) = served.iter().find(|(_, other)| *other == recipe) else {
                     continue;
                 };
                 if test.mark.is_optional() {

@@ -44,7 +44,8 @@ pub(crate) fn write(sweep: &Sweep, file: &Path) -> Result<()> {
 
 /// Returns `true` for a pipe or a device, such as `/dev/stdout`.
 fn is_stream(file: &Path) -> bool {
-    file.starts_with("/dev") || file.metadata().is_ok_and(|it| !it.is_file() && !it.is_dir())
+    file.starts_with("/dev")
+        || file.metadata().is_ok_and(|found| !found.is_file() && !found.is_dir())
 }
 
 /// Opens a log for appending.

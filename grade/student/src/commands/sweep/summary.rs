@@ -53,7 +53,7 @@ pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course)
         points.filter(|(_, points)| *points > 0.0).map(|(test, _)| test).collect();
     let failed = sweep.tests.values().filter(|tally| tally.failures > 0 && tally.about.points > 0);
     let names =
-        words::list(failed.map(|tally| &tally.about.test).filter(|it| !graded.contains(it)));
+        words::list(failed.map(|tally| &tally.about.test).filter(|test| !graded.contains(test)));
     if names.is_empty() {
         return names;
     }
