@@ -29,7 +29,7 @@ fn a_layer_uses_only_those_below_it() {
 
 /// A platform's file counts as a part of `platforms`. None may use what `mod.rs` defines, since that uses them all.
 #[test]
-fn the_files_of_a_class_form_no_circle() {
+fn the_class_module_has_no_import_cycles() {
     let paths = Regex::new(r"(?m)^(?:pub\S* )?use (super|crate::class)::(\{[^;]*|\w+)").unwrap();
     let mut uses: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (file, source) in workspace::read("src/class".as_ref()).unwrap() {

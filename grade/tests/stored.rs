@@ -180,7 +180,7 @@ fn expect_rows(table: &Path, expected: &Path) {
 }
 
 #[test]
-fn gradings_of_the_releases_are_part_of_a_term() {
+fn a_term_accepts_grading_runs_from_earlier_releases() {
     let [first, second] = ["fc4ec35", "9ef42a1c"].map(|release| {
         let copy = scratch(&format!("stored-term-{release}"));
         unpack_into(release, "grading", &copy);
@@ -243,7 +243,7 @@ fn a_gradebook_without_a_version_keeps_its_days_of_24_hours() {
 /// `grading-2` has version 2 of `grading.json`, and version 1 of `gradebook.json`. Al is late over a change of the clocks,
 /// Bo has an extension, and Cy is in time but marked late.
 #[test]
-fn what_a_platform_has_said_about_deadlines_is_part_of_a_term() {
+fn a_term_uses_stored_platform_deadlines() {
     let days = |options| term_of("grading-2", "23:59", options, "service_days_late");
     assert_eq!(days(&[]), ["1", "0", ""]);
     assert_eq!(days(&["--trust-policy"]), ["1", "0", "0"]);
@@ -258,7 +258,7 @@ fn excuses_and_doubts_are_part_of_a_term() {
 
 /// `grading-4` has version 3 of `gradebook.json`. Al's submission is reviewed, and Bo's grade cell says `pending`.
 #[test]
-fn an_unknown_grade_is_no_zero_in_a_term() {
+fn a_term_does_not_count_an_unknown_grade_as_zero() {
     assert_eq!(term_of("grading-4", "23:59", &[], "service_score"), ["10", ""]);
 }
 

@@ -32,7 +32,7 @@ fn sweep(toy: &Path, arguments: &[&str]) -> String {
 
 /// The fault coverage of stress tests is summed over processes and shards, and the log has it for each run.
 #[test]
-fn merged_shards_equal_the_sweep_in_one_piece() {
+fn merged_shards_equal_an_unsharded_sweep() {
     let toy = toy("shards");
     let tests = ["elects", "torture::raft", "--runs", "25"];
     let of = |more: &[&str]| sweep(&toy, &[&tests[..], more].concat());
@@ -148,7 +148,7 @@ fn fresh_seeds_can_be_repeated() {
 }
 
 #[test]
-fn a_sweep_writes_into_no_file_that_has_something_else() {
+fn a_sweep_does_not_overwrite_unrelated_files() {
     let toy = toy("sweep-files");
     fs::write(toy.join("notes"), "mine").unwrap();
     for (option, said) in [("--out", "not a sweep result"), ("--log", "not a sweep log")] {

@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn one_instant_in_many_spellings() {
+    fn equivalent_timestamps_parse_to_the_same_instant() {
         for text in [
             "2026-11-27T21:05:00-05:00",
             "2026-11-28t02:05:00.000z",
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_one_instant_is_refused() {
+    fn ambiguous_and_invalid_times_are_rejected() {
         for (text, why) in [
             ("2026-11-10T00:00:00", "needs a time zone"),
             ("2026-11-10 00:00 CST", "is not a date with a time"),

@@ -111,7 +111,7 @@ fn all_sources_count_if_only_the_compiler_can_tell() {
 }
 
 #[test]
-fn sources_count_before_an_archive_and_that_is_said() {
+fn sources_take_precedence_over_an_archive_with_a_notice() {
     let sources = files([("lab/raft/src/lib.rs", NEW), ("lab/backup/raft/src/lib.rs", OLD)]);
     let work = with(sources, "submission.tar.gz", packed(OLD));
     let work = with(work, "same.tgz", packed(NEW));
@@ -122,7 +122,7 @@ fn sources_count_before_an_archive_and_that_is_said() {
 }
 
 #[test]
-fn a_choice_between_versions_is_left_to_people() {
+fn ambiguous_versions_need_manual_review() {
     let two = files([("new/raft/src/lib.rs", NEW), ("old/raft/src/lib.rs", OLD)]);
     assert!(error(read(&two)).ends_with("only one can be graded: new/, old/"));
     let apart = files([("3/raft/src/lib.rs", NEW), ("4/kvraft/src/lib.rs", NEW)]);

@@ -177,7 +177,7 @@ fn stored_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
 }
 
 #[test]
-fn tars_that_follow_each_other_are_all_read() {
+fn concatenated_tars_are_all_read() {
     let upload = Upload::new("archive-tars");
     for format in &FORMATS[1..] {
         let each: Vec<_> = work().into_iter().map(|one| pack(format, &vec![one])).collect();

@@ -64,7 +64,7 @@ fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
 
 /// The grading is a regrade on Gradescope, after the deadline.
 #[test]
-fn a_failure_of_the_tester_is_not_a_zero_and_a_crash_is() {
+fn a_crash_scores_zero_but_a_tester_failure_does_not() {
     let course =
         Course::new("class-staff", "seeds = 2\nfinal_seeds = 3\nscan.foreign = 'allow'", 0);
     let verdict = r#"match test {

@@ -7,7 +7,7 @@ use super::{Course, ended};
 use crate::common::{command, graded, refused, root};
 
 #[test]
-fn merged_shards_equal_the_grading_in_one_piece() {
+fn merged_shards_equal_an_unsharded_grading_run() {
     let course = Course::new("class-shards", "seeds = 2", 2);
     assert!(course.run("--out=whole --jobs=3", 0).contains("] wrong1: building"));
     assert!(!course.run("--out=1 --shard=1/2 --quiet", 0).contains("building"));

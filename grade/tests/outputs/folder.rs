@@ -100,7 +100,7 @@ fn the_list_has_a_byte_order_mark_only_on_request() {
 
 /// A merge into a copy of the grading needs no build, and writes the same files as a resumed grading.
 #[test]
-fn edits_are_told_from_what_earlier_releases_wrote() {
+fn edits_are_detected_in_folders_from_earlier_releases() {
     for release in releases_with("grading.tar.gz") {
         let folder = scratch(&format!("folder-{release}"));
         let archive = root().join(format!("staff/stored/{release}/grading.tar.gz"));

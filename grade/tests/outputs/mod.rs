@@ -145,7 +145,7 @@ fn classroom50_is_recognized_by_its_variables() {
 }
 
 #[test]
-fn results_begin_with_what_concerns_the_whole_submission() {
+fn results_begin_with_submission_wide_notices() {
     let results = |grade: &Grade| -> Value {
         serde_json::from_str(&gradescope::results(grade).unwrap()).unwrap()
     };

@@ -18,7 +18,7 @@ fn plant(files: &mut Files, path: &str) {
 }
 
 #[test]
-fn files_of_the_staff_are_not_handed_out() {
+fn staff_files_are_not_handed_out() {
     let secret = [
         ".ci/run",
         "ARCHITECTURE.md",

@@ -148,7 +148,7 @@ fn a_lab_is_graded_if_chosen_and_on_the_chosen_raft() {
 }
 
 #[test]
-fn a_hand_out_has_nothing_of_other_labs() {
+fn a_handout_omits_unselected_labs() {
     let staff = handout::staff(root()).unwrap();
     let labs = Labs::of(&staff).unwrap();
     for lab in labs.all() {

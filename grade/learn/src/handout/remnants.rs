@@ -58,7 +58,7 @@ mod tests {
     use labworkspace::fixtures::files;
 
     #[test]
-    fn things_of_the_staff_are_found() {
+    fn staff_only_content_is_detected() {
         let found = remnants(&files([
             ("raft/Cargo.toml", "description = \"the reference solution\"\n"),
             ("raft/src/lib.rs", "fn f() { todo!(\"Part 3A\") }\nfn g() {}\n"),

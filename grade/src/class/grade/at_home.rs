@@ -59,7 +59,7 @@ mod tests {
     use crate::testing::trial::no_record;
 
     #[test]
-    fn a_record_of_an_earlier_release_gets_no_lines() {
+    fn old_records_get_no_reproduction_advice() {
         let old = no_record(&about("raft_3A::a", 5), Seed(1), "");
         assert_eq!(of(&old), "");
         let mut record = RunRecord::new(old);

@@ -55,7 +55,7 @@ fn a_failure_that_does_not_repeat_counts_and_needs_a_review() {
 }
 
 #[test]
-fn what_happened_to_single_labs_is_remarked() {
+fn per_lab_problems_become_remarks() {
     let suite =
         ["raft_3A::a", "kvraft_4A::a", "kvraft_4B::a", "kvraft_4B::b"].map(|test| about(test, 1));
     let terms = Policy::default().terms(&suite).unwrap();

@@ -141,7 +141,7 @@ fn an_unknown_column_about_deadlines_withholds_the_score_that_may_depend_on_it()
 }
 
 #[test]
-fn the_grades_of_github_classroom_say_whose_a_repository_is() {
+fn github_classroom_grades_identify_repository_owners() {
     let grades = "github_username,roster_identifier,student_repository_name,submission_timestamp\n\
         al,Al,lab-al-1,2026-11-26 12:00:00 UTC\nbo,Bo,lab-bo,2026-11-25 12:00:00 UTC";
     for roster in [grades, "identifier,github_username\nAl,al\nBo,bo"] {
@@ -169,7 +169,7 @@ fn a_refusal_says_what_to_export() {
 
 #[test]
 #[cfg(feature = "formats")]
-fn late_days_follow_the_clocks_of_the_zone() {
+fn late_days_follow_daylight_saving_time() {
     let days = |due: &str, grace, at: &str| {
         let [due, at] = [due, at].map(|time| format!("2026-{time} America/New_York"));
         Clock::new(Some(&due), grace).days(time(&due), time(&at))

@@ -255,7 +255,7 @@ fn prairielearn_has_all_attempts_and_a_table_with_their_times() {
 }
 
 #[test]
-fn a_group_on_prairielearn_goes_back_once() {
+fn a_prairielearn_group_is_exported_once() {
     let (files, groups) =
         (["herons_1_raft_1_1_901_lab.zip"], "groupName,UID\nherons,a@x.edu\nherons,b@x.edu");
     assert_eq!(students(&files, groups), "a@x.edu=herons; b@x.edu=herons~2");
@@ -278,7 +278,7 @@ fn a_student_cannot_choose_the_platform_by_the_name_of_a_file() {
 }
 
 #[test]
-fn names_that_may_make_two_students_one_are_refused() {
+fn names_that_could_merge_two_students_are_rejected() {
     for (files, why) in [
         (
             &["lab_3_1001_ada.zip", "lab_3_1002_bob.zip"][..],
@@ -314,7 +314,7 @@ fn names_that_may_make_two_students_one_are_refused() {
 }
 
 #[test]
-fn a_folder_is_a_students_unless_it_has_a_download() {
+fn a_folder_belongs_to_one_student_unless_it_contains_a_download() {
     let clones =
         ["lab-submissions|lab-ada/raft/src/lib.rs", "lab-submissions|lab-bob/raft/src/lib.rs"];
     assert_eq!(students(&clones, ""), "lab-ada=lab-ada; lab-bob=lab-bob");

@@ -170,7 +170,7 @@ fn times_that_could_be_misread_are_refused() {
 }
 
 #[test]
-fn scores_go_back_to_canvas_and_a_namesake_gets_nothing() {
+fn the_canvas_export_does_not_credit_a_namesake() {
     let export = "\u{feff}Student,ID,SIS User ID,SIS Login ID,Section,Extra day trip (4),Lab 3 (5),Current Score\n\
         ,,,,,,Manual Posting,\n    Points Possible,,,,,10.00,50.00,(read only)\n\
         \"Brandt, Zoë\",11,S1,zb,A,9.00,,90\n\"Ruiz, Omar\",13,S3,or2,A,,,\n\"Ruiz, Omar\",12,S2,or1,B,,,\n";
@@ -192,7 +192,7 @@ fn scores_go_back_to_canvas_and_a_namesake_gets_nothing() {
 }
 
 #[test]
-fn moodles_worksheet_is_roster_and_times_and_goes_back() {
+fn a_moodle_worksheet_serves_as_roster_times_and_export() {
     let worksheet = "Identifier,\"Full name\",\"Email address\",Status,Grade,\"Maximum grade\",\"Grade can be changed\",\
         \"Last modified (submission)\",\"Last modified (grade)\",\"Feedback comments\"\n\
         \"Participant 71\",\"Zoë Brandt\",z@example.edu,\"Submitted for grading\",,100.00,Yes,\

@@ -19,7 +19,7 @@ fn kinds(class: &Class) -> String {
 }
 
 #[test]
-fn each_skipped_upload_is_noted_and_later_code_is_a_doubt() {
+fn skipped_uploads_are_reported_and_later_code_needs_review() {
     let brightspace = |time: &str, file: &str| format!("5-77 - Al - Nov 25, 2026 {time} PM|{file}");
     for (time, file, expected) in [
         ("1005", "lib.rs", "Al_5 LaterCode"),
@@ -39,7 +39,7 @@ fn each_skipped_upload_is_noted_and_later_code_is_a_doubt() {
 }
 
 #[test]
-fn what_a_row_says_is_noted_unless_it_confirms_the_download() {
+fn row_data_is_reported_unless_it_agrees_with_the_download() {
     let blackboard = "Lab 3 [Total Pts: 35 Score] |7";
     for (column, [with_work, without], expected) in [
         ("Status", ["Submitted for grading", "No submission"], ""),
@@ -96,7 +96,7 @@ fn a_grade_that_is_not_understood_needs_review() {
 }
 
 #[test]
-fn a_grade_in_another_form_than_points_is_read_too() {
+fn non_numeric_grade_columns_are_read() {
     let [symbol, both] =
         ["Lab 3 Scheme Symbol", "Lab 3 Points Grade <Numeric>,Lab 3 Scheme Symbol"];
     for (headers, cells, expected) in [
@@ -122,7 +122,7 @@ const GRADEBOOK: &str = "First name,Last name,Username,Campus,Assignment: Lab 3 
     C,Y,cy,South,-,";
 
 #[test]
-fn only_moodles_profile_fields_name_nobody() {
+fn profile_fields_are_ignored_only_for_moodle() {
     let noted = |roster: &str| noted(&["al.zip"], roster, "");
     assert_eq!(noted(GRADEBOOK), "");
     assert_eq!(noted(&GRADEBOOK.replace("South", "excused")), "C Y Cell");
@@ -155,7 +155,7 @@ fn a_note_that_changes_no_score_does_not_outdate_an_earlier_run() {
 }
 
 #[test]
-fn routine_columns_name_nobody() {
+fn routine_columns_are_not_reported() {
     for headers in [
         "ID,Section,Override Score,Override Grade (Fall),Override Status,Late Labs Unposted Final Score",
         "Institution,Department,Marker,Marking workflow state,Last downloaded from this course",
@@ -171,7 +171,7 @@ fn routine_columns_name_nobody() {
 }
 
 #[test]
-fn the_posting_row_of_canvas_is_no_student() {
+fn the_canvas_posting_row_is_not_a_student() {
     let roster = "Student,ID,Lab (5)\n,,Posted by hand\nPoints Possible,,35\nal,11,";
     assert_eq!(noted(&["al.zip"], roster, ""), "");
 }

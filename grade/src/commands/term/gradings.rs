@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_grading_of_an_earlier_release_shows_only_lasting_ids() {
+    fn old_grading_runs_provide_only_stable_ids() {
         let roster = ["Wei (Participant 7)", "Wei (w2)", "Robert (Bob)", "Ada Byron_2"];
         let canvas = ["lovelaceada_1815", "1815", ""].map(str::to_owned);
         let rows = [(canvas[0].clone(), canvas.to_vec())].into();

@@ -110,7 +110,7 @@ fn refusal(gradings: [&str; 3], exceptions: &str) -> String {
 }
 
 #[test]
-fn the_total_is_of_the_assignments_that_are_graded_and_not_excused() {
+fn the_total_omits_ungraded_and_excused_assignments() {
     let weighted = COURSE
         .replace("['3A']", "['3A']\nweight = 10")
         .replace("['3B']", "['3B']\nweight = 30")

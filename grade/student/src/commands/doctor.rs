@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_that_do_not_repeat_are_bad() {
+    fn nondeterministic_runs_fail_the_check() {
         let run = |verdict, trace: &str| {
             let record = no_record(&about("raft_3A::a", 5), Seed(1), "");
             [RunRecord::new(Record { verdict, trace: trace.to_owned(), ..record })]

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn every_run_is_dealt_once() {
+    fn every_run_is_scheduled_once() {
         let abouts = abouts();
         for (runs, jobs, count, size) in
             [(1, 1, 1, 1), (7, 3, 2, 1), (100, 16, 1, 3), (1000, 2, 1, 20), (1000, 64, 8, 1)]

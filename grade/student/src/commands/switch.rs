@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_the_students_is_left_alone() {
+    fn a_key_added_by_the_student_is_preserved() {
         let text = "[package]\nbuild = 'mine.rs'\n";
         let error = switched(text, Version::Supplied).unwrap_err();
         assert_eq!(error.to_string(), "remove your `build` from [package] first");

@@ -13,7 +13,7 @@ fn read(file: &Path) -> String {
 }
 
 #[test]
-fn only_a_file_that_is_as_it_was_written_is_replaced() {
+fn only_unedited_files_are_replaced() {
     let folder = folder();
     let file = folder.0.join("scores.csv");
     save(&file, "ada,1").unwrap();
@@ -33,7 +33,7 @@ fn only_a_file_that_is_as_it_was_written_is_replaced() {
 
 #[test]
 #[cfg(unix)]
-fn what_others_have_put_there_stays() {
+fn foreign_files_are_preserved() {
     let folder = folder();
     let path = |name: &str| folder.0.join(name);
     for name in ["export", "new.new"] {
@@ -71,7 +71,7 @@ fn a_folder_is_cleared_of_unedited_files_only() {
 }
 
 #[test]
-fn a_write_that_ends_between_the_stamp_and_the_file_can_be_repeated() {
+fn a_write_interrupted_after_stamping_can_be_retried() {
     let folder = folder();
     let file = folder.0.join("scores");
     save(&file, "first").unwrap();

@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bound_is_that_of_clopper_and_pearson() {
+    fn the_bound_matches_clopper_pearson() {
         // With no failures, the bound has a closed form: it solves `(1 - p)^runs = 0.05`.
         for runs in [1, 10, 100, 400, 1000, 1_000_000] {
             near(upper_bound(0, runs), 1.0 - 0.05_f64.powf(1.0 / runs as f64));

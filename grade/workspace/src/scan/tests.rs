@@ -266,7 +266,7 @@ fn the_harness_is_found_through_macros_and_supplied_crates() {
 }
 
 #[test]
-fn what_text_cannot_decide_is_left_to_staff() {
+fn unresolvable_code_is_flagged_for_review() {
     for text in [
         "static X: LazyLock<u64> = f();",
         "static X: &(dyn Trait + Sync) = f();",
@@ -304,7 +304,7 @@ fn each_module_of_labrt_is_allowed_or_forbidden() {
 }
 
 #[test]
-fn lab_1_cannot_ask_the_real_disk() {
+fn lab_1_cannot_query_the_real_disk() {
     let labs = Labs::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
     let found = |text: &str| -> Vec<String> {
         scan_for(&files([("mr/src/lib.rs", text)]), &labs)

@@ -4,7 +4,7 @@
 use super::{COURSE, refusal, results};
 
 #[test]
-fn a_lasting_id_counts_before_a_name() {
+fn a_stable_id_takes_precedence_over_a_name() {
     let gradings =
         ["wei1 email=a 10@0, wei2 email=b 20@0", "wei1 email=B 21@0, chen3 email=a 11@0", "-"];
     assert_eq!(results(COURSE, gradings, ""), "chen 10/0 11/0 ?/? 3, wei 20/0 21/0 ?/? 3");

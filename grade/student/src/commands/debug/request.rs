@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_too_much_is_named() {
+    fn missing_and_extra_arguments_are_reported() {
         for (line, words) in [
             ("a::b LAB_SEED=1", "missing stop point"),
             ("S1@soon a::b LAB_SEED=1", "`S1@soon` is not a server"),

@@ -94,7 +94,7 @@ mod tests {
     use labworkspace::fixtures::files;
 
     #[test]
-    fn what_an_editor_or_git_does_to_a_file_is_no_change() {
+    fn normalization_by_an_editor_or_git_is_not_an_edit() {
         let pristine = files([("a.rs", "fn a() {}\n\nfn b() {}\n")]);
         let changes = |text| elsewhere(&pristine, &files([("a.rs", text)]), &Labs::default()).len();
         assert_eq!(changes("fn a() {}\r\n\r\nfn b() {}\r\n"), 0);

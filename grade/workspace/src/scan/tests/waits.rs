@@ -35,7 +35,7 @@ fn the_finding_claims_no_type_for_the_receiver() {
 }
 
 #[test]
-fn other_waits_are_not() {
+fn other_waits_are_not_flagged() {
     nothing(
         "#[cfg(feature = \"x\")] type T = std::sync::mpsc::Sender<()>; fn f() { make().recv_timeout(d) }",
     );
