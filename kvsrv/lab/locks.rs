@@ -277,9 +277,9 @@ impl State {
             waiter.quote("acquire", history),
         ];
         lines.extend(self.releases.last().map(|release| release.quote("release", history)));
-        let is_its_get = |it: &&Operation| {
-            *it.client == waiter.client
-                && matches!(it.output().map(|it| &it.output), Some(Output::Get(_)))
+        let is_its_get = |operation: &&Operation| {
+            *operation.client == waiter.client
+                && matches!(operation.output().map(|reply| &reply.output), Some(Output::Get(_)))
         };
         let last_get = history.operations().iter().rfind(is_its_get);
         lines.extend(last_get.map(|get| format!("Last get by {}", describe(get))));

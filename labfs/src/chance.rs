@@ -36,8 +36,9 @@ pub(crate) fn fates(count: usize, dice: &mut Rng) -> Vec<Fate> {
     let one =
         if dice.random_ratio(1, 3) { cut(0..count, dice) } else { dice.random_range(0..count) };
     let damage = if dice.random_ratio(3, 4) { Torn } else { Lost };
-    let around =
-        |before, it, after| [vec![before; one], vec![it], vec![after; count - one - 1]].concat();
+    let around = |before, middle, after| {
+        [vec![before; one], vec![middle], vec![after; count - one - 1]].concat()
+    };
     match dice.random_range(0..15) {
         0 | 1 => vec![Lost; count],
         2 | 3 => vec![Kept; count],

@@ -109,7 +109,8 @@ impl Disk {
 
     fn call_hooks(&self, now: When, operation: Operation<'_>) {
         let hooks = self.hooks.lock().clone();
-        for hook in hooks.iter().filter(|(when, _)| *when == now).filter_map(|(_, it)| it.upgrade())
+        for hook in
+            hooks.iter().filter(|(when, _)| *when == now).filter_map(|(_, hook)| hook.upgrade())
         {
             blame::on_the_harness(|| hook(operation));
         }

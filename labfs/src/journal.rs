@@ -52,7 +52,8 @@ impl Change {
 
     /// Returns `true` if no file system could keep this change without an earlier one.
     fn needs(&self, earlier: &Change) -> bool {
-        let moves_a_directory = |it: &Change| it.entry.file().is_err() && it.names().count() == 2;
+        let moves_a_directory =
+            |change: &Change| change.entry.file().is_err() && change.names().count() == 2;
         let is_involved =
             |name: &Name| self.names().any(|own| own == name) || self.emptied == Some(name.0);
         // Out of order, two directories could end up inside each other.

@@ -204,7 +204,9 @@ fn find(disk: &Disk, tree: &mut Tree, path: &Path, options: &OpenOptions) -> io:
 
 /// Linux takes positions as signed numbers.
 fn valid(position: Option<u64>) -> io::Result<u64> {
-    Ok(position.filter(|it| i64::try_from(*it).is_ok()).ok_or(ErrorKind::InvalidInput)?)
+    Ok(position
+        .filter(|position| i64::try_from(*position).is_ok())
+        .ok_or(ErrorKind::InvalidInput)?)
 }
 
 impl fmt::Debug for Open {

@@ -84,7 +84,9 @@ impl Location<'_> {
     }
 
     fn is_inside(&self, entry: &Entry) -> bool {
-        entry.directory().is_ok_and(|it| it == self.directory || self.above.contains(&it))
+        entry
+            .directory()
+            .is_ok_and(|directory| directory == self.directory || self.above.contains(&directory))
     }
 }
 
@@ -164,7 +166,9 @@ impl Tree {
 
     fn entries(&self, directory: Directory) -> impl Iterator<Item = (&OsString, &Entry)> {
         let from_there = self.names.range((directory, OsString::new())..);
-        from_there.map_while(move |((it, name), entry)| (*it == directory).then_some((name, entry)))
+        from_there.map_while(move |((parent, name), entry)| {
+            (*parent == directory).then_some((name, entry))
+        })
     }
 
     pub(crate) fn list(&self, path: &Path) -> Result<Vec<OsString>> {
@@ -249,7 +253,7 @@ impl Tree {
             Some(replaced) => self.ensure_empty(replaced)?,
             None => {}
         }
-        let emptied = replaced.and_then(|it| it.directory().ok());
+        let emptied = replaced.and_then(|entry| entry.directory().ok());
         self.change(Change { entry, old, new, emptied, what });
         Ok(())
     }

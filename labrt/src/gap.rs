@@ -181,7 +181,9 @@ mod tests {
     fn a_gap_at_one_place_is_no_wakeup() {
         let run = sim::run(Config::default(), || {
             let seconds = |opening: Opening| if opening.is_wakeup { 10 } else { 1 };
-            at_openings("labrt/src/gap.rs", move |it| sleep(Duration::from_secs(seconds(it))));
+            at_openings("labrt/src/gap.rs", move |opening| {
+                sleep(Duration::from_secs(seconds(opening)));
+            });
             let lock = Mutex::new(());
             (0..3).for_each(|_| drop(lock.lock()));
             sim::elapsed().as_secs()

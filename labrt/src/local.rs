@@ -15,7 +15,7 @@ pub(crate) type Locals = Vec<Arc<dyn Any + Send + Sync>>;
 pub fn local<T: Any + Default + Send + Sync>() -> Option<Arc<T>> {
     crate::harness_only!("sim::local");
     let find_or_add = |locals: &mut Locals| {
-        locals.iter().find_map(|it| Arc::clone(it).downcast().ok()).unwrap_or_else(|| {
+        locals.iter().find_map(|local| Arc::clone(local).downcast().ok()).unwrap_or_else(|| {
             let new = Arc::<T>::default();
             locals.push(new.clone());
             new

@@ -21,7 +21,10 @@ fn only_the_run_that_has_started_a_stray_fails() {
                 is_first.then(|| TOGETHER.wait());
             })
         };
-        sim::tracing_strays(play, |it| it.result.is_err()).result.err().map(|it| it.kind)
+        sim::tracing_strays(play, |outcome| outcome.result.is_err())
+            .result
+            .err()
+            .map(|failure| failure.kind)
     };
     std::thread::scope(|scope| {
         let innocent = scope.spawn(|| failure(false));

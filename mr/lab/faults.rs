@@ -118,7 +118,11 @@ impl Faults {
 impl Job {
     /// Arms the faults of the task that begins with this call.
     pub(crate) fn arm(&self, call: &Call, number: usize) {
-        let own = self.plan.faults.iter().filter(|it| (it.phase, it.task) == (call.phase, number));
+        let own = self
+            .plan
+            .faults
+            .iter()
+            .filter(|fault| (fault.phase, fault.task) == (call.phase, number));
         for fault in own {
             let mut faults = self.faults.lock();
             faults.armed.push((call.worker, fault.when, fault.effect));
@@ -132,8 +136,12 @@ impl Job {
 
     /// Ends the stalls and delays whose wait is over.
     pub(crate) fn release(&self, is_over: impl Fn(&Call, Until) -> bool) {
-        let over: Vec<_> =
-            self.faults.lock().waiting.extract_if(.., |it| is_over(&it.0, it.1)).collect();
+        let over: Vec<_> = self
+            .faults
+            .lock()
+            .waiting
+            .extract_if(.., |waiter| is_over(&waiter.0, waiter.1))
+            .collect();
         drop(over);
     }
 
@@ -182,7 +190,9 @@ impl Job {
             Effect::Late(until) => {
                 self.wait(worker, until);
                 let name = worker.to_string();
-                hasten(self.world.network(), |it| (it.from == name).then_some(Duration::ZERO));
+                hasten(self.world.network(), |message| {
+                    (message.from == name).then_some(Duration::ZERO)
+                });
             }
         }
     }

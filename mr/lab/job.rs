@@ -130,7 +130,9 @@ impl Job {
         self.world.network().intercept(move |message| {
             let sender = here(&sending).filter(|_| message.kind == MessageKind::Request);
             let Some((job, worker)) = sender else { return Decision::Default };
-            job.journal.iter().for_each(|it| it.end(worker, &format!("sends {}", message.method)));
+            job.journal
+                .iter()
+                .for_each(|journal| journal.end(worker, &format!("sends {}", message.method)));
             if job.offer(worker, Moment::Request) {
                 Decision::Late(LONGEST)
             } else {
@@ -232,7 +234,7 @@ impl Job {
         if is_first && self.overtakes(&call) {
             self.impatient.lock().insert(call.task.clone());
         }
-        let earlier = self.calls.lock().iter().rfind(|it| it.repeats(&call)).cloned();
+        let earlier = self.calls.lock().iter().rfind(|other| other.repeats(&call)).cloned();
         if let Some(earlier) = &earlier {
             let hit = self.faults.lock().hit.clone();
             if hit.contains(&earlier.worker) {
@@ -249,7 +251,7 @@ impl Job {
         let active_at = (*self.active_at.lock()).max(call.began + length);
         *self.active_at.lock() = active_at;
         if is_first {
-            let number = self.begun.lock().iter().filter(|it| **it == phase).count();
+            let number = self.begun.lock().iter().filter(|begun| **begun == phase).count();
             self.begun.lock().push(phase);
             self.arm(&call, number);
         }
@@ -261,9 +263,9 @@ impl Job {
     /// have timed out.
     fn overtakes(&self, call: &Call) -> bool {
         let calls = self.calls.lock();
-        let mut same = calls.iter().filter(|it| it.task == call.task);
+        let mut same = calls.iter().filter(|other| other.task == call.task);
         same.clone().next().is_some_and(|first| first.began + SHORTEST_TIMEOUT <= call.began)
-            && same.any(|it| call.began <= it.began + it.length + POLL)
+            && same.any(|other| call.began <= other.began + other.length + POLL)
     }
 
     fn after_operation(&self, server: ServerId, operation: Operation<'_>) {
@@ -289,7 +291,7 @@ struct Watched(Weak<Job>);
 impl App for Watched {
     fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
         let Some((job, worker)) = here(&self.0) else { return Vec::new() };
-        let is_input = job.plan.inputs.iter().any(|it| it.0 == file && it.1 == contents);
+        let is_input = job.plan.inputs.iter().any(|input| input.0 == file && input.1 == contents);
         job.call(
             worker,
             Phase::Map,

@@ -98,7 +98,7 @@ impl Expected {
             inputs.next().filter(|_| inputs.next().is_none()).map(|(input, _)| input.clone())
         };
         let is_part = found.len() < lines.len()
-            && found.iter().all(|it| lines.values().any(|line| line == it));
+            && found.iter().all(|actual| lines.values().any(|line| line == actual));
         let other = if is_part { Flaw::Incomplete } else { Flaw::Wrong };
         only(2).map(Flaw::Doubled).or_else(|| only(0).map(Flaw::Omitted)).unwrap_or(other)
     }

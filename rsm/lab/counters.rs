@@ -182,7 +182,8 @@ impl Counters {
     /// need not succeed.
     pub(crate) fn offer(&self, count: usize, bytes: usize) {
         for _ in 0..count {
-            let leader = self.leader_now().map_or_else(|| self.expect_one_leader(), |(_, it)| it);
+            let leader =
+                self.leader_now().map_or_else(|| self.expect_one_leader(), |(_, leader)| leader);
             let submit = self.submit_with(leader, ".".repeat(bytes));
             submit.ends_by(Instant::now() + Duration::from_millis(200));
         }

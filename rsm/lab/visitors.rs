@@ -56,7 +56,7 @@ impl Visitors {
         dice: &mut Rng,
         action: impl FnOnce(&KvClient) + Send + 'static,
     ) {
-        let idle = self.all.iter_mut().enumerate().filter(|(_, it)| it.is_idle());
+        let idle = self.all.iter_mut().enumerate().filter(|(_, visitor)| visitor.is_idle());
         let Some((position, visitor)) = idle.choose(dice) else { return };
         visitor.client.client().reach(self.service.group(), &[server]);
         visitor.task = Some(visitor.client.begin(action));
@@ -70,7 +70,9 @@ impl Load for Visitors {
         let mut own_dice = self.service.dice(&format!("visit {}", dice.random::<u64>()));
         // Each round is a get and a put.
         let mut rounds = 0..count.div_ceil(2);
-        self.send(server, dice, move |it| load.run(it, &mut own_dice, || rounds.next().is_some()));
+        self.send(server, dice, move |client| {
+            load.run(client, &mut own_dice, || rounds.next().is_some())
+        });
     }
 
     fn wait(&mut self, patience: Duration) {
@@ -121,7 +123,7 @@ impl Load for Visitors {
         self.release();
         self.service.settle();
         // Waiting operations must end without the help of new ones.
-        self.all.iter_mut().filter_map(|it| it.task.take()).for_each(Begun::wait);
+        self.all.iter_mut().filter_map(|visitor| visitor.task.take()).for_each(Begun::wait);
         let client = &self.all[self.last].client;
         self.load.read_all(client);
         client.overwrite(&self.load.keys[0], "after the faults");

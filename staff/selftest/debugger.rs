@@ -14,7 +14,7 @@ fn gdb(stop: &str, commands: &[&str]) -> String {
 
     let mut cargo = command(cargo::program());
     cargo.current_dir(root()).args(["debug", "--with", "gdb"]);
-    cargo.args(commands.iter().flat_map(|it| ["--ex", it])).arg(stop);
+    cargo.args(commands.iter().flat_map(|command| ["--ex", command])).arg(stop);
     cargo.args("LAB_SEED=0x5eed cargo test raft_3A::initial_election -- --exact".split(' '));
     on_one_line(cargo.output().unwrap())
 }
@@ -29,7 +29,7 @@ fn gdb_stops_on_that_server_and_the_run_does_not_notice() {
         let stops = printed
             .split(&format!("stopped at S{server}@"))
             .skip(1)
-            .map(|it| it[..8].parse().unwrap())
+            .map(|rest| rest[..8].parse().unwrap())
             .collect::<Vec<f64>>();
         let [first, second] = stops[..] else { panic!("{printed}") };
         assert!((1.3..1.501).contains(&first) && first < second, "{printed}");

@@ -50,7 +50,10 @@ fn releases() -> Vec<String> {
     releases.retain(|name| name.chars().all(|c| c.is_ascii_hexdigit()));
     assert!(releases.len() > FIRST_RELEASES.len());
     let order = fs::read_to_string(stored("order.txt")).unwrap();
-    assert_eq!(order.lines().collect::<BTreeSet<_>>(), releases.iter().map(|it| &**it).collect());
+    assert_eq!(
+        order.lines().collect::<BTreeSet<_>>(),
+        releases.iter().map(|release| &**release).collect()
+    );
     releases
 }
 

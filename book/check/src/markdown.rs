@@ -119,7 +119,8 @@ mod tests {
         fs::write(root.join("b.md"), "# 图 8\n## What's in `view`?\n## What's in `view`\n")
             .unwrap();
         let problems = check(root);
-        let found: Vec<&str> = problems.iter().filter_map(|it| it.split("a.md:").nth(1)).collect();
+        let found: Vec<&str> =
+            problems.iter().filter_map(|problem| problem.split("a.md:").nth(1)).collect();
         let expected = [
             "5: only mdBook can include a file",
             "2: b.md#gone: there is no such heading",

@@ -33,7 +33,8 @@ fn entry(line: &str) -> Option<(Vec<&str>, String)> {
     }
     let mut cells = line.strip_prefix("| ")?.split(" | ");
     // A cell with bold text describes a special case, not a title.
-    let titles = cells.next().filter(|it| !["title", "---"].contains(it) && !it.contains("**"))?;
+    let titles =
+        cells.next().filter(|cell| !["title", "---"].contains(cell) && !cell.contains("**"))?;
     let questions: Vec<&str> = cells.next()?.split("<br>").take(QUESTIONS).collect();
     let titles = titles.split("<br>").filter_map(|title| title.split(", in ").next());
     Some((titles.flat_map(|title| title.split(", or ")).collect(), questions.join(" ")))
@@ -69,7 +70,7 @@ fn advice_names_existing_tests_and_sections() {
         assert!(tests.contains(&format!("fn {test}()")), "no test is called {test}");
         let (page, section) = link.split_once('#').unwrap();
         assert!(
-            read(page).lines().filter_map(anchor).any(|it| it == section),
+            read(page).lines().filter_map(anchor).any(|found| found == section),
             "broken link {link}"
         );
     }

@@ -117,13 +117,13 @@ fn execute(database: &Database, request: &Request) -> Result<Option<String>, red
     match request {
         Request::Get(key) => {
             let table = database.begin_read()?.open_table(TABLE)?;
-            Ok(table.get(key.as_str())?.map(|it| it.value().to_owned()))
+            Ok(table.get(key.as_str())?.map(|stored| stored.value().to_owned()))
         }
         Request::Put(key, value) => {
             let transaction = database.begin_write()?;
             let mut table = transaction.open_table(TABLE)?;
             let before =
-                table.insert(key.as_str(), value.as_str())?.map(|it| it.value().to_owned());
+                table.insert(key.as_str(), value.as_str())?.map(|previous| previous.value().to_owned());
             drop(table);
             transaction.commit()?;
             Ok(before)

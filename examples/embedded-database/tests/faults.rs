@@ -67,7 +67,7 @@ impl Model for Registers {
         request: &Request,
         answer: Option<&Option<String>>,
     ) -> Option<Option<String>> {
-        answer.is_none_or(|it| it == value).then(|| match request {
+        answer.is_none_or(|read| read == value).then(|| match request {
             Get(_) => value.clone(),
             Put(_, new) => Some(new.clone()),
         })
@@ -99,7 +99,7 @@ fn story(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
                 let value = format!("{}.{n}", client.name());
                 let request = if dice.random_ratio(2, 3) { Put(key, value) } else { Get(key) };
                 // After a lost reply or an error, a put may or may not have happened.
-                history.perform(&client, request, |it| client.end("S0").call(&it).ok()?.ok());
+                history.perform(&client, request, |request| client.end("S0").call(&request).ok()?.ok());
                 thread::sleep(Duration::from_millis(dice.random_range(0..40)));
             }
         })
@@ -119,8 +119,8 @@ fn story(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
     lose_power(&server, S0);
     let client = world.client();
     for key in KEYS {
-        history.perform(&client, Get(key.to_owned()), |it| {
-            Some(client.end("S0").call(&it).expect("S0 is up").expect("its disk works again"))
+        history.perform(&client, Get(key.to_owned()), |request| {
+            Some(client.end("S0").call(&request).expect("S0 is up").expect("its disk works again"))
         });
     }
 }

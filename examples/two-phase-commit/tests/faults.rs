@@ -41,7 +41,7 @@ impl Model for OneOutcome {
     ) -> Option<Option<Status>> {
         match answer {
             None | Some(Status::Prepared) => Some(*outcome),
-            Some(&answer) => outcome.is_none_or(|it| it == answer).then_some(Some(answer)),
+            Some(&answer) => outcome.is_none_or(|known| known == answer).then_some(Some(answer)),
         }
     }
 
@@ -57,7 +57,7 @@ fn story(world: &World, coordinator_saves: bool) {
     });
     let (history, client) = (History::new(world, OneOutcome), world.client());
     let ask =
-        |server, request| history.perform(&client, request, |it| client.end(server).call(&it).ok());
+        |server, request| history.perform(&client, request, |request| client.end(server).call(&request).ok());
     let mut dice = world.dice("faults");
 
     world.set_conditions(UNRELIABLE);

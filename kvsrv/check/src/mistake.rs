@@ -142,7 +142,8 @@ impl<'a> Case<'a> {
             let reason = match witness {
                 _ if read.version == Version::ABSENT => "A key that exists is at least at v1.",
                 Some(id)
-                    if written(&self.history[id]).is_some_and(|it| it.version < read.version) =>
+                    if written(&self.history[id])
+                        .is_some_and(|write| write.version < read.version) =>
                 {
                     "That put has the same value, but would have produced a lower version."
                 }
@@ -238,8 +239,12 @@ impl<'a> Case<'a> {
     /// Returns `true` if a get returned what the culprit writes, and no other put writes the same.
     fn is_ever_read(&self) -> bool {
         let own = written(self.culprit);
-        let on_key =
-            || self.history.operations().iter().filter(|it| it.op.key == self.culprit.op.key);
+        let on_key = || {
+            self.history
+                .operations()
+                .iter()
+                .filter(|operation| operation.op.key == self.culprit.op.key)
+        };
         on_key().any(|get| shown(get) == own)
             && on_key().filter(|put| written(put) == own).count() == 1
     }

@@ -58,7 +58,7 @@ mod windows {
         if code == EXCEPTION_STACK_OVERFLOW && LOWEST.get() != 0 {
             // Bypass std's stderr, because this thread may have been using it when it overflowed.
             let stderr = io::stderr().as_handle().try_clone_to_owned();
-            report(|message| drop(stderr.and_then(|it| File::from(it).write_all(message))));
+            report(|message| drop(stderr.and_then(|handle| File::from(handle).write_all(message))));
         }
         EXCEPTION_CONTINUE_SEARCH
     }

@@ -471,12 +471,14 @@ impl<'s> SelectedOperation<'s> {
     #[track_caller]
     pub fn send<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
         if let (Some(chosen), Target::Real(send)) = (self.real, &sender.target) {
-            let sent = send.send_with(message, |end, it| chosen.send(end, it).map_err(|e| e.0));
+            let sent =
+                send.send_with(message, |end, message| chosen.send(end, message).map_err(|e| e.0));
             return sent.map_err(SendError);
         }
         if let (Some(begun), Target::Rendezvous(channel)) = (&self.begun, &sender.target) {
             // If the partner is killed first, this waits for another one.
-            let sent = channel.send_with(message, |end, it| end.complete_send(&begun.claim, it));
+            let sent =
+                channel.send_with(message, |end, message| end.complete_send(&begun.claim, message));
             return sent.or_else(|back| sender.send(back));
         }
         if let Some(room) = self.room {

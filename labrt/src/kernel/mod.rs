@@ -472,7 +472,8 @@ impl Kernel {
         }
         let said = payload.as_deref().map(panic_message);
         // The fatal panic is not always the latest: a destructor may have raised and caught another during the unwind.
-        let is_fatal = |panic: &Panic| said.as_ref().is_none_or(|it| panic.message.starts_with(it));
+        let is_fatal =
+            |panic: &Panic| said.as_ref().is_none_or(|prefix| panic.message.starts_with(prefix));
         let fatal = self.panics.iter().rfind(|(panic, _)| is_fatal(panic));
         self.fatal_panic = fatal.or(self.panics.last()).cloned();
         let (message, place, task) = match self.fatal_panic.clone() {

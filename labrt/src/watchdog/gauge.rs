@@ -160,7 +160,7 @@ mod system {
         let succeeded =
             unsafe { GetThreadTimes(thread.as_raw_handle(), began, ended, system, user) };
         let ticks =
-            |it: &FILETIME| u64::from(it.dwHighDateTime) << 32 | u64::from(it.dwLowDateTime);
+            |time: &FILETIME| u64::from(time.dwHighDateTime) << 32 | u64::from(time.dwLowDateTime);
         (succeeded != 0).then(|| Duration::from_nanos((ticks(system) + ticks(user)) * 100))
     }
 

@@ -53,13 +53,14 @@ impl Job {
         if !is_early_exit {
             failure.raise();
         }
-        self.world.demand(WORKERS_EXIT, failure).unwrap_or_else(|it| it.raise());
+        self.world.demand(WORKERS_EXIT, failure).unwrap_or_else(|failure| failure.raise());
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
         // The reply that assigned the task may have been paused. Meanwhile, a late report can complete the task, and
         // its input files may be deleted.
-        let is_missing = result.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+        let is_missing =
+            result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let is_outdated = is_missing
             && self.faults.lock().has_paused
             && self.files.lock().last_has_changed(worker);
@@ -100,7 +101,14 @@ impl Job {
 
     /// Returns the servers whose faults and messages a report quotes.
     fn hit_and(&self, server: ServerId) -> Vec<ServerId> {
-        self.faults.lock().hit.iter().copied().filter(|it| *it != server).chain([server]).collect()
+        self.faults
+            .lock()
+            .hit
+            .iter()
+            .copied()
+            .filter(|other| *other != server)
+            .chain([server])
+            .collect()
     }
 
     /// Returns the time since the last call or fault ended.
@@ -147,7 +155,8 @@ impl Job {
     /// to exit, so exiting is only checked in jobs without faults.
     pub(super) fn expect_exits(&self) {
         let (group, deadline) = (self.group(), sim::elapsed() + PATIENCE);
-        let runs = |it: &ServerId| group.node_if_up(*it).is_some() && !group.has_exited(*it);
+        let runs =
+            |worker: &ServerId| group.node_if_up(*worker).is_some() && !group.has_exited(*worker);
         while let Some(worker) = group.all_but(&[COORDINATOR]).into_iter().find(runs) {
             if sim::elapsed() < deadline {
                 time::sleep(5 * POLL);
@@ -159,7 +168,10 @@ impl Job {
                     ))
                     .observed(format!("{worker} is still running {}", at(sim::elapsed())))
                     .servers([worker]);
-                return self.world.demand(WORKERS_EXIT, failure).unwrap_or_else(|it| it.raise());
+                return self
+                    .world
+                    .demand(WORKERS_EXIT, failure)
+                    .unwrap_or_else(|failure| failure.raise());
             } else {
                 return;
             }

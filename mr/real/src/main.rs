@@ -74,7 +74,7 @@ fn coordinate(options: &Options) -> Result<()> {
     let unused = || {
         (1..u32::MAX)
             .map(|n| PathBuf::from(format!("target/wordcount/{n}")))
-            .find(|it| !it.exists())
+            .find(|folder| !folder.exists())
     };
     let out = options.out.clone().or_else(unused).context("use --out")?;
     fs::create_dir_all(&out).with_context(|| out.display().to_string())?;

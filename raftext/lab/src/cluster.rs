@@ -364,7 +364,8 @@ impl Shared {
             Ok(false) => {}
             Err(failure) => {
                 // Name the leader of the entry's term too, since it created the entry.
-                let leaders = sim::observe(|| cluster.checker().ask(|it| it.elections.leaders()));
+                let leaders =
+                    sim::observe(|| cluster.checker().ask(|history| history.elections.leaders()));
                 let leader = leaders.into_iter().flatten().find(|(term, ..)| *term == id.term);
                 let servers = leader.map(|(_, leader, _)| leader).into_iter().chain([server]);
                 failure.servers(servers).always().raise()

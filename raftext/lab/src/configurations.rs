@@ -20,7 +20,7 @@ pub(crate) fn quorums(configuration: &Configuration) -> impl Iterator<Item = Quo
 
 /// Returns `true` if these servers can elect a leader and commit without the others.
 pub(crate) fn can_decide(configuration: &Configuration, servers: &[ServerId]) -> bool {
-    quorums(configuration).all(|quorum| quorum.is_reached_by(servers.iter().map(|it| it.0)))
+    quorums(configuration).all(|quorum| quorum.is_reached_by(servers.iter().map(|server| server.0)))
 }
 
 /// Describes a change in the imperative: `add S3 as a learner`.
@@ -124,9 +124,11 @@ impl Configurations {
     /// that contains it.
     fn voters_since(&self, entry: EntryId) -> Vec<&BTreeSet<ServerId>> {
         let committed = self.since(entry.index).map(|committed| &committed.configuration);
-        let committed = committed.flat_map(|it| [&it.voters, &it.old_voters]);
+        let committed =
+            committed.flat_map(|configuration| [&configuration.voters, &configuration.old_voters]);
         // An entry of an earlier term cannot follow that entry in a log.
-        let requests = self.requests().filter(|it| it.term.is_none_or(|term| term >= entry.term));
+        let requests =
+            self.requests().filter(|request| request.term.is_none_or(|term| term >= entry.term));
         let requested = requests.filter_map(|request| match &request.change {
             Change::SetVoters(voters) => Some(voters),
             _ => None,
@@ -154,7 +156,10 @@ impl Configurations {
     /// Returns `true` if a joint configuration has changed several voters at a time.
     pub(crate) fn has_a_large_step(&self) -> bool {
         let mut all = self.committed.values().map(|committed| &committed.configuration);
-        all.any(|it| it.is_joint() && (&it.voters ^ &it.old_voters).len() > 1)
+        all.any(|configuration| {
+            configuration.is_joint()
+                && (&configuration.voters ^ &configuration.old_voters).len() > 1
+        })
     }
 
     pub(crate) fn requests(&self) -> impl DoubleEndedIterator<Item = &Request> {
@@ -220,7 +225,8 @@ impl Configurations {
 
     fn check_form(&self, configuration: &Configuration, step: &str) -> Result<(), Failure> {
         let is_in_pool = configuration.members().iter().all(|server| server.0 < self.pool);
-        let learner_votes = configuration.learners.iter().any(|it| configuration.is_voter(*it));
+        let learner_votes =
+            configuration.learners.iter().any(|learner| configuration.is_voter(*learner));
         if is_in_pool && !learner_votes && !configuration.voters.is_empty() {
             return Ok(());
         }
@@ -240,7 +246,9 @@ impl Configurations {
     /// `term`.
     fn check_requested(&self, term: Term, new: &Configuration, step: &str) -> Result<(), Failure> {
         let old = &self.latest().configuration;
-        let in_term = self.requests().filter(|request| request.term.is_none_or(|it| it == term));
+        let in_term = self
+            .requests()
+            .filter(|request| request.term.is_none_or(|requested| requested == term));
         let asked: Vec<&Change> = in_term.map(|request| &request.change).collect();
         let servers: BTreeSet<ServerId> = &old.members() | &new.members();
         let unasked = servers.into_iter().find(|server| !is_explained(*server, old, new, &asked));
@@ -249,10 +257,15 @@ impl Configurations {
         let last = asked.last().map_or("no request".to_owned(), |change| {
             format!("no such request; its last was to {}", describe(change))
         });
-        let earlier = self.requests().rfind(|it| is_explained(server, old, new, &[&it.change]));
-        let earlier = earlier.map_or(String::new(), |it| {
-            let change = describe(&it.change);
-            format!(". In another term, {} had agreed to {change} {}", it.server, at(it.at))
+        let earlier =
+            self.requests().rfind(|request| is_explained(server, old, new, &[&request.change]));
+        let earlier = earlier.map_or(String::new(), |request| {
+            let change = describe(&request.change);
+            format!(
+                ". In another term, {} had agreed to {change} {}",
+                request.server,
+                at(request.at)
+            )
         });
         Err(Failure::safety("a configuration has a change that nobody asked for")
             .expected(
@@ -271,7 +284,8 @@ impl Configurations {
         let old = &self.latest().configuration;
         for split in 0..1_u64 << self.pool {
             let servers = (0..self.pool).map(ServerId);
-            let (left, right): (Vec<_>, Vec<_>) = servers.partition(|it| (split >> it.0) & 1 == 1);
+            let (left, right): (Vec<_>, Vec<_>) =
+                servers.partition(|server| (split >> server.0) & 1 == 1);
             if !can_decide(old, &left) || !can_decide(new, &right) {
                 continue;
             }

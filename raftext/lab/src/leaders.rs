@@ -33,7 +33,8 @@ impl ExtCluster {
 
     /// Returns every server that believes it leads, with its term. The newest term is last.
     pub fn leaders(&self) -> Vec<(Term, ServerId)> {
-        let leads = |server| self.look(server).filter(|(_, leads)| *leads).map(|it| (it.0, server));
+        let leads =
+            |server| self.look(server).filter(|(_, leads)| *leads).map(|state| (state.0, server));
         let mut leaders: Vec<_> = self.servers().filter_map(leads).collect();
         leaders.sort_unstable();
         for &(term, leader) in &leaders {
@@ -151,7 +152,9 @@ impl ExtCluster {
 
     /// Like [`expect_terms_at_most`](Self::expect_terms_at_most), with a [hint](Failure::hint).
     pub fn expect_no_term_after(&self, term: Term, servers: &[ServerId], hint: &str) {
-        let Some(&server) = servers.iter().find(|it| self.term_of(**it) > term) else { return };
+        let Some(&server) = servers.iter().find(|server| self.term_of(**server) > term) else {
+            return;
+        };
         let (own, now) = (self.term_of(server), at(sim::elapsed()));
         self.fail_given_the_faults(
             Failure::liveness("a term rose without the pre-votes of a majority")

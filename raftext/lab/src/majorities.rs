@@ -36,7 +36,8 @@ impl ExtCluster {
     /// without a majority. The partition must have begun before any such configuration was
     /// appended, and must still be in place.
     pub fn expect_no_change_by_a_minority(&self, index: LogIndex, side: &[ServerId]) {
-        let ids: Vec<_> = self.history().configurations.since(index).map(|it| it.id).collect();
+        let ids: Vec<_> =
+            self.history().configurations.since(index).map(|entry| entry.id).collect();
         for id in ids.into_iter().filter(|id| id.index > index) {
             self.check_committed_by(side, id, id.index.prev());
         }

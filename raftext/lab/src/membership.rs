@@ -176,7 +176,8 @@ impl ExtCluster {
     /// Submits a command to a leader, unless commands are [withheld](Self::withhold_commands).
     fn help(&self, leader: ServerId) {
         let has_committed = || {
-            let term = self.checker().ask(|it| it.applied.term_at(it.applied.highest()));
+            let term =
+                self.checker().ask(|history| history.applied.term_at(history.applied.highest()));
             term == Some(self.term_of(leader))
         };
         let withholds_commands = self.history().withholds_commands;
@@ -309,7 +310,9 @@ impl ExtCluster {
 
     fn expect_to_apply(&self, configuration: &Configuration, index: LogIndex, patience: Duration) {
         let deadline = sim::elapsed() + patience + self.repairs();
-        for server in configuration.members().into_iter().filter(|it| self.is_connected(*it)) {
+        for server in
+            configuration.members().into_iter().filter(|member| self.is_connected(*member))
+        {
             if self.reaches(server, index, deadline) {
                 if configuration.learners.contains(&server) {
                     self.witness(LEARNER_FOLLOWS);

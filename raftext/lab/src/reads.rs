@@ -222,8 +222,9 @@ impl ExtCluster {
         self.checker().ask(|history| {
             let applied = &history.applied;
             let mut indexes = (1..=applied.highest().0).rev().map(LogIndex);
-            let index = indexes
-                .find(|index| applied.at(*index).is_some_and(|it| as_own_entry(it).is_none()))?;
+            let index = indexes.find(|index| {
+                applied.at(*index).is_some_and(|command| as_own_entry(command).is_none())
+            })?;
             let (by, at) = applied.first(index)?;
             Some(Write { id: EntryId { term: applied.term_at(index)?, index }, by, at })
         })

@@ -45,7 +45,8 @@ pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term,
         ended.check_end(&cluster, shared, term);
     }
     if leads {
-        let delivered = sim::observe(|| cluster.checker().ask(|it| it.applied.progress(server)));
+        let delivered =
+            sim::observe(|| cluster.checker().ask(|history| history.applied.progress(server)));
         // The last entry that was delivered may not have taken effect yet.
         let applied = LogIndex(delivered.flatten().unwrap_or_default().0.saturating_sub(1));
         let since = sim::elapsed();

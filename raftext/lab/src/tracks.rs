@@ -123,9 +123,12 @@ fn mark_snapshot(
         "{server} {verb} a snapshot up to {index}, where the configuration is {}",
         configurations.at(index).configuration
     );
-    let mut later = samples.iter().filter(|it| it.server == server && micros(it.at) >= at);
+    let mut later =
+        samples.iter().filter(|sample| sample.server == server && micros(sample.at) >= at);
     match later.next_back().map(|last| (last.at, &last.view.configuration)) {
-        Some((_, shown)) if configurations.since(index).any(|it| it.configuration == *shown) => {
+        Some((_, shown))
+            if configurations.since(index).any(|entry| entry.configuration == *shown) =>
+        {
             return;
         }
         Some((last, shown)) => text = format!("{text}; but {} it has {shown}", text::at(last)),

@@ -70,7 +70,7 @@ impl ExtCluster {
     /// `target` becomes the leader within `patience`.
     pub fn try_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) -> bool {
         let deadline = sim::elapsed() + patience;
-        while let Some(left) = deadline.checked_sub(sim::elapsed()).filter(|it| !it.is_zero()) {
+        while let Some(left) = deadline.checked_sub(sim::elapsed()).filter(|left| !left.is_zero()) {
             let wait = if self.transfer(leader, target) { 2 * HEARTBEAT } else { HEARTBEAT / 6 };
             if self.wait_for_leader(&[target], wait.min(left)).is_some() {
                 return true;

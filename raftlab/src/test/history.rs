@@ -128,7 +128,7 @@ where
             Verdict::Unknown { used_up, .. } => Failure::undecided_history()
                 .observed(format!("the checker ran out of {used_up} on {} operations", history.operations().len()))
                 .hint("whether you can reduce overlapping or unanswered operations, or implement `Model::key` and `Model::is_read_only`")
-                .with_history(history.operations().iter().map(|it| describe(it) + "\n").collect()),
+                .with_history(history.operations().iter().map(|operation| describe(operation) + "\n").collect()),
         })
     }
 
@@ -143,16 +143,18 @@ where
             }
         };
         let initial = model.initial();
-        let drawn = history.operations().iter().enumerate().map(|(n, it)| Operation {
-            client: it.client.to_string(),
-            key: model.key(&it.op).to_owned(),
-            call: shown(&it.op),
-            reads: it.output().is_some_and(|output| model.is_read_only(&initial, &it.op, output)),
+        let drawn = history.operations().iter().enumerate().map(|(n, operation)| Operation {
+            client: operation.client.to_string(),
+            key: model.key(&operation.op).to_owned(),
+            call: shown(&operation.op),
+            reads: operation
+                .output()
+                .is_some_and(|output| model.is_read_only(&initial, &operation.op, output)),
             replaces: false,
             value: None,
-            answer: it.output().map(shown),
-            from: micros(it.called.time),
-            to: it.returned.as_ref().map(|returned| micros(returned.at.time)),
+            answer: operation.output().map(shown),
+            from: micros(operation.called.time),
+            to: operation.returned.as_ref().map(|returned| micros(returned.at.time)),
             point: None,
             mark: (culprit == Some(n)).then_some(Mark::Culprit),
             entries: Vec::new(),

@@ -43,7 +43,7 @@ fn a_file_is_renamed_before_it_is_synced() {
 fn the_directory_of_a_new_file_is_not_synced() {
     expect_bug(LOST, None, |has_bug, promise| {
         let is_saved =
-            |number: &u64| fs::read(number.to_string()).is_ok_and(|it| it == encode(*number));
+            |number: &u64| fs::read(number.to_string()).is_ok_and(|bytes| bytes == encode(*number));
         let recovered = (1..u64::MAX).take_while(is_saved).last().unwrap_or(0);
         promise.check(recovered);
         (recovered + 1..).try_for_each(|number| {
@@ -88,7 +88,8 @@ fn the_only_copy_is_overwritten() {
         let file = File::options().write(true).create(true).truncate(false).open("state")?;
         sync(".")?;
         let bytes = fs::read("state")?;
-        let recovered = bytes.chunks(4096).filter_map(|mut it| decode(&mut it)).max().unwrap_or(0);
+        let recovered =
+            bytes.chunks(4096).filter_map(|mut block| decode(&mut block)).max().unwrap_or(0);
         promise.check(recovered);
         (recovered + 1..).try_for_each(|number| {
             file.write_all_at(&encode(number), if has_bug { 0 } else { number % 2 * 4096 })?;

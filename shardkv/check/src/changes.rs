@@ -26,7 +26,7 @@ impl Sharded {
         let proposal = Proposal { config: first.clone(), by, at: sim::elapsed() };
         self.journal.lock().proposals.push(proposal);
         let config = first.clone();
-        self.ask(&operator, "init_config", move |it| it.init_config(&config));
+        self.ask(&operator, "init_config", move |controller| controller.init_config(&config));
         self.put_in_charge(&operator);
         self.query();
     }
@@ -39,7 +39,7 @@ impl Sharded {
     pub fn query_of(&self, operator: &Operator) -> Config {
         let known = self.journal.lock().published.last().map(|latest| latest.config.num);
         let began = sim::elapsed();
-        let config = self.ask(operator, "query", |it| it.query());
+        let config = self.ask(operator, "query", |controller| controller.query());
 
         let mut journal = self.journal.lock();
         let name = operator.client.name();
@@ -53,7 +53,9 @@ impl Sharded {
         } else {
             if earlier.is_none() {
                 // Concurrent queries may return in any order, so this is not always the newest.
-                let position = journal.published.partition_point(|it| it.config.num < config.num);
+                let position = journal
+                    .published
+                    .partition_point(|published| published.config.num < config.num);
                 let published = Published { config: config.clone(), seen: sim::elapsed() };
                 journal.published.insert(position, published);
             }

@@ -56,10 +56,11 @@ impl Request {
         }
         let journal = self.service.journal.lock();
         let contacts = journal.contacts_since(client, began).iter();
-        let replies = contacts.filter(|it| it.kind == MessageKind::Reply && it.group.is_some());
+        let replies = contacts
+            .filter(|contact| contact.kind == MessageKind::Reply && contact.group.is_some());
         if replies.count() >= REPLIES {
-            let failure = explain::stuck_clerk(&journal, client, PATIENCE, |it| {
-                self.service.latest_leader(it)
+            let failure = explain::stuck_clerk(&journal, client, PATIENCE, |group| {
+                self.service.latest_leader(group)
             });
             drop(journal);
             self.service.world.fail(failure);
@@ -79,8 +80,8 @@ impl Request {
         while !self.has_ended() {
             let done = self.task.operations();
             if !wait_until(PATIENCE, || self.has_ended() || self.task.operations() > done) {
-                let failure = explain::stuck_clerk(&journal.lock(), client, PATIENCE, |it| {
-                    self.service.latest_leader(it)
+                let failure = explain::stuck_clerk(&journal.lock(), client, PATIENCE, |group| {
+                    self.service.latest_leader(group)
                 });
                 world.fail(failure);
             }
@@ -320,7 +321,8 @@ impl Sharded {
     /// restarts it, and checks that the blocked gets finish.
     pub fn outage(&self, group: GroupId) {
         let config = self.query();
-        let readers: Vec<_> = config.shards_of(group).map(|it| (it, self.new_clerk())).collect();
+        let readers: Vec<_> =
+            config.shards_of(group).map(|shard| (shard, self.new_clerk())).collect();
         self.stop(group);
         let mut waiting = Vec::with_capacity(SHARDS);
         for (shard, reader) in &readers {

@@ -49,7 +49,7 @@ impl Sharded {
         let cluster = self.group(group);
         let servers = cluster.reachable();
         let counts = || -> Vec<u64> {
-            servers.iter().map(|it| cluster.persister(*it).snapshots()).collect()
+            servers.iter().map(|server| cluster.persister(*server).snapshots()).collect()
         };
         let before = counts();
         let have_saved = || counts().iter().zip(&before).all(|(now, before)| now > before);
@@ -81,7 +81,10 @@ impl Sharded {
             self.disconnect_follower(group);
             let cluster = self.group(group);
             away.extend(
-                cluster.servers().find(|it| !cluster.is_connected(*it)).map(|it| (group, it)),
+                cluster
+                    .servers()
+                    .find(|server| !cluster.is_connected(*server))
+                    .map(|server| (group, server)),
             );
         }
         story();
@@ -123,10 +126,11 @@ impl Sharded {
     fn expect_deleted_at(&self, group: GroupId) {
         let given_away: Vec<Shard> = {
             let journal = self.journal.lock();
-            let has_owned =
-                |shard| journal.published.iter().any(|it| it.config.owner(shard) == group);
+            let has_owned = |shard| {
+                journal.published.iter().any(|published| published.config.owner(shard) == group)
+            };
             Shard::all()
-                .filter(|&it| has_owned(it) && journal.current().owner(it) != group)
+                .filter(|&shard| has_owned(shard) && journal.current().owner(shard) != group)
                 .collect()
         };
         if given_away.is_empty() {

@@ -49,7 +49,7 @@ fn loser(journal: &Journal, shard: Shard) -> Option<String> {
         let num = winner.config.num;
         let lost = journal
             .proposals_for(num)
-            .find(|it| it.config.owner(shard) != winner.config.owner(shard))?;
+            .find(|proposal| proposal.config.owner(shard) != winner.config.owner(shard))?;
         Some(format!(
             " {}'s rival {num}, with the shard at {}, has lost.",
             lost.by,

@@ -277,8 +277,9 @@ impl Story {
         let foreign = || Shard::all().filter(|&shard| config.owner(shard) != group);
         let count = self.dice.random_range(1..=3);
         let journal = self.service.journal.lock();
-        let has_had =
-            |&shard: &Shard| journal.journeys(shard).iter().any(|it| it.step.from == group);
+        let has_had = |&shard: &Shard| {
+            journal.journeys(shard).iter().any(|journey| journey.step.from == group)
+        };
         let returning = foreign().filter(has_had).sample(&mut self.dice, count);
         if returning.is_empty() { foreign().sample(&mut self.dice, count) } else { returning }
     }

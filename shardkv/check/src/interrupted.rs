@@ -72,7 +72,7 @@ impl Interrupted {
     /// are not moving.
     pub fn expect_others_served(&self) {
         let is_involved =
-            |group: GroupId| self.moves.iter().any(|it| it.from == group || it.to == group);
+            |group: GroupId| self.moves.iter().any(|step| step.from == group || step.to == group);
         let stays = |shard: Shard| self.moves.iter().all(|step| step.shard != shard);
         let others =
             Shard::all().filter(|&shard| stays(shard) && is_involved(self.new.owner(shard)));
@@ -243,7 +243,7 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
         let owner = service.query().owner(shards[0]);
         let other = if owner == groups[0] { groups[1] } else { groups[0] };
         let old_clerks =
-            || -> Vec<OldClerk> { shards.iter().map(|&it| service.old_clerk(it)).collect() };
+            || -> Vec<OldClerk> { shards.iter().map(|&shard| service.old_clerk(shard)).collect() };
         let mut challengers =
             [std::mem::replace(&mut ahead, old_clerks()), old_clerks(), old_clerks()];
 

@@ -167,8 +167,9 @@ impl Journal {
     pub(crate) fn owners_since(&self, shard: Shard, since: Duration) -> BTreeSet<GroupId> {
         let known = self.published.iter().rfind(|published| published.seen <= since);
         let oldest = known.map_or(ConfigNum::FIRST, |known| known.config.num);
-        let has_lost =
-            |config: &Config| self.published(config.num).is_some_and(|it| it.config != *config);
+        let has_lost = |config: &Config| {
+            self.published(config.num).is_some_and(|published| published.config != *config)
+        };
         let configs = self.proposals.iter().map(|proposal| &proposal.config);
         let possible = configs.filter(|config| config.num >= oldest && !has_lost(config));
         possible.map(|config| config.owner(shard)).collect()
@@ -220,7 +221,8 @@ impl Journal {
     /// Returns the last group that replied during an operation.
     pub(crate) fn answered_by(&self, visit: &Visit) -> Option<GroupId> {
         let contacts = self.contacts_since(&visit.client, visit.from).iter().rev();
-        let mut replies = contacts.filter(|it| it.kind == MessageKind::Reply && it.at <= visit.to);
+        let mut replies =
+            contacts.filter(|contact| contact.kind == MessageKind::Reply && contact.at <= visit.to);
         replies.find_map(|reply| reply.group)
     }
 

@@ -113,7 +113,9 @@ impl Sharded {
 
         let what = format!("change_config_to({})", new.num);
         let config = new.clone();
-        self.begin_job(operator, what, new.num, pause_at, move |it| it.change_config_to(&config))
+        self.begin_job(operator, what, new.num, pause_at, move |controller| {
+            controller.change_config_to(&config)
+        })
     }
 
     /// Begins a call of `recover`; otherwise like [`begin_change`](Self::begin_change).
@@ -121,7 +123,9 @@ impl Sharded {
         let num = self.journal.lock().proposals.iter().map(|proposal| proposal.config.num).max();
 
         let num = num.unwrap_or(ConfigNum::FIRST);
-        self.begin_job(operator, "recover()".to_owned(), num, pause_at, |it| it.recover())
+        self.begin_job(operator, "recover()".to_owned(), num, pause_at, |controller| {
+            controller.recover()
+        })
     }
 
     fn begin_job(

@@ -113,11 +113,11 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
         );
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
         let first = |action: &str, group: GroupId| {
-            let fits = |it: &&&Step| {
-                it.acknowledged.as_ref().is_some_and(|method| method.contains(action))
-                    && it.group == group.to_string()
+            let fits = |step: &&&Step| {
+                step.acknowledged.as_ref().is_some_and(|method| method.contains(action))
+                    && step.group == group.to_string()
             };
-            steps.iter().filter(fits).map(|it| it.at).find(|at| during.contains(at))
+            steps.iter().filter(fits).map(|step| step.at).find(|at| during.contains(at))
         };
 
         let arrived = first("install", step.to).or(published.map(micros));
@@ -146,8 +146,8 @@ fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
                 let own = run
                     .calls
                     .iter()
-                    .filter(|it| run.peers[it.from] == old.by && it.method == call.method);
-                own.min_by_key(|it| it.request.sent.abs_diff(micros(old.at)))
+                    .filter(|other| run.peers[other.from] == old.by && other.method == call.method);
+                own.min_by_key(|other| other.request.sent.abs_diff(micros(old.at)))
             })
         } else {
             Some(call)
@@ -177,14 +177,14 @@ fn read_step(
     let reply = call.reply.as_ref().and_then(content);
     // An empty reply also counts as a rejection if the caller then sends the same request to
     // another server.
-    let asks_another = |it: &Call| {
-        (it.from, it.request.content) == (call.from, call.request.content)
-            && it.to != call.to
+    let asks_another = |other: &Call| {
+        (other.from, other.request.content) == (call.from, call.request.content)
+            && other.to != call.to
             && call
                 .reply
                 .as_ref()
                 .and_then(|reply| reply.arrived)
-                .is_some_and(|at| it.request.sent >= at)
+                .is_some_and(|at| other.request.sent >= at)
     };
     if reply.is_some_and(|reply| reply.contains("NotLeader") || reply.contains("WrongLeader"))
         || (matches!(reply, Some("null" | "\"()\"")) && run.calls.iter().any(asks_another))
@@ -194,9 +194,9 @@ fn read_step(
 
     let named = shard_in(request);
     let mut moves = journal.proposed_moves(turn.num);
-    moves.retain(|step| [step.from, step.to].iter().any(|it| it.to_string() == *name));
+    moves.retain(|step| [step.from, step.to].iter().any(|group| group.to_string() == *name));
     let shards: Vec<Shard> =
-        named.map_or_else(|| moves.iter().map(|step| step.shard).collect(), |it| vec![it]);
+        named.map_or_else(|| moves.iter().map(|step| step.shard).collect(), |shard| vec![shard]);
 
     let keys = request.split('"').filter(|word| journal.sightings.contains_key(*word));
     let keys = keys.map(|key| (Shard::of(key), key.to_owned())).collect();
@@ -220,8 +220,9 @@ fn read_step(
         .unwrap_or_default();
     // Warn that the request may concern other shards, unless the text shows their numbers.
     let shown = clip(&short(request));
-    let is_shown =
-        |it: &Shard| shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(it.0));
+    let is_shown = |shard: &Shard| {
+        shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(shard.0))
+    };
     let is_clear = named.is_some() || (shards.len() > 1 && shards.iter().all(is_shown));
     let doubt = if is_clear { "" } else { " (may concern other shards)" };
     Some(Step {
@@ -249,7 +250,8 @@ fn lacking<'a>(
         .filter(|(key, seen)| Shard::of(key) == shard && seen.iter().any(exists));
     // Recording escapes or truncates other keys, so a text search would miss them.
     let is_plain = |key: &&str| {
-        key.len() <= 64 && key.bytes().all(|it| it.is_ascii_graphic() && !b"\"\\".contains(&it))
+        key.len() <= 64
+            && key.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte))
     };
     let keys: Vec<&str> = keys.map(|(key, _)| &**key).filter(is_plain).collect();
     messages.into_iter().filter(|text| !text.ends_with(" ...")).find_map(|text| {

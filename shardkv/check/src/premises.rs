@@ -107,7 +107,8 @@ impl Sharded {
 
         let answerer = journal.answered_by(visit);
         let contacts = journal.contacts_since(&visit.client, visit.from);
-        let was_resent = contacts.iter().any(|it| it.group.is_some() && it.group != answerer);
+        let was_resent =
+            contacts.iter().any(|contact| contact.group.is_some() && contact.group != answerer);
         self.witness_if(was_resent, RESENT);
 
         self.witness_if(journal.owners_since(Shard::of(key), visit.from).len() > 1, RACED);
@@ -115,19 +116,25 @@ impl Sharded {
 
     /// Records the coverage conditions met by a `query` that exchanged these messages.
     pub(crate) fn witness_query(&self, journal: &Journal, contacts: &[Contact], config: &Config) {
-        let has_read =
-            contacts.iter().any(|it| it.kind == MessageKind::Reply && it.group.is_none());
+        let has_read = contacts
+            .iter()
+            .any(|contact| contact.kind == MessageKind::Reply && contact.group.is_none());
         self.witness_if(has_read, STORED);
-        self.witness_if(journal.proposals_for(config.num).any(|it| it.config != *config), RIVALS);
+        self.witness_if(
+            journal.proposals_for(config.num).any(|proposal| proposal.config != *config),
+            RIVALS,
+        );
     }
 
     /// Records the coverage conditions met by a controller call that has just returned.
     pub(crate) fn witness_return(&self, journal: &Journal, turn: &Turn) {
         let contacts = journal.contacts_since(&turn.controller, turn.from);
-        let mut restarts = journal.events.iter().filter(|it| it.kind == EventKind::Restarted);
+        let mut restarts = journal.events.iter().filter(|event| event.kind == EventKind::Restarted);
         let has_waited = restarts.any(|restart| {
             turn.to.is_some_and(|returned| restart.at <= returned)
-                && contacts.iter().any(|it| it.group == Some(restart.group) && it.at < restart.at)
+                && contacts
+                    .iter()
+                    .any(|contact| contact.group == Some(restart.group) && contact.at < restart.at)
         });
         self.witness_if(has_waited, WAITED);
     }

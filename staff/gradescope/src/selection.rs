@@ -101,7 +101,8 @@ fn print_parts(terms: &[Terms]) -> Vec<(String, f64)> {
     let parts = terms.chunk_by(|a, b| a.about.part == b.about.part);
     let parts: Vec<_> = parts.map(|part| (part[0].about.part.clone(), points(part))).collect();
     let shown = |points: f64| (points * 100.0).round() / 100.0;
-    let list: Vec<_> = parts.iter().map(|(part, it)| format!("{part} {}", shown(*it))).collect();
+    let list: Vec<_> =
+        parts.iter().map(|(part, points)| format!("{part} {}", shown(*points))).collect();
     let (count, total) = (terms.len(), shown(points(terms)));
     print(&format!("{count} tests, {total} points: {}\n", list.join(", ")));
     parts

@@ -234,7 +234,8 @@ fn prairielearn() {
     assert_eq!(course.json("pl/question/info.json")["externalGradingOptions"]["timeout"], 45);
     let results = grade(&course.submission(HANGS));
     assert_eq!(results["message"], "The grader stopped before all tests had run.");
-    let is_partial = results["score"].as_f64().is_some_and(|it| (it * 22.0 - 5.0).abs() < 1e-9);
+    let is_partial =
+        results["score"].as_f64().is_some_and(|score| (score * 22.0 - 5.0).abs() < 1e-9);
     assert!(is_partial || results["gradable"] == false, "{results:#}");
 }
 

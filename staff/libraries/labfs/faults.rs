@@ -42,7 +42,8 @@ fn names_after(is_strict: bool, story: fn() -> io::Result<()>) -> Vec<String> {
         [".", "a"].into_iter().try_for_each(sync)?;
         story()?;
         Volume::of("main").lose_power();
-        let left = ["a/x", "a/y", "b/x", "c/x"].into_iter().filter(|it| labfs::exists(it).unwrap());
+        let left =
+            ["a/x", "a/y", "b/x", "c/x"].into_iter().filter(|path| labfs::exists(path).unwrap());
         labfs::write("f", left.collect::<Vec<_>>().join(" "))
     })
 }

@@ -46,8 +46,9 @@ fn concurrent_writes_do_not_mix() {
         let texts = sim::run(config, write_concurrently).result.unwrap().unwrap();
         for text in texts {
             for writer in 0..WRITERS {
-                let own =
-                    text.split_inclusive('\n').filter(|it| it.starts_with(&format!("{writer} ")));
+                let own = text
+                    .split_inclusive('\n')
+                    .filter(|line| line.starts_with(&format!("{writer} ")));
                 assert!(own.eq((0..LINES).map(|n| line(writer, n))), "seed {seed}:\n{text}");
             }
         }
@@ -170,7 +171,7 @@ fn on_a_file(mut file: &File, dice: &mut Rng) -> String {
         5 => shown("seek from the end", file.seek(SeekFrom::End(distance))),
         6 => shown(
             "seek a clone",
-            file.try_clone().and_then(|mut it| it.seek(SeekFrom::Start(offset))),
+            file.try_clone().and_then(|mut clone| clone.seek(SeekFrom::Start(offset))),
         ),
         7 => shown("set_len", file.set_len(offset)),
         8 => shown("write_at", file.write_at(&bytes, offset)),

@@ -32,7 +32,7 @@ pub fn bad() {
 pub fn real_disk(path: &std::path::Path) {
     let _ = (path.exists(), path.try_exists(), path.is_file(), path.is_dir(), path.is_symlink());
     let _ = (path.symlink_metadata(), path.read_dir(), path.canonicalize(), path.read_link());
-    let _ = path.metadata().and_then(|it| it.modified()).map(|time| time.elapsed());
+    let _ = path.metadata().and_then(|metadata| metadata.modified()).map(|time| time.elapsed());
 }
 ";
 

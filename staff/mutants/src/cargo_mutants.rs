@@ -74,7 +74,8 @@ pub(crate) fn run(
 fn lab_of<'a>(file: &str, root: &Path, labs: &'a Labs) -> Result<&'a Lab> {
     let (package, path) = file.split_once("/src/").unwrap_or((file, ""));
     let module = Path::new(path.split('/').next().unwrap_or(path)).with_extension("rs");
-    let mut of_crate = labs.all().iter().filter(|lab| lab.crates.iter().any(|it| it == package));
+    let mut of_crate =
+        labs.all().iter().filter(|lab| lab.crates.iter().any(|name| name == package));
     let has_module = |lab: &&Lab| {
         lab.skeleton.get(package).is_some_and(|folder| root.join(folder).join(&module).exists())
     };

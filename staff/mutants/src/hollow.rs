@@ -54,7 +54,11 @@ impl Lack {
             if about.peek().is_none() {
                 complaints.push(format!("no test has `{word}` in its name"));
             }
-            complaints.extend(about.filter(|it| it.passed).map(|it| format!("{} passes", it.test)));
+            complaints.extend(
+                about
+                    .filter(|result| result.passed)
+                    .map(|result| format!("{} passes", result.test)),
+            );
         }
         let broken = scores.iter().filter(|score| score.needs_staff);
         complaints.extend(broken.map(|score| format!("the tester fails in {}", score.test)));

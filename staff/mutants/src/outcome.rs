@@ -61,7 +61,7 @@ impl PatchResult {
 
     /// Returns `true` if the tester itself has failed in some test. No server must be able to cause that.
     fn needs_staff(&self) -> bool {
-        matches!(self, PatchResult::Failed { failed, .. } if failed.iter().any(|it| it.verdict == "tester"))
+        matches!(self, PatchResult::Failed { failed, .. } if failed.iter().any(|failure| failure.verdict == "tester"))
     }
 
     pub(crate) fn word(&self, mutant: &Mutant) -> &'static str {

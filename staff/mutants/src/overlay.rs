@@ -37,16 +37,18 @@ impl<'a> Overlay<'a> {
 
         // An override also claims the dependencies of its crate, unless an earlier one has them. So these come first.
         let linked: BTreeSet<&str> =
-            solution.iter().flat_map(|it| packages.linked_by(it)).collect();
+            solution.iter().flat_map(|package| packages.linked_by(package)).collect();
         let mut linked = Vec::from_iter(linked);
         linked.sort_by_cached_key(|package| packages.linked_by(package).len());
-        let place = |it: &&str| if solution.contains(it) { folder.join(it) } else { root.join(it) };
+        let place = |package: &&str| {
+            if solution.contains(package) { folder.join(package) } else { root.join(package) }
+        };
         let paths: Vec<PathBuf> = linked.iter().map(place).collect();
         let mut settings = vec![format!("--config=paths={}", json!(paths))];
 
         // What is compiled again runs for too short a time to repay the optimizer.
         for (place, package) in &packages.0 {
-            if packages.linked_by(place).iter().any(|it| solution.contains(it)) {
+            if packages.linked_by(place).iter().any(|package| solution.contains(package)) {
                 settings.push(format!("--config=profile.dev.package.{}.opt-level=0", package.name));
             }
         }

@@ -119,7 +119,7 @@ mod tests {
         let output = Output { status, stdout: Vec::new(), stderr: Vec::new() };
         let stored = include_str!("../../stored/4ecb6ec5/records.jsonl").lines();
         let records: Vec<Record> = stored.map(|line| serde_json::from_str(line).unwrap()).collect();
-        let failed = records.into_iter().rfind(|it| it.verdict == Verdict::Safety).unwrap();
+        let failed = records.into_iter().rfind(|record| record.verdict == Verdict::Safety).unwrap();
 
         let caught = Ending::of(&output, std::slice::from_ref(&failed));
         assert_eq!(caught.to_string(), format!("fails: {}", failed.report.as_ref().unwrap().title));

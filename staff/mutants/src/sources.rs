@@ -176,7 +176,8 @@ fn decides(path: &str, lab: &Lab, labs: &Labs) -> bool {
         path.starts_with(&format!("{}/", other.tests))
             || unused.any(|name| is_source_of(name, path))
     };
-    let is_linked = !["/examples/", "/skeleton/", "/tests/"].iter().any(|it| path.contains(it));
+    let is_linked =
+        !["/examples/", "/skeleton/", "/tests/"].iter().any(|folder| path.contains(folder));
     is_linked && !labs.all().iter().any(is_of_another_lab)
 }
 

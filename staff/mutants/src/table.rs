@@ -118,7 +118,10 @@ pub(crate) fn markdown(all: &[Mutant], mistakes: &[Mistake], matrix: &str) -> Re
         section(
             "Detection rates of the most common mistakes, by design",
             &format!("mistake | {}", mistakes::designs(all).join(" | ")),
-            mistakes.iter().map(|it| by_design(it, all, &shares)).collect::<Result<Vec<_>>>()?,
+            mistakes
+                .iter()
+                .map(|mistake| by_design(mistake, all, &shares))
+                .collect::<Result<Vec<_>>>()?,
         ),
         section(
             "Mistakes that a design cannot have",

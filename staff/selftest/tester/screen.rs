@@ -93,7 +93,7 @@ fn a_part_that_is_not_written_ends_with_its_first_test() {
             text.ends_with("  start with cargo test tester::screen::many::z_first\n"),
             "{text}"
         );
-        assert!(!["rerun", "timeline", "shrunk"].iter().any(|it| text.contains(it)), "{text}");
+        assert!(!["rerun", "timeline", "shrunk"].iter().any(|word| text.contains(word)), "{text}");
     }
 }
 

@@ -32,7 +32,8 @@ pub fn stored(release: &str) -> PathBuf {
 pub fn releases_with(fixture: &str) -> Vec<String> {
     let folders = fs::read_dir(stored("")).unwrap().map(Result::unwrap);
     let releases = folders.filter(|folder| folder.path().join(fixture).exists());
-    let mut names: Vec<_> = releases.map(|it| it.file_name().into_string().unwrap()).collect();
+    let mut names: Vec<_> =
+        releases.map(|folder| folder.file_name().into_string().unwrap()).collect();
     assert!(!names.is_empty(), "no release has {fixture}");
     names.sort();
     names

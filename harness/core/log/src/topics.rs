@@ -39,7 +39,7 @@ impl Topics {
 pub fn selects(topics: &Topics, topic: &str, level: Option<Level>, nodes: Option<&[&str]>) -> bool {
     topics.0.iter().any(|(wanted, node)| {
         let concerns_node = match (node, nodes) {
-            (Some(node), Some(nodes)) => nodes.iter().any(|it| it.eq_ignore_ascii_case(node)),
+            (Some(node), Some(nodes)) => nodes.iter().any(|name| name.eq_ignore_ascii_case(node)),
             _ => true,
         };
         concerns_node && wanted.as_ref().is_none_or(|wanted| matches(wanted, topic, level))

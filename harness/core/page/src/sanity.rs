@@ -44,7 +44,10 @@ fn servers(run: &Run) -> impl Iterator<Item = usize> {
 
 fn times(run: &Run) -> impl Iterator<Item = Micros> {
     let legs = run.calls.iter().flat_map(|call| call.reply.iter().chain([&call.request]));
-    let operations = run.operations.iter().flat_map(|it| [Some(it.from), it.to, it.point]);
+    let operations = run
+        .operations
+        .iter()
+        .flat_map(|operation| [Some(operation.from), operation.to, operation.point]);
     (run.events.iter().map(|event| event.at))
         .chain(legs.flat_map(|Leg { sent, arrived, .. }| arrived.iter().chain([sent])).copied())
         .chain(operations.flatten())

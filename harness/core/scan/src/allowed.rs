@@ -45,7 +45,7 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
 pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
     let lists = labs.iter().flat_map(|lab| {
-        let is_own = file.is_none_or(|file| lab.crates.iter().any(|it| is_source_of(it, file)));
+        let is_own = file.is_none_or(|file| lab.crates.iter().any(|name| is_source_of(name, file)));
         lab.allowed.iter().filter(move |(_, items)| is_own || forbidden(items).next().is_none())
     });
     for (name, items) in lists {

@@ -75,7 +75,8 @@ impl Assessment {
 
     /// Returns why these crates earn no points regardless of the test results, as text that follows "your work".
     pub fn why_no_points(&self) -> Option<String> {
-        let rejection = self.rejected.first().map(|it| format!("is rejected for {}", it.finding));
+        let rejection =
+            self.rejected.first().map(|rejected| format!("is rejected for {}", rejected.finding));
         self.why_unbuildable().or(rejection)
     }
 }

@@ -100,8 +100,8 @@ pub(crate) fn builds_supplied(root: &Path, name: &str) -> bool {
     let library = Manifest::read(root, name).lib;
     library
         .as_ref()
-        .and_then(|it| it.get("path")?.as_str())
-        .is_some_and(|it| it.starts_with("supplied/"))
+        .and_then(|table| table.get("path")?.as_str())
+        .is_some_and(|path| path.starts_with("supplied/"))
 }
 
 /// Replaces the compiler's advice to run `cargo add`, because the added crate would be unavailable in grading.

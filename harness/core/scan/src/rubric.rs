@@ -121,7 +121,9 @@ impl Rubric {
                 totals.insert(&**part, points);
             } else if self.graded == Graded::Mit && mit.contains(&&**test) {
                 let tests = suite.iter().filter(|about| about.part == *part);
-                totals.entry(part).or_insert_with(|| tests.map(|it| self.base_points(it)).sum());
+                totals
+                    .entry(part)
+                    .or_insert_with(|| tests.map(|test| self.base_points(test)).sum());
             }
         }
         totals
@@ -140,7 +142,8 @@ impl Rubric {
             let tests = graded.iter().filter(|about| about.part == part);
             let (fixed, sharing): (Vec<&About>, Vec<&About>) =
                 tests.partition(|about| self.own_points(&about.test).is_some());
-            let sum = |tests: &[&About]| tests.iter().map(|it| self.base_points(it)).sum::<f64>();
+            let sum =
+                |tests: &[&About]| tests.iter().map(|test| self.base_points(test)).sum::<f64>();
             let rest = (total - sum(&fixed)).max(0.0);
             let written = sum(&sharing);
             // Stress tests have no points in their source, so they share the remainder evenly.
@@ -160,7 +163,7 @@ impl Rubric {
         }
         let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
         let is_mit = |about: &&About| mit.contains(&&*about.test);
-        let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|it| &it.part).collect();
+        let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|test| &test.part).collect();
         // A lab that MIT does not have is graded in full, and so is an extra part that the policy assigns points to.
         let is_graded_whole = |part: &String| {
             let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mits_tests().is_empty();

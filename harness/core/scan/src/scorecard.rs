@@ -57,7 +57,8 @@ pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> 
     let mut failed = graded.iter().filter(|mark| !mark.has_passed).peekable();
     let mut notes = Vec::new();
 
-    if failed.peek().is_none() && ungraded.iter().any(|it| it.is_optional() && !it.has_passed) {
+    if failed.peek().is_none() && ungraded.iter().any(|test| test.is_optional() && !test.has_passed)
+    {
         let advice = if rubric.graded == Graded::Mit { " LAB_TESTS=mit skips them." } else { "" };
         notes.push(format!("Only optional tests fail, and they cost no points.{advice}"));
     }

@@ -149,8 +149,9 @@ struct Depth {
 
 impl Depth {
     fn advance(&mut self, previous: Option<&TokenTree>, token: &TokenTree) {
-        let follows_block = previous.is_some_and(|it| is_group(it, Delimiter::Brace));
-        let follows = |sign| matches!(previous, Some(TokenTree::Punct(it)) if it.as_char() == sign);
+        let follows_block = previous.is_some_and(|token| is_group(token, Delimiter::Brace));
+        let follows =
+            |sign| matches!(previous, Some(TokenTree::Punct(punct)) if punct.as_char() == sign);
         match token {
             TokenTree::Punct(sign) => match sign.as_char() {
                 ';' => *self = Depth::default(),

@@ -73,8 +73,8 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Pa
     warning.hash_order = all.hash_order.clone();
     let mut objections = all.rejected.iter().chain(&all.flagged);
     warning.forbidden = objections
-        .find(|it| it.is_sure() && it.finding.kind == Kind::Foreign)
-        .map(|it| it.finding.to_string());
+        .find(|objection| objection.is_sure() && objection.finding.kind == Kind::Foreign)
+        .map(|objection| objection.finding.to_string());
     for (crates, tests) in builds {
         let why = if crates == used {
             all.why_no_points()

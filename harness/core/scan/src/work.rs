@@ -136,7 +136,8 @@ pub fn why_left_out<'a>(ignored: &'a BTreeMap<String, String>, name: &str) -> Op
 
 /// Returns the Rust files in the `src` folders of these crates that the compiler would not read.
 pub fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
-    let is_wanted = |path: &str| is_rust(path) && crates.iter().any(|it| is_source_of(it, path));
+    let is_wanted =
+        |path: &str| is_rust(path) && crates.iter().any(|name| is_source_of(name, path));
     let sources = files.iter().filter(|(path, _)| is_wanted(path));
     let sources: Sources =
         sources.map(|(path, text)| (path.clone(), Source::Text(text.clone()))).collect();

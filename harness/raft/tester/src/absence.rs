@@ -39,7 +39,8 @@ impl Cluster {
             self.disconnect_each(&absent);
             // If shrinking omitted the disconnection, one of these servers may still be leader, and the client could
             // not reach it.
-            if !self.all_faults_applied() && absent.iter().any(|it| self.is_reachable(*it)) {
+            if !self.all_faults_applied() && absent.iter().any(|server| self.is_reachable(*server))
+            {
                 return self.connect_each(&absent);
             }
             let _serving = self.limit_turn(&absent);

@@ -183,7 +183,8 @@ fn check_votes(
     let incarnation = observed.as_ref().map(|observed| observed.incarnation);
     let seen = observed.and_then(|Observation { incarnation, state, view }| {
         // Ignores a view that contradicts `get_state`.
-        let view = view.filter(|it| (it.current_term, it.role == RoleView::Leader) == state)?;
+        let view =
+            view.filter(|view| (view.current_term, view.role == RoleView::Leader) == state)?;
         Some(Seen { server: who, incarnation, view, when: event.at })
     });
     if is_sending(event)

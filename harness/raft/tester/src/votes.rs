@@ -61,7 +61,9 @@ impl Votes {
         view: Option<&RaftView>,
     ) {
         let voter = &mut self.servers[server.0];
-        if let Some(incarnation) = incarnation.filter(|it| *it != voter.incarnation) {
+        if let Some(incarnation) =
+            incarnation.filter(|incarnation| *incarnation != voter.incarnation)
+        {
             voter.incarnation = incarnation;
             voter.asked.clear();
         }
@@ -129,7 +131,7 @@ impl Votes {
     /// failure if the server has forgotten a vote that an earlier incarnation announced.
     pub fn acts_on(&self, seen: &Seen) -> Result<(), Failure> {
         let Seen { server, ref view, .. } = *seen;
-        let told = self.servers[server.0].told.filter(|it| it.incarnation != seen.incarnation);
+        let told = self.servers[server.0].told.filter(|told| told.incarnation != seen.incarnation);
         let Some(told) = told.filter(|told| view.current_term <= told.term) else { return Ok(()) };
         if view.current_term == told.term && view.voted_for == Some(told.candidate) {
             return Ok(());

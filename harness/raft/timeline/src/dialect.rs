@@ -47,8 +47,10 @@ impl Dialect {
         let mut methods = Vec::new();
         let mut counts_from_one = true;
         for (number, name) in run.methods.iter().enumerate() {
-            let first =
-                run.calls.iter().find(|it| it.method == number && it.from.max(it.to) < run.servers);
+            let first = run
+                .calls
+                .iter()
+                .find(|call| call.method == number && call.from.max(call.to) < run.servers);
             let Some(text) = first.and_then(|call| run.contents.get(call.request.content?)) else {
                 methods.push(Method::Other);
                 continue;
@@ -62,8 +64,10 @@ impl Dialect {
                 || request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
         }
         // If two methods look like the same RPC, one may carry replies or pre-votes, so trust neither.
-        let unique = |method: &Method| only(methods.iter().copied().filter(|it| it == method));
-        let methods = methods.iter().map(|it| unique(it).unwrap_or(Method::Other)).collect();
+        let unique =
+            |method: &Method| only(methods.iter().copied().filter(|other| other == method));
+        let methods =
+            methods.iter().map(|method| unique(method).unwrap_or(Method::Other)).collect();
         Dialect { methods, counts_from_one }
     }
 

@@ -213,7 +213,8 @@ impl Failure<'_> {
             Rule::Elections | Rule::Speech => {
                 // If the diagnosis is not about timing, it already explains why the run lasted long enough for this
                 // step.
-                let fits = self.diagnosis.is_none_or(|it| it.hint.cause.is_about_timing());
+                let fits =
+                    self.diagnosis.is_none_or(|diagnosis| diagnosis.hint.cause.is_about_timing());
                 is_recent
                     && fits
                     && matches!(verdict.subject.resource, None | Some(Resource::Terms))

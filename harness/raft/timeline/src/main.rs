@@ -84,7 +84,10 @@ fn is_in_the_way(path: &Path, format: &str) -> bool {
         "html" => text.contains("id=\"data\">"),
         "json" => text.starts_with("{\"version\":"),
         "story" => text.starts_with("{\n  \"findings\":"),
-        _ => text == PASSED || text.lines().nth(1).is_some_and(|it| it.starts_with("  observed ")),
+        _ => {
+            text == PASSED
+                || text.lines().nth(1).is_some_and(|line| line.starts_with("  observed "))
+        }
     };
     !is_earlier && !text.is_empty()
 }

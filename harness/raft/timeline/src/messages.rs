@@ -108,8 +108,9 @@ pub(crate) fn is_partial(run: &Run) -> bool {
 /// Returns the calls between servers as of the time `until`.
 pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
     let dialect = Dialect::of(run);
-    let text =
-        |leg: &Leg| leg.content.and_then(|it| run.contents.get(it)).map_or("", String::as_str);
+    let text = |leg: &Leg| {
+        leg.content.and_then(|content| run.contents.get(content)).map_or("", String::as_str)
+    };
     let by_then = |at: &Micros| *at <= until;
     // Many messages have the same contents, which are parsed only once.
     let mut requests = BTreeMap::new();
@@ -181,7 +182,7 @@ fn add_learned_outcomes(run: &Run, exchanges: &mut [Exchange], method: Method) {
 #[doc(hidden)]
 pub fn readings(run: &Run) -> BTreeMap<usize, [Rc<Fields>; 2]> {
     let calls = exchanges(run, Micros::MAX).into_iter();
-    calls.map(|it| (it.call, [it.request, it.reply])).collect()
+    calls.map(|exchange| (exchange.call, [exchange.request, exchange.reply])).collect()
 }
 
 /// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise

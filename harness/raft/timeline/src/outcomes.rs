@@ -94,7 +94,7 @@ fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a 
     // For each server, the last index that it may have from a snapshot or from entries that were not recorded.
     let mut covered: BTreeMap<ServerId, LogIndex> = BTreeMap::new();
     let mut beyond = BTreeSet::new();
-    for message in messages(run, exchanges).iter().filter(|it| it.method.is_of_leader()) {
+    for message in messages(run, exchanges).iter().filter(|message| message.method.is_of_leader()) {
         let server = message.server;
         let request = &message.request;
         let covered = covered.entry(server).or_default();

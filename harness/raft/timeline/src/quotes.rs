@@ -42,7 +42,7 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     let (index, term) = if is_blamed { (about.index, about.term) } else { (None, None) };
     let term = term.filter(|_| index.is_none());
     let has_service =
-        !group.run.events.iter().any(|it| matches!(it.what, EventKind::Command { .. }));
+        !group.run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
     let mut tagger = Tagger {
         subject,
         group,
@@ -83,13 +83,14 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
             _ => tagger.serves(server, event),
         }
     }
-    for (number, it) in group.run.elected.iter().enumerate().filter(|_| is_blamed) {
-        let is_first = group.run.elected[..number].iter().all(|other| other.server != it.server);
+    for (number, elected) in group.run.elected.iter().enumerate().filter(|_| is_blamed) {
+        let is_first =
+            group.run.elected[..number].iter().all(|other| other.server != elected.server);
         let verb =
             if is_first && subject.is_partial() { "by now leads" } else { "is seen to lead" };
-        let text = format!("{} {verb} T{}", group.peer(it.server), it.term);
-        let weight = if term == Some(it.term) { Weight::Decisive } else { Weight::Holder };
-        tagger.steps.push(group.step(it.server, it.at, weight, text));
+        let text = format!("{} {verb} T{}", group.peer(elected.server), elected.term);
+        let weight = if term == Some(elected.term) { Weight::Decisive } else { Weight::Holder };
+        tagger.steps.push(group.step(elected.server, elected.at, weight, text));
     }
     if term.is_some() || (!group.run.derived.is_empty() && subject.verdict.kind == Verdict::Safety)
     {
@@ -161,7 +162,8 @@ impl Tagger<'_, '_> {
 
     fn add(&mut self, event: &Event, weight: Weight, what: &str) {
         let text = format!("{} {what}", self.name(event));
-        self.steps.extend(event.server.map(|it| self.group.step(it, event.at, weight, text)));
+        self.steps
+            .extend(event.server.map(|server| self.group.step(server, event.at, weight, text)));
     }
 
     /// Adds a step, preceded by the messages that may have caused it.
@@ -240,7 +242,12 @@ impl Tagger<'_, '_> {
                     self.add(event, weight, &(what + &remark));
                 } else if holds
                     && self.group.holders.len() <= 3
-                    && self.group.run.verdict.as_ref().is_some_and(|it| it.kind != Verdict::Budget)
+                    && self
+                        .group
+                        .run
+                        .verdict
+                        .as_ref()
+                        .is_some_and(|verdict| verdict.kind != Verdict::Budget)
                 {
                     self.add_latest(event, Kind::Applies { server }, &what);
                 }
@@ -294,7 +301,8 @@ impl Tagger<'_, '_> {
     /// Tags the first state of an incarnation, or of a recording.
     fn stands(&mut self, event: &Event, state: &State, verb: &str) {
         let role = if state.role == Role::Leader { " as its leader" } else { "" };
-        let vote = state.vote.map_or("no vote".to_owned(), |it| format!("a vote for S{it}"));
+        let vote =
+            state.vote.map_or("no vote".to_owned(), |candidate| format!("a vote for S{candidate}"));
         let and = if state.base.0 > 0 { "," } else { " and" };
         let what = format!("{verb} in T{}{role}, with {vote}{and} {}", state.term, contents(state));
         if self.group.holds(event) || self.term == Some(state.term) {
@@ -415,14 +423,16 @@ impl Tagger<'_, '_> {
                 matches!(event.what, EventKind::Saved { same: false, snapshot: 1.., .. })
                     && handling.contains(&event.at)
             });
-            let applied = own.filter(|it| it.at < arrived).rev().find_map(|it| match it.what {
-                EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
-                    Some(index)
-                }
-                _ => None,
+            let applied =
+                own.filter(|event| event.at < arrived).rev().find_map(|event| match event.what {
+                    EventKind::Applied { index, .. } | EventKind::Installed { index, .. } => {
+                        Some(index)
+                    }
+                    _ => None,
+                });
+            let ahead = applied.filter(|index| {
+                is_saved && sent.request.snapshot.is_some_and(|end| end.0 < *index)
             });
-            let ahead = applied
-                .filter(|it| is_saved && sent.request.snapshot.is_some_and(|end| end.0 < *it));
 
             let weight = match ahead {
                 Some(_) => Weight::Decisive,

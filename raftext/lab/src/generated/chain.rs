@@ -151,7 +151,7 @@ pub(super) fn change_quietly(cluster: &ExtCluster, dice: &mut Rng) {
         let (current, spare) = (cluster.configuration(), cluster.all_but(&cluster.voters()));
         let voters = match dice.random_range(0..10) {
             0..3 => vec![leader],
-            3..6 => cluster.servers().filter(|it| *it == leader || dice.random()).collect(),
+            3..6 => cluster.servers().filter(|server| *server == leader || dice.random()).collect(),
             _ => other_voters(&current, dice),
         };
         let learners = spare.into_iter().filter(|server| !voters.contains(server));

@@ -33,8 +33,12 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     let most_learners = pick(dice, &[(3, 1), (1, 3)]);
     for _ in 0..dice.random_range(26..40) {
         let Some(voters) = draw_voters(cluster, leader, &present, dice) else { break };
-        let learners: Vec<_> =
-            present.iter().copied().filter(|it| !voters.contains(it)).take(most_learners).collect();
+        let learners: Vec<_> = present
+            .iter()
+            .copied()
+            .filter(|server| !voters.contains(server))
+            .take(most_learners)
+            .collect();
         let situation = format!(
             "the configuration changes from {} to {}",
             cluster.configuration(),

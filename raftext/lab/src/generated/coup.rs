@@ -39,8 +39,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     let late = DelayRange::millis(0, pick(dice, &[(2, 400), (1, 2500)]));
     let undelayed = &others[usize::from(head_start.is_some())..];
     let delayed = match dice.random_range(0..4) {
-        0 => undelayed.iter().map(|it| cluster.delay_replies(*it, old, late)).collect(),
-        1 => undelayed.iter().map(|it| cluster.delay_requests(old, *it, late)).collect(),
+        0 => undelayed.iter().map(|server| cluster.delay_replies(*server, old, late)).collect(),
+        1 => undelayed.iter().map(|server| cluster.delay_requests(old, *server, late)).collect(),
         _ => Vec::new(),
     };
     if !has_reads || dice.random_bool(0.3) {
@@ -76,7 +76,9 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     drop(pause);
     if has_reads && dice.random_bool(0.7) {
         // Deliver the late replies while one read is waiting, and then start another read.
-        cluster.release(|it| it.kind == MessageKind::Reply && it.to == cluster.name_of(old));
+        cluster.release(|message| {
+            message.kind == MessageKind::Reply && message.to == cluster.name_of(old)
+        });
         cluster.sleep(Duration::from_millis(5));
         cluster.begin_read(old);
     }

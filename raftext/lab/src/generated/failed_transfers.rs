@@ -52,7 +52,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
         last = target;
     }
 
-    let links: Vec<_> = cluster.all_but(&[leader]).into_iter().map(|it| (leader, it)).collect();
+    let links: Vec<_> =
+        cluster.all_but(&[leader]).into_iter().map(|follower| (leader, follower)).collect();
     let cut = cluster.cut_between(&links);
     cluster.release(|_| true);
     if part >= Part::Reads {

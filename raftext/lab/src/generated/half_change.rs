@@ -90,8 +90,9 @@ fn begin_change(
         let voters = other_voters(&old, dice);
         let side: Vec<_> = cluster
             .servers()
-            .filter(|it| {
-                *it == leader || dice.random_bool(if old.is_voter(*it) { 0.5 } else { 0.75 })
+            .filter(|server| {
+                *server == leader
+                    || dice.random_bool(if old.is_voter(*server) { 0.5 } else { 0.75 })
             })
             .collect();
         fits(&old, &configuration(&voters, &[]), &side).then_some((voters, side))

@@ -42,7 +42,8 @@ impl Cut {
 
     fn leaves_a_connected_majority(&self, cluster: &ExtCluster) -> bool {
         (0..1_u32 << cluster.len()).any(|set| {
-            let group: Vec<_> = cluster.servers().filter(|it| (set >> it.0) & 1 == 1).collect();
+            let group: Vec<_> =
+                cluster.servers().filter(|server| (set >> server.0) & 1 == 1).collect();
             let reaches_all =
                 |one: &ServerId| group.iter().all(|other| self.connects(*one, *other));
             cluster.is_majority(&group) && group.iter().all(reaches_all)

@@ -34,7 +34,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     }
     let is_slow = |_: &ServerId| dice.random_bool(0.1);
     let _stalls: Vec<_> =
-        cluster.servers().filter(is_slow).map(|it| cluster.stall_service(it)).collect();
+        cluster.servers().filter(is_slow).map(|server| cluster.stall_service(server)).collect();
 
     let mut last = Reign::default();
     for _ in 0..dice.random_range(3..7) {

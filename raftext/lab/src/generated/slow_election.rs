@@ -54,8 +54,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
     }
     drop(held);
 
-    let outcast =
-        first.filter(|it| stage == Candidacy && cluster.is_majority(&cluster.all_but(&[*it])));
+    let outcast = first
+        .filter(|server| stage == Candidacy && cluster.is_majority(&cluster.all_but(&[*server])));
     let _cut = outcast.map(|outcast| {
         let others = cluster.all_but(&[outcast]).into_iter();
         cluster.cut_between(&others.map(|other| (outcast, other)).collect::<Vec<_>>())
@@ -158,7 +158,7 @@ impl<'a> Campaign<'a> {
     /// of them.
     fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, dice: &mut Rng) -> Self {
         let server = among.choose(dice).copied().unwrap_or(ServerId(0));
-        let mut heard: Vec<_> = among.iter().copied().filter(|it| *it != server).collect();
+        let mut heard: Vec<_> = among.iter().copied().filter(|other| *other != server).collect();
         heard.shuffle(dice);
         if dice.random_bool(0.7) {
             heard.truncate(cluster.quorum().needed() - 1);
@@ -259,7 +259,8 @@ fn wait_for_working_leader(cluster: &ExtCluster, among: &[ServerId]) -> Option<S
     let id = cluster.propose(leader)?;
     let configuration = cluster.configuration();
     let mut members = among.iter().filter(|server| configuration.is_member(**server));
-    let all_follow = members.all(|it| cluster.wait_until_applied(*it, id.index, 2 * HEARTBEAT));
+    let all_follow =
+        members.all(|member| cluster.wait_until_applied(*member, id.index, 2 * HEARTBEAT));
     let is_newest = among.iter().all(|server| cluster.term_of(*server) <= id.term);
     let may_hand_over = cluster.history().last_transfer_term >= id.term;
     (all_follow && is_newest && !may_hand_over && cluster.leads(leader)).then_some(leader)

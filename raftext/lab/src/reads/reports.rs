@@ -135,8 +135,10 @@ impl ExtCluster {
         let Some(ratio) = self.clock_ratio() else { return plain(NO_LEASE) };
 
         let history = self.history();
-        let mut own =
-            history.transfers.iter().filter(|it| (it.leader, it.term) == (read.server, term));
+        let mut own = history
+            .transfers
+            .iter()
+            .filter(|transfer| (transfer.leader, transfer.term) == (read.server, term));
         if let Some(transfer) = own.next_back() {
             let accepted =
                 format!("; it had begun a transfer to {} {}", transfer.target, at(transfer.at));

@@ -25,11 +25,14 @@ pub(crate) fn went_back(
     let second = journal.answered_by(&after.visit);
     let journey = last_move(journal, key, after.visit.to);
     let mut moves = journal.journeys(Shard::of(key));
-    moves.retain(|it| {
-        it.proposed <= after.visit.to && it.published.is_none_or(|at| at >= before.visit.to)
+    moves.retain(|journey| {
+        journey.proposed <= after.visit.to
+            && journey.published.is_none_or(|at| at >= before.visit.to)
     });
     let is_route = |from, to| {
-        journey.as_ref().is_some_and(|it| (Some(it.step.from), Some(it.step.to)) == (from, to))
+        journey
+            .as_ref()
+            .is_some_and(|journey| (Some(journey.step.from), Some(journey.step.to)) == (from, to))
     };
     let title = if is_route(second, first) || is_by_former_owner(journal, key, &after.visit) {
         "a group answers for a shard that it has given away"
@@ -96,7 +99,7 @@ pub(crate) fn violation(
     let key = &history[mistake.culprit].op.key;
     let mut lines = vec![failure.observed.clone()];
     let involved = mistake.witness.into_iter().chain([mistake.culprit]).map(|id| &history[id]);
-    for visit in involved.filter(|it| it.returned.is_some()).map(visit_of) {
+    for visit in involved.filter(|operation| operation.returned.is_some()).map(visit_of) {
         lines.push(format!("{} returned {}.", visit.client, ending(journal, &visit)));
     }
     let end = visit_of(&history[mistake.culprit]).to;

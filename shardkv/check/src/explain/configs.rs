@@ -31,7 +31,11 @@ pub(crate) fn two_configs(journal: &Journal, first: &Config, second: &Config) ->
     let describe = |config: &Config| {
         let proposal = journal.proposals.iter().find(|proposal| proposal.config == *config);
         let owners: Vec<String> = config.owners.iter().map(ToString::to_string).collect();
-        format!("the proposal of {} ({})", proposal.map_or("", |it| &it.by), owners.join(" "))
+        format!(
+            "the proposal of {} ({})",
+            proposal.map_or("", |proposal| &proposal.by),
+            owners.join(" ")
+        )
     };
     Failure::safety("two configurations have the same number")
         .expected("exactly one proposal is ever published for each configuration number")

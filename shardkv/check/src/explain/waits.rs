@@ -45,7 +45,7 @@ pub(crate) fn stuck_clerk(
     let is_asked = |server| {
         recent(journal, client)
             .iter()
-            .any(|it| (it.group, it.server) == (Some(owner), Some(server)))
+            .any(|contact| (contact.group, contact.server) == (Some(owner), Some(server)))
     };
     let hint = if called.is_empty() {
         BLOCKED

@@ -66,7 +66,7 @@ pub fn first(run: &Run) -> Option<Contradiction> {
         let mut attempts = own[from..to].to_vec();
         // A Lab 5 clerk also queries the configuration, so keep only the calls that mention the key.
         let key = format!("{:?}", operation.key);
-        attempts.retain(|it| run.groups.is_empty() || request(it).contains(&key));
+        attempts.retain(|attempt| run.groups.is_empty() || request(attempt).contains(&key));
         attempts.sort_by_key(replied);
         attempts
     };
@@ -121,8 +121,8 @@ fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contra
         let (event, text) = noted(group, UNAPPLIED).find(|(event, _)| event.at <= subject.end)?;
         let node = group.peer(event.server?);
         // If the reply was an error, the server has acknowledged nothing, and the clerk is to blame.
-        let mut replies = all.iter().filter(|it| replied(it) == event.at && it.callee() == node);
-        if replies.any(|it| meaning(it) == Meaning::Error) {
+        let mut replies = all.iter().filter(|reply| replied(reply) == event.at && reply.callee() == node);
+        if replies.any(|reply| meaning(reply) == Meaning::Error) {
             return None;
         }
         let hint = "when a write is acknowledged: only once its own entry is applied. Another leader may put a \
@@ -133,11 +133,12 @@ fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contra
 
 /// Finds a put that one attempt rejected and another accepted.
 fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
-    let is_result =
-        |it: &&Exchange<'_>| matches!(meaning(it), Meaning::Success | Meaning::Rejection);
+    let is_result = |exchange: &&Exchange<'_>| {
+        matches!(meaning(exchange), Meaning::Success | Meaning::Rejection)
+    };
     let mut results = attempts.iter().filter(|_| !put.reads).filter(is_result);
-    let last = results.rfind(|it| has_arrived(it))?;
-    let first = results.find(|it| request(it) == request(last))?;
+    let last = results.rfind(|result| has_arrived(result))?;
+    let first = results.find(|result| request(result) == request(last))?;
     let hint = match (meaning(first), meaning(last)) {
         (Meaning::Rejection, Meaning::Success) => {
             "how a server answers a put that it has seen before: it either executes the put again, or repeats its \
@@ -149,8 +150,9 @@ fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradicti
         }
         _ => return None,
     };
-    let [one, other] = [first, last]
-        .map(|it| format!("{} from {} at {}", answer(it), it.callee(), seconds(replied(it))));
+    let [one, other] = [first, last].map(|exchange| {
+        format!("{} from {} at {}", answer(exchange), exchange.callee(), seconds(replied(exchange)))
+    });
     let text =
         format!("{}'s {} got two different answers: {one}, and {other}", put.client, put.call);
     Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
@@ -159,11 +161,11 @@ fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradicti
 /// Finds an operation that returned although every reply to it was an error, or none arrived.
 fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
     let Operation { client, call, answer: result, to, .. } = operation;
-    let mut replies = attempts.iter().filter(|it| has_arrived(it));
-    if attempts.is_empty() || replies.clone().any(|it| meaning(it) != Meaning::Error) {
+    let mut replies = attempts.iter().filter(|attempt| has_arrived(attempt));
+    if attempts.is_empty() || replies.clone().any(|reply| meaning(reply) != Meaning::Error) {
         return None;
     }
-    let result = result.as_ref().map(|it| format!(" {it}")).unwrap_or_default();
+    let result = result.as_ref().map(|result| format!(" {result}")).unwrap_or_default();
     let why = replies.next_back().map_or("none of its calls got a reply".to_owned(), |last| {
         format!("every reply was an error, most recently {} from {}", answer(last), last.callee())
     });
@@ -182,14 +184,19 @@ fn refused_by_owner(
     operation: &Operation,
     attempts: &[Exchange<'_>],
 ) -> Option<Contradiction> {
-    let is_owners = |it: &&Exchange<'_>| subject.names.contains(&it.group.name) && has_arrived(it);
+    let is_owners = |exchange: &&Exchange<'_>| {
+        subject.names.contains(&exchange.group.name) && has_arrived(exchange)
+    };
     let refusals: Vec<&Exchange<'_>> = attempts.iter().filter(is_owners).collect();
     // Followers refuse because they are not the leader, so only the other replies say anything about the shard.
-    let mut of_shard = refusals.iter().filter(|it| has_name(&answer(it), &WRONG_GROUP));
+    let mut of_shard = refusals.iter().filter(|refusal| has_name(&answer(refusal), &WRONG_GROUP));
     let is_lasting = of_shard.clone().count() >= MANY;
     let last =
         of_shard.next_back().filter(|last| is_lasting && replied(last) + RECENTLY > subject.end)?;
-    if refusals.iter().any(|it| matches!(meaning(it), Meaning::Success | Meaning::Rejection)) {
+    if refusals
+        .iter()
+        .any(|exchange| matches!(meaning(exchange), Meaning::Success | Meaning::Rejection))
+    {
         return None;
     }
 

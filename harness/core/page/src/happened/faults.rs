@@ -27,7 +27,7 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
 
     // A paused task resumes with stale state, and no other event shows that.
     let last_pause = |server: &usize| {
-        let pause = faults.iter().rfind(|it| protocol.paused_task(&it.text) == Some(*server));
+        let pause = faults.iter().rfind(|fault| protocol.paused_task(&fault.text) == Some(*server));
         pause.map(|pause| pause.at)
     };
     let pauses: Vec<Micros> =

@@ -102,7 +102,8 @@ fn folder_of(program: &Path) -> PathBuf {
 /// Returns the profile directory that contains a binary, such as `target/debug`. Depending on the cargo version, the
 /// binary is in `deps` or `examples`, or somewhere under `build`.
 pub fn profile_of(program: &Path) -> Option<&Path> {
-    let mut below_workspace = program.ancestors().take_while(|it| !it.join("Cargo.lock").exists());
+    let mut below_workspace =
+        program.ancestors().take_while(|folder| !folder.join("Cargo.lock").exists());
     below_workspace
         .find(|folder| ["deps", "examples", "build"].iter().any(|name| folder.ends_with(name)))?
         .parent()

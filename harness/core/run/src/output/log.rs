@@ -221,7 +221,7 @@ impl Listener for Printer {
             return; // logged while the harness observes a server, and not by the server's own work
         }
         // The tester also starts copies of servers in separate simulations, which have their own clocks. Skip those.
-        if sim::local::<IsWatched>().is_none_or(|it| !it.0.load(Ordering::Relaxed)) {
+        if sim::local::<IsWatched>().is_none_or(|watched| !watched.0.load(Ordering::Relaxed)) {
             return;
         }
         let text = Line::of(event);

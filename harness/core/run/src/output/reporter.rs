@@ -53,12 +53,14 @@ impl Reporter {
     /// Returns `true` if the user may see the output of several seeds in a row, in which case each needs a heading.
     pub(crate) fn shows_output_of(&self, seeds: usize) -> bool {
         let is_shown = match self {
-            Reporter::Session(link) => link.job.session.as_ref().is_some_and(|it| !it.is_captured),
+            Reporter::Session(link) => {
+                link.job.session.as_ref().is_some_and(|session| !session.is_captured)
+            }
             Reporter::Order(_) => false,
             // After a failure, libtest also shows the output of the passing seeds. Many headings would bury the report.
             Reporter::Plain(_) => {
-                let is_captured =
-                    Arguments::parse(&arguments::words()).is_ok_and(|it| it.captures());
+                let is_captured = Arguments::parse(&arguments::words())
+                    .is_ok_and(|arguments| arguments.captures());
                 !name::is_in_main() && (!is_captured || seeds <= 10 && !worker::is_exclusive())
             }
         };

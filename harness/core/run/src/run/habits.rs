@@ -88,7 +88,10 @@ impl Habits {
         self.saved += other.saved;
         self.saved_at = self.saved_at.or(other.saved_at);
         for (spawned_at, more) in other.loops {
-            self.loops.entry(spawned_at).and_modify(|it| it.turns += more.turns).or_insert(more);
+            self.loops
+                .entry(spawned_at)
+                .and_modify(|known| known.turns += more.turns)
+                .or_insert(more);
         }
     }
 

@@ -55,7 +55,8 @@ impl TestCase {
                 return Ok(Run { does_not_repeat: true, ..logged });
             }
         }
-        let failure = logged.failure.map(|it| format!(" The logged run failed: {}.", it.title));
+        let failure =
+            logged.failure.map(|failure| format!(" The logged run failed: {}.", failure.title));
         let warning = CHANGED.to_owned() + &failure.unwrap_or_default();
         worker::say(&(wrap(&warning, 4) + "\n"), Some(CHANGED));
         Ok(plain)

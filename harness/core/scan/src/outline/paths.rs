@@ -93,11 +93,11 @@ impl Collector {
         match tree {
             UseTree::Path(path) => self.use_tree(&joined(prefix, &path.ident), &path.tree, usage),
             UseTree::Name(name) => self.path(&joined(prefix, &name.ident), End::Nothing, usage),
-            UseTree::Rename(it) => {
-                if it.ident == METAVARIABLE || it.rename == METAVARIABLE {
-                    self.add(it.rename.span(), Code::Ability(Ability::RenameItems));
+            UseTree::Rename(alias) => {
+                if alias.ident == METAVARIABLE || alias.rename == METAVARIABLE {
+                    self.add(alias.rename.span(), Code::Ability(Ability::RenameItems));
                 }
-                self.path(&joined(prefix, &it.ident), renamed(&it.rename), usage);
+                self.path(&joined(prefix, &alias.ident), renamed(&alias.rename), usage);
             }
             UseTree::Glob(_) => self.path(prefix, End::Glob, usage),
             UseTree::Group(group) => {

@@ -55,7 +55,8 @@ impl Macros {
         let mut callees: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let mut open = Vec::new();
         for source in sources {
-            for Fact { code, scope, .. } in source.facts.iter().filter(|it| source.compiles(it)) {
+            for Fact { code, scope, .. } in source.facts.iter().filter(|fact| source.compiles(fact))
+            {
                 let Code::Path(path, usage) = code else { continue };
                 let is_call = *usage == Usage::MacroCall
                     || self.can(Ability::CallAnyMacro) && self.enclose(scope);

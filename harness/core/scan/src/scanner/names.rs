@@ -251,7 +251,8 @@ impl<'a> Names<'a> {
             // In `crate::raft`, `raft` is the module and not the crate.
             let is_member = position > 0 && !in_macro && !meanings.is_empty();
             // Any segment may be a crate name, because in a macro's `return ::std::fs` the keyword looks like a module.
-            let is_own = is_member && meanings.iter().any(|it| matches!(it, Meaning::Module(_)));
+            let is_own =
+                is_member && meanings.iter().any(|meaning| matches!(meaning, Meaning::Module(_)));
             if !is_own && self.rules.has(name) {
                 meanings.insert(Meaning::Library(name.clone()));
             }

@@ -134,7 +134,8 @@ fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
 
 /// Finds each write's log entries by searching commands for its key and value. Ambiguous matches are ignored.
 fn entries(history: &History, commands: &Commands) -> Entries {
-    let keys: BTreeSet<&str> = history.operations().map(|(_, it)| &**it.op.key()).collect();
+    let keys: BTreeSet<&str> =
+        history.operations().map(|(_, operation)| &**operation.op.key()).collect();
     let mut writes: BTreeMap<Vec<u8>, Vec<OpId>> = BTreeMap::new();
     for (id, operation) in history.operations() {
         if let KvOp::Put(_, value) | KvOp::Append(_, value) = &operation.op

@@ -15,7 +15,7 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     }
     let writes: Vec<Operation> =
         whole.operations.iter().filter(|op| has_succeeded(op)).cloned().collect();
-    let run = match whole.groups.iter().position(|it| it.name == group) {
+    let run = match whole.groups.iter().position(|recorded| recorded.name == group) {
         Some(position) => &mut whole.groups[position].run,
         None => whole,
     };
@@ -55,7 +55,7 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
         })
     });
     if let Some(event) = first {
-        run.events.insert(run.events.partition_point(|it| it.at <= event.at), event);
+        run.events.insert(run.events.partition_point(|other| other.at <= event.at), event);
     }
 }
 

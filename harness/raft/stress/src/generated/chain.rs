@@ -140,7 +140,7 @@ impl Chain<'_> {
     /// Delivers a leader's requests to a follower one at a time, in any order, and stops before the repair is done.
     fn half_repair(&mut self) -> Option<()> {
         let leader = self.leader()?;
-        let follower = self.stranded.filter(|it| *it != leader);
+        let follower = self.stranded.filter(|server| *server != leader);
         let follower = follower.unwrap_or_else(|| self.other_than(leader));
         self.hold(|_, to| to == follower);
         let is_request =

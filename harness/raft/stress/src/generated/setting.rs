@@ -216,7 +216,9 @@ impl Setting {
         let Environment { snapshots, snapshot_lags, .. } = &self.environment;
         self.payload == Payload::Plain
             && snapshot_lags.is_empty()
-            && snapshots.as_ref().is_some_and(|intervals| intervals.iter().all(|it| *it <= 10))
+            && snapshots
+                .as_ref()
+                .is_some_and(|intervals| intervals.iter().all(|interval| *interval <= 10))
     }
 
     /// Returns `true` if the run probes the disk states between two saves. Service runs skip this, because Lab 3 has
@@ -467,12 +469,17 @@ mod tests {
     fn every_part_has_every_size_and_every_kind_of_late_message() {
         use Part::{CompactService, Elections, Log, Persistence, Service, Snapshots};
         for part in [Elections, Log, Persistence, Snapshots, Service, CompactService] {
-            let sizes: BTreeSet<usize> = settings(part).map(|it| it.environment.servers).collect();
+            let sizes: BTreeSet<usize> =
+                settings(part).map(|setting| setting.environment.servers).collect();
             assert_eq!(sizes, (2..=7).collect(), "{part:?}");
             let has = |share: fn(Conditions) -> f64| {
-                settings(part).any(|it| share(it.environment.conditions) > 0.0)
+                settings(part).any(|setting| share(setting.environment.conditions) > 0.0)
             };
-            assert!(has(|it| it.duplicate) && has(|it| it.late_request) && has(|it| it.late_reply));
+            assert!(
+                has(|network| network.duplicate)
+                    && has(|network| network.late_request)
+                    && has(|network| network.late_reply)
+            );
         }
     }
 
@@ -485,6 +492,8 @@ mod tests {
             assert!(!faults.contains("Crash") && !faults.contains("Slow"), "{faults}");
             assert!(snapshots.is_none() && tried_on_disks == 0.0);
         }
-        assert!(settings(Part::Service).all(|it| it.environment.max_raft_state.is_none()));
+        assert!(
+            settings(Part::Service).all(|setting| setting.environment.max_raft_state.is_none())
+        );
     }
 }

@@ -162,7 +162,8 @@ fn build_raftd() -> io::Result<Pinned> {
     cargo.args(["build", "--quiet", "--package=raftd", "--message-format=json-render-diagnostics"]);
     let output = cargo.current_dir("..").output()?;
     let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let program = messages.flatten().find_map(|it| it["executable"].as_str().map(PathBuf::from));
+    let program =
+        messages.flatten().find_map(|message| message["executable"].as_str().map(PathBuf::from));
     Pinned::new(&program.ok_or_else(|| io::Error::other(String::from_utf8_lossy(&output.stderr)))?)
 }
 

@@ -82,7 +82,9 @@ pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[Se
     let Some(probe) = Probe::run(cluster, coverage, candidates, 0) else { return };
     let Takeover { leader: rival, term, .. } = probe.takeover;
     let leaders = cluster.checker().ask(|history| history.elections.leaders());
-    let Some(&(_, leader, since)) = leaders.iter().find(|it| it.0 == term && it.1 != rival) else {
+    let Some(&(_, leader, since)) =
+        leaders.iter().find(|elected| elected.0 == term && elected.1 != rival)
+    else {
         return;
     };
     Failure::safety(titles::VOTE_NOT_ON_DISKS)

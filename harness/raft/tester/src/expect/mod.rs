@@ -34,7 +34,9 @@ impl Cluster {
         let mut servers = self.reachable();
         self.checker().ask(|history| {
             let leader = history.elections.leaders().last().map(|(_, server, _)| *server);
-            servers.retain(|it| history.applied.progress(*it) < Some(index) && Some(*it) != leader);
+            servers.retain(|server| {
+                history.applied.progress(*server) < Some(index) && Some(*server) != leader
+            });
             leader.into_iter().chain(servers).collect()
         })
     }

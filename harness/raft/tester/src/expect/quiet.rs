@@ -138,7 +138,10 @@ impl Cluster {
     fn if_unusual(&self, term: Term, last: LogIndex) -> String {
         const LARGE: usize = 10_000;
         let is_unusual = |(_, bytes): &(LogIndex, usize)| *bytes == 0 || *bytes > LARGE;
-        match self.checker().ask(|it| it.applied.unapplied_sizes(term).filter(is_unusual).min()) {
+        match self
+            .checker()
+            .ask(|history| history.applied.unapplied_sizes(term).filter(is_unusual).min())
+        {
             Some((index, bytes)) if index == last => format!(" of {bytes} bytes"),
             Some((index, bytes)) => format!(" of {bytes} bytes at {index} and another"),
             None => String::new(),

@@ -86,7 +86,7 @@ impl KvCluster {
                     )
                     .expected("no snapshot is saved if `max_raft_state` is `None`")
                     .hint("that no snapshot is taken if `max_raft_state` is `None`");
-                self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|it| it.raise());
+                self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|failure| failure.raise());
             }
             Some(limit) if !allows_long_logs && state.bytes > TIMES_LIMIT * limit => state
                 .log_too_large()

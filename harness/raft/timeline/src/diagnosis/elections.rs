@@ -42,12 +42,15 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
 
 /// Finds a follower that campaigns because its leader sends requests only to the others.
 pub(super) fn neglected_follower(evidence: &Evidence) -> Option<Diagnosis> {
-    let campaign =
-        evidence.calls.iter().find(|it| it.method == Method::Vote && it.sent >= evidence.from)?;
+    let campaign = evidence
+        .calls
+        .iter()
+        .find(|call| call.method == Method::Vote && call.sent >= evidence.from)?;
     let follower = campaign.from;
-    let before =
-        || evidence.calls.iter().filter(|it| it.method.is_of_leader() && it.sent < campaign.sent);
-    let leader = before().filter_map(Claim::of).max().filter(|it| it.server != follower)?;
+    let before = || {
+        evidence.calls.iter().filter(|call| call.method.is_of_leader() && call.sent < campaign.sent)
+    };
+    let leader = before().filter_map(Claim::of).max().filter(|claim| claim.server != follower)?;
     let requests = || before().filter(|call| Claim::of(call) == Some(leader));
 
     let reachable = reachable_since(evidence.run, [leader.server, follower], campaign.sent)?;
@@ -79,7 +82,8 @@ pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
 /// Checks whether this server keeps sending requests in an old term after it has received a newer one.
 fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
     // A leader may ignore a candidate's request, so the term in such a request does not count.
-    let is_binding = |it: &Learned| it.call.from == server || it.call.method.is_of_leader();
+    let is_binding =
+        |learned: &Learned| learned.call.from == server || learned.call.method.is_of_leader();
     let mut learned: Vec<Learned> = evidence.learned(server).filter(is_binding).collect();
     learned.sort_by_key(|learned| learned.at);
     let mut learned = learned.into_iter().peekable();
@@ -148,9 +152,9 @@ impl<'a> Campaigns<'a> {
         let leads = |call: &Exchange| call.method.is_of_leader() && Claim::of(call) == Some(claim);
         let campaigns_again =
             |call: &Exchange| call.sent < deadline && call.request.term() > Some(term);
-        let crashes = |it: &Event| {
-            matches!(it.what, EventKind::Crashed | EventKind::Paused)
-                && (requests[0].sent..deadline).contains(&it.at)
+        let crashes = |event: &Event| {
+            matches!(event.what, EventKind::Crashed | EventKind::Paused)
+                && (requests[0].sent..deadline).contains(&event.at)
         };
         let has_reason = evidence
             .calls_from(server)
@@ -162,12 +166,17 @@ impl<'a> Campaigns<'a> {
 
     fn silent_winner(&self) -> Option<Diagnosis> {
         let evidence = self.evidence;
-        let found: Vec<_> =
-            self.requests.keys().filter_map(|it| Some((*it, self.wasted_quorum(*it)?))).collect();
-        let (claim @ Claim { term, server }, quorum) = found.iter().max_by_key(|(_, it)| it.at)?;
+        let found: Vec<_> = self
+            .requests
+            .keys()
+            .filter_map(|claim| Some((*claim, self.wasted_quorum(*claim)?)))
+            .collect();
+        let (claim @ Claim { term, server }, quorum) =
+            found.iter().max_by_key(|(_, quorum)| quorum.at)?;
         let requests = &self.requests[claim];
         let has_older_term = |call: &&Exchange| {
-            call.reply.granted == Some(true) && call.reply.term().is_some_and(|it| it < *term)
+            call.reply.granted == Some(true)
+                && call.reply.term().is_some_and(|replied| replied < *term)
         };
         let (cause, role, act) = if evidence.has_led(*claim) {
             (Cause::FirstHeartbeat, Role::Leader, Act::Request)
@@ -195,7 +204,7 @@ impl<'a> Campaigns<'a> {
         let Evidence { run, from, until, .. } = *self.evidence;
         self.requests.iter().rev().find_map(|(Claim { term, server }, calls)| {
             let last =
-                calls.last().filter(|it| it.answered.is_none() && it.sent + HEARD < until)?;
+                calls.last().filter(|call| call.answered.is_none() && call.sent + HEARD < until)?;
             if calls.len() + 1 >= run.servers
                 || last.sent < self.evidence.running_since(*server)?.max(from)
             {
@@ -214,7 +223,7 @@ impl<'a> Campaigns<'a> {
         // The first request of each candidate, by term.
         let mut terms: BTreeMap<Term, Vec<&Exchange>> = BTreeMap::new();
         for (claim, calls) in
-            self.requests.iter().filter(|(_, it)| it[0].sent >= self.evidence.from)
+            self.requests.iter().filter(|(_, calls)| calls[0].sent >= self.evidence.from)
         {
             terms.entry(claim.term).or_default().push(calls[0]);
         }

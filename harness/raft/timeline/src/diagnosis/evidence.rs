@@ -133,9 +133,10 @@ impl<'a> Evidence<'a> {
             _ => None,
         };
         let is_recorded =
-            !has_service(self.run) || self.events.iter().any(|it| delivered(it).is_some());
+            !has_service(self.run) || self.events.iter().any(|event| delivered(event).is_some());
         let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
-        let life = self.events_of(server).rev().take_while(|it| it.what != EventKind::Started);
+        let life =
+            self.events_of(server).rev().take_while(|event| event.what != EventKind::Started);
         // After a restart, the service reads its snapshot itself.
         let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
         life.filter_map(delivered).max().or(nothing)

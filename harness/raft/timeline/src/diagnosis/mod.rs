@@ -84,7 +84,7 @@ impl Diagnosis {
         let verdict = run
             .verdict
             .as_ref()
-            .filter(|it| matches!(it.kind, Verdict::Liveness | Verdict::Budget))?;
+            .filter(|verdict| matches!(verdict.kind, Verdict::Liveness | Verdict::Budget))?;
         // A server that the test has killed is not expected to make progress.
         if run.events.iter().any(|event| event.what == EventKind::Killed) {
             return None;
@@ -95,8 +95,9 @@ impl Diagnosis {
         }
         if !run.extensions.is_empty() {
             // Every extension changes when elections are held, but these two leave replication unchanged.
-            let keeps_replication =
-                |it: &Extension| matches!(it, Extension::PreVote | Extension::Transfer);
+            let keeps_replication = |extension: &Extension| {
+                matches!(extension, Extension::PreVote | Extension::Transfer)
+            };
             let applies =
                 verdict.kind == Verdict::Liveness && run.extensions.iter().all(keeps_replication);
             return if applies { replication::diagnose(evidence) } else { None };

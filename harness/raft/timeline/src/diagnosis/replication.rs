@@ -18,8 +18,9 @@ const SHOWN: usize = 6;
 
 pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let leader = evidence.leader()?;
-    let followers = evidence.servers().filter(|it| *it != leader.server);
-    let pairs: Vec<Pair> = followers.filter_map(|it| Pair::new(evidence, leader, it)).collect();
+    let followers = evidence.servers().filter(|server| *server != leader.server);
+    let pairs: Vec<Pair> =
+        followers.filter_map(|follower| Pair::new(evidence, leader, follower)).collect();
     let patterns = [Pair::rejections, Pair::repetitions, Pair::not_applied, Pair::lost_call];
     let found = patterns.into_iter().find_map(|pattern| pairs.iter().find_map(pattern));
     found.or_else(|| not_committed(evidence, &pairs))
@@ -72,7 +73,9 @@ impl<'a> Pair<'a> {
         // one.
         let accepted = self.calls.iter().filter(|call| call.was_accepted());
         let mut matched = accepted.filter_map(|call| call.request.prev());
-        if let Some(other) = matched.find(|it| it.index == prev.index && it.term != prev.term) {
+        if let Some(other) =
+            matched.find(|entry| entry.index == prev.index && entry.term != prev.term)
+        {
             let text = format!(
                 "{leader} sent {follower} prev {other}, which was accepted, and later prev {prev}, \
                  which was rejected"
@@ -101,8 +104,9 @@ impl<'a> Pair<'a> {
             return None;
         }
         if let Some(end) = snapshot(leader) {
-            let has_sent_it =
-                self.answered().any(|it| it.method == Method::Install && it.sent > first.sent);
+            let has_sent_it = self
+                .answered()
+                .any(|call| call.method == Method::Install && call.sent > first.sent);
             let text = format!("{text}; {leader} was given a snapshot up to {end}");
             return (!has_sent_it)
                 .then(|| Cause::SendsSnapshot.shown_by(Role::Leader, Act::Request, text));
@@ -126,9 +130,11 @@ impl<'a> Pair<'a> {
         };
         let begins = |call: &Exchange| (call.request.prev, call.request.snapshot);
         let newest =
-            self.answered().rfind(is_taken).filter(|it| it.sent + LONG > evidence.until)?;
-        let same: Vec<_> =
-            self.answered().filter(|it| is_taken(it) && begins(it) == begins(newest)).collect();
+            self.answered().rfind(is_taken).filter(|call| call.sent + LONG > evidence.until)?;
+        let same: Vec<_> = self
+            .answered()
+            .filter(|call| is_taken(call) && begins(call) == begins(newest))
+            .collect();
         let (first, last) = lasting(&same)?;
         let what = match last.request.snapshot() {
             Some(last) => format!("the snapshot up to {}", last.index),
@@ -146,9 +152,9 @@ impl<'a> Pair<'a> {
     /// Finds a commit index in an accepted request that the leader or the follower has not applied.
     fn not_applied(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
-        let told = self
-            .answered()
-            .rfind(|it| it.was_accepted() && it.answered < evidence.until.checked_sub(LONG))?;
+        let told = self.answered().rfind(|call| {
+            call.was_accepted() && call.answered < evidence.until.checked_sub(LONG)
+        })?;
         let commit = told.request.commit()?.min(told.request.end_index()?);
         let suspects = [
             (leader, Role::Leader, Act::Apply, Cause::WakesApplier),
@@ -192,19 +198,21 @@ fn lasting<'a>(calls: &[&'a Exchange]) -> Option<(&'a Exchange, &'a Exchange)> {
 /// Checks whether the leader's last command is still uncommitted long after a majority accepted it.
 fn not_committed(evidence: &Evidence, pairs: &[Pair]) -> Option<Diagnosis> {
     let Pair { leader, term, .. } = *pairs.first()?;
-    let mut early = evidence.events_of(leader).rev().filter(|it| it.at + LONG <= evidence.until);
+    let mut early =
+        evidence.events_of(leader).rev().filter(|event| event.at + LONG <= evidence.until);
     let entry = early.find_map(|event| match event.what {
         EventKind::Command { index, term: of, .. } if of == term.0 => Some(entry_id((index, of))),
         _ => None,
     })?;
     let calls = pairs.iter().flat_map(|pair| &pair.calls).copied();
-    let has_it = |it: &&Exchange| {
-        it.was_accepted() && (entry.index..UNBOUNDED).contains(&it.request.reach())
+    let has_it = |call: &&Exchange| {
+        call.was_accepted() && (entry.index..UNBOUNDED).contains(&call.request.reach())
     };
     let quorum = evidence.quorum(calls.clone().filter(has_it))?;
     let later = calls.filter(|call| call.sent > quorum.at + LONG);
     let commits: Vec<LogIndex> = later.filter_map(|call| call.request.commit()).collect();
-    let commit = commits.iter().max().filter(|it| **it < entry.index && commits.len() >= OFTEN)?;
+    let commit =
+        commits.iter().max().filter(|commit| **commit < entry.index && commits.len() >= OFTEN)?;
     Some(Cause::LeaderCommits.shown_by(
         Role::Leader,
         Act::Commit,

@@ -82,7 +82,8 @@ fn executed_twice(run: &Run) -> Option<Finding> {
     };
     let first_index = run.events.iter().filter_map(index_of).min()?;
 
-    let own = run.events.iter().filter(|it| it.server == Some(server) && it.at <= answered);
+    let own =
+        run.events.iter().filter(|event| event.server == Some(server) && event.at <= answered);
     let mut backwards = own.rev();
     let second = backwards.find(|event| index_of(event) > Some(first_index))?;
     // Find the step through which the server's state came to include the first entry.
@@ -130,7 +131,7 @@ fn unconfirmed_read(run: &Run) -> Option<Finding> {
 
     let is_meanwhile = |leg: &Leg| leg.arrived.is_some_and(|at| (*from..=left).contains(&at));
     let mut heard = BTreeSet::from([server]);
-    for call in run.calls.iter().filter(|it| it.from.max(it.to) < run.servers) {
+    for call in run.calls.iter().filter(|call| call.from.max(call.to) < run.servers) {
         if call.from == server && call.reply.as_ref().is_some_and(is_meanwhile) {
             heard.insert(call.to);
         } else if call.to == server && is_meanwhile(&call.request) {
@@ -151,11 +152,12 @@ fn unconfirmed_read(run: &Run) -> Option<Finding> {
 /// Finds the first client that uses another client's id.
 fn shared_id(run: &Run) -> Option<Finding> {
     let mut known: BTreeMap<String, usize> = BTreeMap::new();
-    let mut calls = run.calls.iter().filter(|it| it.from >= run.servers && it.to < run.servers);
+    let mut calls =
+        run.calls.iter().filter(|call| call.from >= run.servers && call.to < run.servers);
     calls.find_map(|call| {
         let id = identity(run.contents.get(call.request.content?)?)?;
-        let first =
-            Some(*known.entry(id.clone()).or_insert(call.from)).filter(|it| *it != call.from)?;
+        let first = Some(*known.entry(id.clone()).or_insert(call.from))
+            .filter(|owner| *owner != call.from)?;
         let [name, other] = [call.from, first].map(|peer| &run.peers[peer]);
         let text = format!("{name} uses the same client id as {other}: {id}");
         Some(finding(run, call.request.sent, call.from, Act::Request, text))

@@ -53,7 +53,7 @@ impl Commits {
         if let Some(last) = self
             .last_applied
             .insert(server, index)
-            .filter(|it| it.0.checked_add(1) != Some(index.0))
+            .filter(|previous| previous.0.checked_add(1) != Some(index.0))
         {
             let text = format!("{server} applies {index} after {last}");
             let follows_snapshot = self.last_installed.get(&server) == Some(&last);
@@ -87,7 +87,9 @@ impl Commits {
         {
             return;
         }
-        let Some(applied) = self.applied_at(prev.index).filter(|it| *it != prev) else { return };
+        let Some(applied) = self.applied_at(prev.index).filter(|applied| *applied != prev) else {
+            return;
+        };
         let text = format!(
             "{server} sends {other} prevLogIndex {} with prevLogTerm {}, but that entry has {}",
             prev.index.0, prev.term.0, applied.term
@@ -137,7 +139,9 @@ fn check_same_entries(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
     for own in new.committed_since(old) {
-        if let Some(first) = context.past.committed.get(&own.index).filter(|it| it.entry != own) {
+        if let Some(first) =
+            context.past.committed.get(&own.index).filter(|committed| committed.entry != own)
+        {
             let text = format!(
                 "{server} commits {own}, but {} had committed an entry of {} there",
                 first.by, first.entry.term

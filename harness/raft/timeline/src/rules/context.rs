@@ -76,14 +76,16 @@ impl<'a> Context<'a> {
 
     /// Returns the events of this server from the current one on, until `SOON` has passed.
     fn next_events(&self) -> impl Iterator<Item = &'a Event> {
-        let soon = self.run.events[self.event..].iter().take_while(|it| it.at <= self.at + SOON);
+        let soon =
+            self.run.events[self.event..].iter().take_while(|event| event.at <= self.at + SOON);
         soon.filter(|event| event.server == Some(self.server.0))
     }
 
     /// Returns `true` if a matching change may already have happened, but was not observed because the server's lock
     /// was held.
     pub(super) fn change_may_be_hidden_by_lock(&self, is_such: impl Fn(&Change) -> bool) -> bool {
-        let mut later = self.next_events().filter(|it| (self.at..self.at + SOON).contains(&it.at));
+        let mut later =
+            self.next_events().filter(|event| (self.at..self.at + SOON).contains(&event.at));
         later.any(|event| match &event.what {
             EventKind::State(change) => is_such(change),
             what => matches!(what, EventKind::Closed { .. } | EventKind::Applied { .. }),

@@ -200,7 +200,7 @@ impl Promises {
     }
 
     fn check_rejection(&mut self, context: &mut Context, message: &Message) {
-        let Some(prev) = message.request.prev().filter(|it| it.index >= self.commit) else {
+        let Some(prev) = message.request.prev().filter(|prev| prev.index >= self.commit) else {
             return;
         };
         let Some(&promise) = self.entries.get(&prev.index) else { return };

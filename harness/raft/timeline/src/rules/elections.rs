@@ -65,8 +65,11 @@ impl Elections {
         }
 
         // A server may vote for the same candidate in two terms, but only if the candidate asks again.
-        let was_asked =
-            context.past.servers.get(candidate.0).is_some_and(|it| it.campaigns.contains(&term));
+        let was_asked = context
+            .past
+            .servers
+            .get(candidate.0)
+            .is_some_and(|server| server.campaigns.contains(&term));
         if old.vote == new.vote
             && (1..new.term).contains(&old.term)
             && !was_asked
@@ -78,7 +81,8 @@ impl Elections {
             context.report(Rule::OneVote, Act::Term, text);
         }
         // Once the candidate has moved on, its log may differ from the one in its request.
-        if let Some(theirs) = context.past.replay.servers.get(candidate.0).map(|it| &it.memory)
+        if let Some(theirs) =
+            context.past.replay.servers.get(candidate.0).map(|server| &server.memory)
             && (theirs.term(), theirs.role) == (term, Role::Candidate)
             && is_new_vote
         {

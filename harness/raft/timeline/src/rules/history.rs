@@ -65,7 +65,7 @@ pub(super) struct ServerHistory {
 impl History {
     pub(super) fn new(run: &Run, is_understood: bool) -> History {
         let is_vote =
-            |event: &Event| matches!(&event.what, EventKind::State(it) if it.vote.is_some());
+            |event: &Event| matches!(&event.what, EventKind::State(state) if state.vote.is_some());
         History {
             is_understood,
             shows_votes: run.events.iter().any(is_vote),

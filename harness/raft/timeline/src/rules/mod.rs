@@ -90,7 +90,8 @@ fn check_servers(run: &Run) -> Vec<Finding> {
     let mut messages = messages.iter().peekable();
     // The final `None` handles the messages after the last event.
     for (number, event) in run.events.iter().map(Some).chain([None]).enumerate() {
-        while let Some(message) = messages.next_if(|it| event.is_none_or(|event| it.at < event.at))
+        while let Some(message) =
+            messages.next_if(|message| event.is_none_or(|event| message.at < event.at))
         {
             let now =
                 Moment { at: message.at, event: number.saturating_sub(1), server: message.server };

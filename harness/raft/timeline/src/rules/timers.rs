@@ -61,7 +61,7 @@ impl Timing {
             let request = Request { sent: context.now(), term, answered: message.answered };
             let last = self.last_requests.insert(message.other, request);
             if let Some(last) =
-                last.filter(|it| it.term == term && it.sent.at + SILENCE < context.at)
+                last.filter(|last| last.term == term && last.sent.at + SILENCE < context.at)
             {
                 check_silence(context, message.other, &last);
             }

@@ -126,7 +126,8 @@ impl WithoutView {
         for restart in &run.restarts {
             let dialect = dialect.get_or_insert_with(|| Dialect::of(run));
             let method = run.methods.iter().position(|name| *name == restart.method);
-            let last_entry = method.and_then(|it| dialect.request(it, &restart.request).1.last());
+            let last_entry =
+                method.and_then(|method| dialect.request(method, &restart.request).1.last());
             let disk = Disk { term: Term(restart.term), last_entry };
             disks.insert((restart.at, ServerId(restart.server)), disk);
         }
@@ -156,7 +157,9 @@ impl WithoutView {
     /// Checks the state that each server would restart with at the time of the failure, where that is known.
     pub(super) fn check_disks(&mut self, context: &mut Context) {
         for (&server, own) in &mut self.servers {
-            if let Some(last) = self.disks.get(&(context.at, server)).and_then(|it| it.last_entry) {
+            if let Some(last) =
+                self.disks.get(&(context.at, server)).and_then(|disk| disk.last_entry)
+            {
                 own.log.forget_unacknowledged();
                 own.check_saved(&mut context.of(server), last, Act::Save);
             }
@@ -218,7 +221,9 @@ impl WithoutView {
             (Way::ReplyArrives, Method::Append | Method::Install)
                 if message.accepts() != Some(false) =>
             {
-                let Some(leadership) = own.leadership.as_mut().filter(|it| it.term == term) else {
+                let Some(leadership) =
+                    own.leadership.as_mut().filter(|leadership| leadership.term == term)
+                else {
                     return;
                 };
                 let matched = leadership.matched.entry(message.other).or_default();
@@ -320,10 +325,13 @@ impl InferredServer {
             self.announced_vote =
                 Some(AnnouncedVote { term, candidate, at: context.at, life: self.life });
         }
-        let Some(first) = earlier.filter(|it| it.term == term && it.candidate != candidate) else {
+        let Some(first) = earlier.filter(|vote| vote.term == term && vote.candidate != candidate)
+        else {
             return;
         };
-        let whom = |it: ServerId| if it == server { "itself".to_owned() } else { it.to_string() };
+        let whom = |candidate: ServerId| {
+            if candidate == server { "itself".to_owned() } else { candidate.to_string() }
+        };
         let text = format!(
             "{server} voted for {} in {term} at {}, then for {} at {}",
             whom(first.candidate),
@@ -375,7 +383,9 @@ impl InferredServer {
             self.leadership =
                 Some(Leadership { term, commit: self.commit, ..Leadership::default() });
         }
-        if let Some(leadership) = self.leadership.as_mut().filter(|it| it.term == term) {
+        if let Some(leadership) =
+            self.leadership.as_mut().filter(|leadership| leadership.term == term)
+        {
             // If the leader gives one index two different terms, that is a separate bug. Keep the higher term.
             for entry in message.request.named() {
                 let known = leadership.terms.entry(entry.index).or_default();
@@ -393,8 +403,10 @@ impl InferredServer {
 
     fn check_announced_commit(&mut self, context: &mut Context, term: Term, commit: LogIndex) {
         let Context { run, server, .. } = *context;
-        let leadership =
-            self.leadership.as_mut().filter(|it| it.term == term && it.commit < commit);
+        let leadership = self
+            .leadership
+            .as_mut()
+            .filter(|leadership| leadership.term == term && leadership.commit < commit);
         let Some(leadership) = leadership else { return };
         leadership.commit = commit;
         let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;

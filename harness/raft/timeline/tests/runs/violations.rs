@@ -141,14 +141,15 @@ fn results(run: &Run) -> Vec<String> {
     let diagnosis = Diagnosis::of(run);
     let explanation = Explanation::of(run, &findings);
     let mut results: Vec<_> =
-        findings.iter().map(|it| format!("{:?}: {}", it.act, it.text)).collect();
+        findings.iter().map(|finding| format!("{:?}: {}", finding.act, finding.text)).collect();
     if let Some(Diagnosis { seen, hint }) = &diagnosis {
         results.push(format!("{:?}: {seen} => {}", hint.act, hint.text));
     }
     results.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
-    results.extend(explanation.earlier.iter().map(|it| format!("earlier: {}", it.text)));
+    results.extend(explanation.earlier.iter().map(|finding| format!("earlier: {}", finding.text)));
 
-    let rules: Vec<_> = findings.iter().map(|it| format!("{:?}/{:?}", it.rule, it.act)).collect();
+    let rules: Vec<_> =
+        findings.iter().map(|finding| format!("{:?}/{:?}", finding.rule, finding.act)).collect();
     results.push(format!("only {}.", rules.join(" ")));
     let absent = [
         ("nothing", findings.is_empty() && diagnosis.is_none() && explanation.cause().is_none()),

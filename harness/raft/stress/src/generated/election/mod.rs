@@ -32,7 +32,8 @@ impl Scenario {
         // Three servers are enough to expose one wrong vote.
         let basic =
             [Campaigning, Voting, LeaderSteppingDown, CandidateSteppingDown].map(|activity| {
-                [RivalInSameTerm, RivalInNextTerm, OwnElection].map(|it| race(3, activity, it))
+                [RivalInSameTerm, RivalInNextTerm, OwnElection]
+                    .map(|disturbance| race(3, activity, disturbance))
             });
         basic.into_iter().flatten().chain([
             // Concurrent vote handlers can mix up their replies.

@@ -363,7 +363,8 @@ impl<'a> Director<'a> {
     pub(super) fn synchronize(&mut self) -> Option<ServerId> {
         self.network.clear();
         let all = self.shuffled();
-        let newest = all.iter().filter_map(|it| Some((self.cluster.look(*it)?, *it))).max();
+        let newest =
+            all.iter().filter_map(|server| Some((self.cluster.look(*server)?, *server))).max();
         let ((_, leads), newest) = newest?;
         let leader = leads.then_some(newest).or_else(|| {
             // Whoever has applied the most is the likeliest to win.

@@ -140,7 +140,8 @@ impl Reigns<'_, '_> {
         let absent =
             (member != leader && group.len() > 2 && director.chance(0.5)).then_some(member);
         network.act(|message| {
-            let is_present = [message.from, message.to].iter().all(|it| Some(*it) != absent);
+            let is_present =
+                [message.from, message.to].iter().all(|server| Some(*server) != absent);
             if !(message.goes(group, group) && is_present) {
                 // Occasionally deliver a message from outside the group, since its sender may be an earlier leader.
                 let arrives = !group.contains(&message.from) && director.chance(0.15);
@@ -175,7 +176,9 @@ impl Reigns<'_, '_> {
         }
         let term = director.network.term(leader);
         let mut servers = director.shuffled();
-        servers.sort_by_cached_key(|it| (director.next_term(&[*it]) != term, group.contains(it)));
+        servers.sort_by_cached_key(|server| {
+            (director.next_term(&[*server]) != term, group.contains(server))
+        });
         if director.next_term(&servers[..1]) == term {
             try_votes(director.cluster, &director.faults.coverage, &servers);
         }

@@ -108,7 +108,13 @@ impl Disks {
         // Servers with equal logs vote for each other, so one of these can win if any can.
         let lacks_entry = |place: &usize| !self.holds(&self.logs[servers[*place].1], entry);
         let rival = (needed - 1..servers.len()).find(lacks_entry)?;
-        Some([rival].into_iter().chain(0..needed - 1).map(|it| ServerId(servers[it].1)).collect())
+        Some(
+            [rival]
+                .into_iter()
+                .chain(0..needed - 1)
+                .map(|rank| ServerId(servers[rank].1))
+                .collect(),
+        )
     }
 
     fn holds(&self, log: &SavedLog, entry: EntryId) -> bool {

@@ -96,13 +96,17 @@ impl Past {
         let mut found: Vec<Saved> = match promise {
             Promise::Vote(term) => {
                 let last_of = |server| {
-                    others.clone().rfind(|it| it.server.0 == server && it.term.next() == term)
+                    others
+                        .clone()
+                        .rfind(|saved| saved.server.0 == server && saved.term.next() == term)
                 };
                 (0..self.servers.len()).filter_map(last_of).cloned().collect()
             }
-            Promise::Snapshot(id) => {
-                others.filter(|it| it.has_led && it.term == id.term).take(3).cloned().collect()
-            }
+            Promise::Snapshot(id) => others
+                .filter(|saved| saved.has_led && saved.term == id.term)
+                .take(3)
+                .cloned()
+                .collect(),
         };
         found.truncate(TRIALS - self.trials);
         self.trials += found.len();
@@ -169,7 +173,8 @@ fn installed(cluster: &Cluster, saved: &Saved) -> Option<EntryId> {
 
 /// Lets a candidate time out in a separate run, where it cannot win without the voter.
 fn campaign(cluster: &Cluster, candidate: &Saved, voter: &Saved) -> Option<Victory> {
-    let copy = |it: &Saved| (it.server, (it.contents.0.to_vec(), it.contents.1.to_vec()));
+    let copy =
+        |saved: &Saved| (saved.server, (saved.contents.0.to_vec(), saved.contents.1.to_vec()));
     let blank = cluster.all_but(&[candidate.server, voter.server]).into_iter();
     let disks = [copy(candidate), copy(voter)].into_iter();
     let disks = disks.chain(blank.map(|server| (server, disk::Disk::default())));

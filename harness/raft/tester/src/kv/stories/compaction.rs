@@ -56,7 +56,7 @@ impl Cluster {
             writes: 0,
             began: sim::elapsed(),
             restarts: self.restarts(),
-            snapshots: self.servers().map(|it| self.persister(it).snapshots()).collect(),
+            snapshots: self.servers().map(|server| self.persister(server).snapshots()).collect(),
         };
         while !filling.is_over() && filling.writes < MOST_WRITES {
             if lives == Lives::Short {
@@ -96,8 +96,9 @@ impl Filling<'_> {
     }
 
     fn is_over(&self) -> bool {
-        let is_renewed =
-            |it: ServerId| self.cluster.persister(it).snapshots() > self.snapshots[it.0];
+        let is_renewed = |server: ServerId| {
+            self.cluster.persister(server).snapshots() > self.snapshots[server.0]
+        };
         self.cluster.servers().all(is_renewed) && self.are_logs_short()
     }
 

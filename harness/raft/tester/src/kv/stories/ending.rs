@@ -66,8 +66,10 @@ impl KvCluster {
             persister.raft_state_size() + persister.snapshot_size()
         };
         let before = self.servers().map(saved).max().unwrap_or_default();
-        let snapshots: Vec<u64> = self.servers().map(|it| self.persister(it).snapshots()).collect();
-        let is_renewed = |it: &ServerId| self.persister(*it).snapshots() > snapshots[it.0];
+        let snapshots: Vec<u64> =
+            self.servers().map(|server| self.persister(server).snapshots()).collect();
+        let is_renewed =
+            |server: &ServerId| self.persister(*server).snapshots() > snapshots[server.0];
 
         let mut client = self.client();
         for n in 0..OVERWRITES {

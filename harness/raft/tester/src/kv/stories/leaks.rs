@@ -75,7 +75,8 @@ impl KvCluster {
         self.disturb();
         self.split_off(&[leader]);
         let asked = [leader, self.after(leader, 1)];
-        let begin = |n| self.client_of(&asked).begin(move |it| it.put("late", &format!("{n}")));
+        let begin =
+            |n| self.client_of(&asked).begin(move |client| client.put("late", &format!("{n}")));
         let puts: Vec<Begun<()>> = (0..clients).map(begin).collect();
         // Keep the other server from being elected, since it would then serve the clients.
         let mute = self.lose_requests_of(&asked[1..]);

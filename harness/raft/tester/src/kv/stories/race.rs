@@ -23,7 +23,7 @@ impl KvCluster {
 
         self.disturb();
         let late: Vec<_> =
-            followers.iter().map(|it| self.delay_replies(*it, leader, held)).collect();
+            followers.iter().map(|follower| self.delay_replies(*follower, leader, held)).collect();
         let writes = [(); 2].map(|()| {
             let size = || self.persister(leader).raft_state_size();
             let before = size();

@@ -264,7 +264,7 @@ impl Context {
     }
 
     fn has(self, condition: Condition) -> bool {
-        self.conditions().any(|it| it == condition)
+        self.conditions().any(|other| other == condition)
     }
 
     fn is_in(self, part: Part) -> bool {

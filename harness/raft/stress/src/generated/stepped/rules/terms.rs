@@ -199,7 +199,7 @@ fn hear_from_leader(
 
     // A server that stays in its old term might later obey an old leader, or keep leading. Turning that into damage
     // takes five servers and several more faults, so compare its term with that of the entry it has just applied.
-    let Some(entry) = entry.filter(|it| director.applied(server) >= it.id.index) else {
+    let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };
     let is_behind = || director.cluster.look(server).filter(|(term, _)| *term < entry.id.term);

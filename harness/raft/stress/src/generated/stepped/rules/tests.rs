@@ -45,8 +45,9 @@ fn the_default_seeds_reach_every_context_with_every_number_of_servers() {
             for seed in (0..DEFAULT_SEEDS).map(|n| Seed::derived(test, n)) {
                 let cases = (0..).map(|case| seed.with_case(first_case(part) + case));
                 for (seed, case) in cases.zip(Case::all(part)) {
-                    let is_needed =
-                        case.contexts(part, seed.0).any(|it| missing.contains(&it.to_string()));
+                    let is_needed = case
+                        .contexts(part, seed.0)
+                        .any(|context| missing.contains(&context.to_string()));
                     if case.servers == servers && is_needed {
                         let reached = run(seed, part).situations();
                         missing.retain(|context| !reached.contains_key(context));
