@@ -3,17 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+#[allow(unused_imports, reason = "for tests that instructors have added")]
+pub(crate) use crate::compat::UNRELIABLE;
 use labrpc::{Conditions, Decision, DelayRange, MessageKind, Outgoing};
 use labrt::rand::Rng;
 use labworld::choices::Verb;
 use labworld::{Begun, Client, Gaps, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
-
-/// An unreliable network, on which the second copy of a request comes well after the first.
-#[allow(dead_code, reason = "for tests that instructors have added")]
-pub(crate) const UNRELIABLE: Conditions =
-    Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
 
 /// Pauses the student's tasks whenever they have released a lock and are about to take another, for about one message
 /// delay. Anything they read under the first lock may be stale by then.
@@ -119,11 +116,6 @@ impl Losses {
     /// Returns how many messages have been lost since the losses began.
     pub(crate) fn count(&self) -> u32 {
         self.plan.lock().lost
-    }
-
-    #[allow(dead_code, reason = "for tests that instructors have added")]
-    pub(crate) fn have_begun(&self) -> bool {
-        self.count() > 0
     }
 
     /// Waits for an operation. Its time limit restarts at each loss, because the server was unreachable until then.

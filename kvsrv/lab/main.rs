@@ -13,6 +13,7 @@
 extern crate labmain;
 use labmain::main;
 
+mod compat;
 mod faults;
 mod gate;
 mod handover;

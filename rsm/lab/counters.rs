@@ -310,11 +310,6 @@ impl Counters {
             .raise()
     }
 
-    #[allow(dead_code, reason = "for tests that instructors have added")]
-    pub(crate) fn restart_all(&self) {
-        servers::restart_all(self);
-    }
-
     /// Increments the counter, and checks that every connected server gets that far.
     pub(crate) fn expect_agreement(&self) {
         let (count, mut term) = self.increment_in_a_term();

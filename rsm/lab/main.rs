@@ -16,6 +16,7 @@
 extern crate labmain;
 use labmain::main;
 
+mod compat;
 mod counters;
 mod evidence;
 mod generated;

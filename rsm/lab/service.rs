@@ -17,6 +17,8 @@ use labworld::{Begun, Client, Env, ServerId, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
+#[allow(deprecated, unused_imports, reason = "for tests that instructors have added")]
+pub(crate) use crate::compat::Racers;
 use crate::evidence;
 use crate::premises::RESTART_FROM_SNAPSHOT;
 use crate::servers::{self, LIMIT, Server, Shape};
@@ -159,12 +161,6 @@ impl Service {
     pub(crate) fn contending_clients(&self, load: Load) -> ContendingClients {
         ContendingClients { service: self.clone(), load }
     }
-
-    #[allow(dead_code, reason = "for tests that instructors have added")]
-    #[deprecated = "use `contending_clients`"]
-    pub(crate) fn racers(&self, load: Load) -> ContendingClients {
-        self.contending_clients(load)
-    }
 }
 
 /// Clients that read keys, and put new values at the versions that they read.
@@ -172,10 +168,6 @@ pub(crate) struct ContendingClients {
     service: Service,
     load: Load,
 }
-
-#[allow(dead_code, reason = "for tests that instructors have added")]
-#[deprecated = "use `ContendingClients`"]
-pub(crate) type Racers = ContendingClients;
 
 impl Workload for ContendingClients {
     type Worker = Begun<()>;

@@ -20,7 +20,7 @@ const TIME_LIMIT: Duration = Duration::from_mins(10);
 #[derive(Debug, Clone, Copy)]
 #[must_use = "a test does nothing before `run`"]
 pub struct Lab {
-    test: Test,
+    pub(crate) test: Test,
     plan: Plan,
     chosen_by: ChosenBy,
     has_premises: bool,
@@ -57,14 +57,6 @@ impl Lab {
     /// must then succeed, and the other servers must make progress without the leader.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
-    }
-
-    /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
-    pub const fn points(self, points: u32) -> Lab {
-        #[expect(deprecated, reason = "so is this method")]
-        let test = self.test.points(points);
-        Lab { test, ..self }
     }
 
     /// Sets the number of servers that may ever be members.

@@ -31,6 +31,7 @@
 //! - Out of scope: the names and contents of messages, and the internals of any Raft.
 
 mod cluster;
+mod compat;
 mod configurations;
 mod ending;
 mod explanations;

@@ -8,30 +8,18 @@
 #![expect(unsafe_code, reason = "an allocator cannot be written without it")]
 
 mod cache;
+mod compat;
 
 use std::alloc::{GlobalAlloc, Layout, System};
 
 use labrt::budget::heap;
 
 use crate::cache::Class;
+#[doc(hidden)]
+pub use compat::{AllocationInfo, measure};
 
 #[global_allocator]
 static HEAP: Counting = Counting;
-
-/// The result of [`measure`].
-#[doc(hidden)]
-pub struct AllocationInfo {
-    /// The number of bytes allocated minus the number freed.
-    pub bytes_current: i64,
-}
-
-/// Replaces the function of the same name in `allocation-counter`, whose allocator cannot be linked alongside this one.
-#[doc(hidden)]
-pub fn measure(action: impl FnOnce()) -> AllocationInfo {
-    let before = heap::held();
-    action();
-    AllocationInfo { bytes_current: heap::held() - before }
-}
 
 struct Counting;
 

@@ -38,7 +38,3 @@ pub enum HuntTarget {
     /// A service built on top of that protocol.
     Service,
 }
-
-/// The former name of [`HuntTarget`].
-#[deprecated = "use `HuntTarget`"]
-pub type Quarry = HuntTarget;

@@ -155,13 +155,6 @@ impl Test {
         Test { points, premises, ..self }
     }
 
-    /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also sets the test's coverage conditions"]
-    #[doc(hidden)]
-    pub const fn points(self, points: u32) -> Test {
-        Test { points, ..self }
-    }
-
     /// Sets the directories of the crates under test, with the lab's own crate last. Panics in these crates are
     /// attributed to the student, and reports list their remaining `todo!`s.
     pub const fn solution(self, solution: &'static [&'static str]) -> Test {

@@ -34,6 +34,7 @@
 
 pub mod choices;
 pub mod client;
+mod compat;
 mod demand;
 #[doc(hidden)]
 pub mod fault;

@@ -280,15 +280,6 @@ impl World {
         self.measures().witness(premise);
     }
 
-    /// Reports a skipped check if `happened` is `false`. `what` describes the event that the check
-    /// depends on.
-    #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
-    pub fn note_premise(&self, happened: bool, what: &str) {
-        if !happened && self.all_faults_applied() {
-            self.not_checked(&format!("what happens if {what}: it did not occur"));
-        }
-    }
-
     /// Reports that a check was skipped. `what` should name the check and give the reason.
     pub fn not_checked(&self, what: &str) {
         self.measures().note(Note::NotChecked(what.to_owned()));

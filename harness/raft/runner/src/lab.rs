@@ -40,7 +40,7 @@ pub fn start_cluster(world: &World, name: &str, setup: &Setup, boot: Boot) -> Cl
 #[derive(Debug, Clone, Copy)]
 #[must_use = "a test does nothing until you call `run`"]
 pub struct Lab {
-    test: Test,
+    pub(crate) test: Test,
     setup: Setup,
     /// Derives the setup from the seed, if the setup varies between seeds.
     setup_of: Option<fn(Setup, u64) -> Setup>,
@@ -73,14 +73,6 @@ impl Lab {
     /// [`labtester::premises`]). Panics if `premises` is empty.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), is_graded: points > 0, ..self }
-    }
-
-    /// Sets the points for passing.
-    #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
-    pub const fn points(self, points: u32) -> Lab {
-        #[expect(deprecated, reason = "so is this method")]
-        let test = self.test.points(points);
-        Lab { test, ..self }
     }
 
     /// Sets the number of servers.

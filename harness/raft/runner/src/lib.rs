@@ -7,6 +7,7 @@
 //! - To test several clusters together, declare a [`labrun::Test`] with the [`RAFT`] kit, and call [`start_cluster`]
 //!   for each cluster.
 
+mod compat;
 mod kit;
 mod lab;
 mod recorder;

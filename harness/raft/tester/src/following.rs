@@ -156,50 +156,6 @@ impl Following {
     }
 }
 
-/// Deprecated aliases.
-impl Following {
-    /// Records that a server sends AppendEntries.
-    #[deprecated = "use `on_append_sent`"]
-    pub fn calls(
-        &mut self,
-        server: ServerId,
-        call: u64,
-        state: impl FnOnce(ServerId) -> Option<(Term, bool)>,
-        now: Duration,
-    ) {
-        self.on_append_sent(server, call, state, now);
-    }
-
-    /// Records that a server receives or has handled another server's request.
-    #[deprecated = "use `on_request_handled`"]
-    pub fn is_busy(&mut self, server: ServerId, now: Duration) {
-        self.on_request_handled(server, now);
-    }
-
-    /// Records that a server sends its reply to AppendEntries.
-    #[deprecated = "use `on_append_answered`"]
-    pub fn answers(
-        &mut self,
-        server: ServerId,
-        (call, leader): (u64, ServerId),
-        state: impl Fn(ServerId) -> Option<(Term, bool)>,
-        now: Duration,
-    ) {
-        self.on_append_answered(server, leader, call, state, now);
-    }
-
-    /// Records that a server asks for votes.
-    #[deprecated = "use `on_vote_requested`"]
-    pub fn campaigns(
-        &mut self,
-        server: ServerId,
-        term: Option<Term>,
-        now: Duration,
-    ) -> Result<(), Failure> {
-        self.on_vote_requested(server, term, now)
-    }
-}
-
 fn campaigned_too_early(server: ServerId, term: Term, answer: Answer, now: Duration) -> Failure {
     let Answer { term: followed, leader, at: answered } = answer;
     Failure::liveness("a server started an election although it heard from its leader")

@@ -116,22 +116,9 @@ impl Views {
         self.check_seen(seen, state, elections.began(state.0), applied)
     }
 
-    /// Records a server's view, and what `get_state` returned at the same instant.
-    #[deprecated = "use `check`"]
-    pub fn saw(
-        &mut self,
-        (server, incarnation): (ServerId, u32),
-        state: (Term, bool),
-        view: RaftView,
-        (began, applied): (Option<Duration>, &Applied),
-        now: Duration,
-    ) -> Result<(), Failure> {
-        self.check_seen(Seen { server, incarnation, view, when: now }, state, began, applied)
-    }
-
     /// Checks one view. `state` is what `get_state` returned at the same instant, and `began` is the first time that
     /// any server was seen in that term.
-    fn check_seen(
+    pub(crate) fn check_seen(
         &mut self,
         seen: Seen,
         state: (Term, bool),

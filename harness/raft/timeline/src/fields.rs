@@ -6,13 +6,12 @@ use std::fmt;
 use raftapi::{EntryId, LogIndex, Term};
 use serde_json::{Map, Value};
 
+#[doc(hidden)]
+pub use crate::compat::Words;
 use crate::dialect::new_terms;
 
 /// Index and term of an entry.
 pub type Entry = (u64, u64);
-
-#[doc(hidden)]
-pub type Words = Fields;
 
 /// Converts an entry from the `(index, term)` pair that recordings use.
 pub(crate) fn entry_id((index, term): Entry) -> EntryId {

@@ -34,6 +34,7 @@
 //! 4. If a Raft extension is allowed to break the rule, list it in `rules::unchecked`.
 
 mod cause;
+mod compat;
 mod derive;
 mod diagnosis;
 mod dialect;
@@ -51,11 +52,11 @@ mod stored;
 mod symptom;
 pub mod why;
 
+#[doc(hidden)]
+pub use compat::words;
 pub use derive::add_derived_states;
 pub use diagnosis::Diagnosis;
 pub use explanation::Explanation;
-#[doc(hidden)]
-pub use fields as words;
 pub use labpage::STYLE;
 pub use labrecord::model;
 #[doc(inline)]

@@ -25,7 +25,6 @@
 //!   wait to a tenth of its length.
 
 mod fit;
-mod renamed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Write as _};
@@ -209,7 +208,7 @@ impl Replay {
         match key {
             "version" if value == "1" => add(&mut kept.faults, value, Some(StoryFault::ALL))?,
             "version" if value == "2" || value == "3" => {}
-            "test" => renamed::current(value).clone_into(test),
+            "test" => crate::compat::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
             "fault" => add(&mut kept.faults, value, step(true))?,

@@ -38,9 +38,6 @@ forward! {
     fn all_faults_applied() -> bool;
     fn fail_given_the_faults(failure: Failure);
     fn witness(premise: Premise);
-    #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
-    #[expect(deprecated, reason = "so is this method")]
-    fn note_premise(happened: bool, what: &str);
     fn not_checked(what: &str);
 }
 

@@ -71,18 +71,6 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
     kv.settle();
 }
 
-/// Calls `hook` whenever a task that holds no lock is about to use a lock or a channel in a source file in `folder`.
-///
-/// This is kept for copies of the released 4C and 4D tests. New tests use `World::hold_up`.
-pub fn before_steps_in(folder: &'static str, hook: Box<dyn Fn() + Send + Sync>) {
-    // Watch gaps in all folders, to include the moment just after a call into Raft returns.
-    labrt::sim::at_gaps_and_wakeups("", move |gap| {
-        if labrt::place::is_in(gap.before, folder) {
-            hook();
-        }
-    });
-}
-
 fn millis(dice: &mut Rng, from: u64, to: u64) -> Duration {
     Duration::from_millis(dice.random_range(from..to))
 }

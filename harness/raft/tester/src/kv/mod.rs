@@ -36,10 +36,10 @@ use crate::report::Failure;
 use crate::text::at;
 
 pub use self::linearizability::check_linearizable;
+#[doc(hidden)]
+pub use crate::compat::before_steps_in;
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
-#[doc(hidden)]
-pub use faults::before_steps_in;
 pub use labworld::names::is_client;
 use sizes::Sizes;
 pub use stories::Lives;
@@ -143,13 +143,6 @@ impl KvCluster {
                 ));
             self.fail(failure);
         }
-    }
-
-    /// Adds a note if the network has not lost any messages, for tests that rely on message loss.
-    #[expect(deprecated, reason = "instructors' tests may call this")]
-    pub fn expect_losses(&self) {
-        let stats = self.stats();
-        self.note_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");
     }
 
     /// Crashes a server; see [`Cluster::crash`].

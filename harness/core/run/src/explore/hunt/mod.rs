@@ -28,9 +28,9 @@ use self::corpus::Corpus;
 use self::hunter::Hunter;
 use self::input::{Input, Tried};
 use self::mix::Mix;
-use crate::explore::search::Found;
 #[expect(deprecated, reason = "a release has this name")]
-pub use crate::method::Quarry;
+pub use crate::compat::Quarry;
+use crate::explore::search::Found;
 pub use crate::method::{Guide, HuntTarget};
 use crate::output::{artefacts, log};
 use crate::run::repeat::{Allowance, now};

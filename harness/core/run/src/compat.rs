@@ -1,4 +1,20 @@
-//! Maps old test names and failure titles to current ones, so that replay files from earlier releases still work.
+//! Keeps code and replay files from earlier releases working: deprecated aliases, old test names and old failure titles.
+
+use crate::Test;
+use crate::method::HuntTarget;
+
+/// The former name of [`HuntTarget`].
+#[deprecated = "use `HuntTarget`"]
+pub type Quarry = HuntTarget;
+
+impl Test {
+    /// Sets the points for passing.
+    #[deprecated = "use `worth`, which also sets the test's coverage conditions"]
+    #[doc(hidden)]
+    pub const fn points(self, points: u32) -> Test {
+        Test { points, ..self }
+    }
+}
 
 /// Old test names in `torture_directed`, each paired with the current test that runs the same scenario.
 const DIRECTED: [(&str, &str); 10] = [
@@ -32,7 +48,7 @@ const DIRECTED: [(&str, &str); 10] = [
 const OLD_REPLIES: &str = "raft_3C::old_terms::replies_to_an_earlier_leadership_are_ignored";
 
 /// Returns a test's current path.
-pub(super) fn current(test: &str) -> &str {
+pub(crate) fn current_test_name(test: &str) -> &str {
     let name = test.strip_prefix("torture_directed::");
     DIRECTED.iter().find(|(former, _)| Some(*former) == name).map_or(test, |(_, current)| current)
 }
@@ -110,7 +126,7 @@ const OUTPUT: [&[&str]; 2] = [
 ];
 
 /// Returns `true` if a failure with this title may be the one recorded in a replay file.
-pub(super) fn is_same_failure(in_file: &str, title: &str) -> bool {
+pub(crate) fn is_same_failure(in_file: &str, title: &str) -> bool {
     in_file == title
         || TITLES.contains(&(in_file, title))
         || (OUTPUT[0].contains(&in_file) && OUTPUT[1].contains(&title))

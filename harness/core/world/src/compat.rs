@@ -1,0 +1,14 @@
+//! Items that are kept only so that code written for earlier releases still compiles.
+
+use crate::World;
+
+impl World {
+    /// Reports a skipped check if `happened` is `false`. `what` describes the event that the check
+    /// depends on.
+    #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
+    pub fn note_premise(&self, happened: bool, what: &str) {
+        if !happened && self.all_faults_applied() {
+            self.not_checked(&format!("what happens if {what}: it did not occur"));
+        }
+    }
+}

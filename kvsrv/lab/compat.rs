@@ -1,0 +1,17 @@
+//! Helpers that only tests written for earlier releases use.
+
+#![allow(dead_code, reason = "for tests that instructors have added")]
+
+use labrpc::{Conditions, DelayRange};
+
+use crate::faults::Losses;
+
+/// An unreliable network, on which the second copy of a request comes well after the first.
+pub(crate) const UNRELIABLE: Conditions =
+    Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
+
+impl Losses {
+    pub(crate) fn have_begun(&self) -> bool {
+        self.count() > 0
+    }
+}

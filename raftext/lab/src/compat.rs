@@ -1,0 +1,13 @@
+//! Items that are kept only so that code written for earlier releases still compiles.
+
+use crate::Lab;
+
+impl Lab {
+    /// Sets the points for passing.
+    #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
+    #[expect(deprecated, reason = "so is this method")]
+    pub const fn points(mut self, points: u32) -> Lab {
+        self.test = self.test.points(points);
+        self
+    }
+}
