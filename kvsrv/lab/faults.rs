@@ -15,19 +15,19 @@ use rand::RngExt as _;
 /// Pauses the student's tasks whenever they have released a lock and are about to take another, for about one message
 /// delay. Anything they read under the first lock may be stale by then.
 pub(crate) fn interrupt_handlers(world: &World) {
-    let mut dice = world.dice("interruptions");
-    let length = move || Some(Duration::from_micros(dice.random_range(0..500)));
+    let mut rng = world.rng("interruptions");
+    let length = move || Some(Duration::from_micros(rng.random_range(0..500)));
     world.hold_up("tasks", Gaps::BetweenLocks("kvsrv/src"), Box::new(length));
 }
 
 /// Makes the network misbehave for two seconds, in ways that the seed chooses, and cuts off or
 /// pauses clients. Afterwards the network is reliable, but late requests still arrive.
 pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
-    let mut dice = world.dice("faults");
+    let mut rng = world.rng("faults");
     for _ in 0..4 {
-        world.set_conditions(generate_conditions(&mut dice));
-        let victim = &clients[dice.random_range(0..clients.len())];
-        match dice.random_range(0..3) {
+        world.set_conditions(generate_conditions(&mut rng));
+        let victim = &clients[rng.random_range(0..clients.len())];
+        match rng.random_range(0..3) {
             0 => victim.disconnect(),
             1 => world.pause_client(victim.node()),
             _ => {}
@@ -40,8 +40,8 @@ pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
 }
 
 /// Returns network conditions in which each kind of fault is either absent or frequent enough to matter.
-fn generate_conditions(dice: &mut Rng) -> Conditions {
-    let mut rate = || if dice.random_bool(0.5) { dice.random_range(0.05..0.5) } else { 0.0 };
+fn generate_conditions(rng: &mut Rng) -> Conditions {
+    let mut rate = || if rng.random_bool(0.5) { rng.random_range(0.05..0.5) } else { 0.0 };
     // A duplicate request arrives well after the original. If it overtook the original, a put that was sent only once
     // could take effect and still return `WrongVersion`, and a lock may rely on that error.
     let soon = DelayRange::millis(50, 500);

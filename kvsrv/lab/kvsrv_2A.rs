@@ -80,11 +80,11 @@ fn put_concurrent_reliable() {
             let load = Load::on_keys(1);
             let begin = |n| {
                 let load = load.clone();
-                let mut dice = world.dice(&format!("client {n}"));
+                let mut rng = world.rng(&format!("client {n}"));
                 let mut rounds = 0..ROUNDS;
                 service
                     .client()
-                    .begin(move |client| load.run(client, &mut dice, || rounds.next().is_some()))
+                    .begin(move |client| load.run(client, &mut rng, || rounds.next().is_some()))
             };
             let racers: Vec<Begun<()>> = (0..10).map(begin).collect();
             racers.into_iter().for_each(Begun::wait);
@@ -229,17 +229,17 @@ fn generated_runs() {
 
         // One to five clients get and put for about two seconds, with unusual keys, values and versions. Handlers are
         // paused between locks.
-        let mut dice = world.dice("setting");
-        let load = Load::generate(&mut dice, Duration::from_millis(100));
+        let mut rng = world.rng("setting");
+        let load = Load::generate(&mut rng, Duration::from_millis(100));
         let end = Instant::now() + Duration::from_millis(2200);
         let begin = |n| {
             let load = load.clone();
-            let mut dice = world.dice(&format!("client {n}"));
+            let mut rng = world.rng(&format!("client {n}"));
             service
                 .client()
-                .begin(move |client| load.run(client, &mut dice, || Instant::now() < end))
+                .begin(move |client| load.run(client, &mut rng, || Instant::now() < end))
         };
-        let workers: Vec<Begun<()>> = (0..dice.random_range(1..=5)).map(begin).collect();
+        let workers: Vec<Begun<()>> = (0..rng.random_range(1..=5)).map(begin).collect();
 
         // Meanwhile, the network loses, delays and duplicates messages, and clients are cut off or paused. Once that
         // ends, every pending operation must complete.

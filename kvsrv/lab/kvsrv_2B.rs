@@ -262,21 +262,21 @@ fn generated_runs() {
         let locks = Locks::start(world);
 
         // Two to four clients repeatedly acquire and release random subsets of up to three locks.
-        let mut dice = world.dice("setting");
-        let names = &NAMES[..dice.random_range(1..=NAMES.len())];
+        let mut rng = world.rng("setting");
+        let names = &NAMES[..rng.random_range(1..=NAMES.len())];
         let end = Instant::now() + Duration::from_millis(2200);
         let begin = |n| {
             let locks = locks.clone();
-            let mut dice = world.dice(&format!("client {n}"));
+            let mut rng = world.rng(&format!("client {n}"));
             locks.client().begin(move |client| {
                 let mut handles: Vec<Handle> =
                     names.iter().map(|name| locks.handle(client, name)).collect();
                 for _ in (0..).take_while(|rounds| *rounds < 3 || Instant::now() < end) {
-                    hold_some(&mut handles, &mut dice);
+                    hold_some(&mut handles, &mut rng);
                 }
             })
         };
-        let workers: Vec<Begun<()>> = (0..dice.random_range(2..=4)).map(begin).collect();
+        let workers: Vec<Begun<()>> = (0..rng.random_range(2..=4)).map(begin).collect();
 
         // Meanwhile, the network loses, delays and duplicates messages, and clients are cut off or paused. Once that
         // ends, every client must finish.
@@ -291,15 +291,15 @@ fn generated_runs() {
 }
 
 /// Holds a random subset of the locks briefly. All clients acquire them in the same order, so they cannot deadlock.
-fn hold_some(handles: &mut [Handle], dice: &mut Rng) {
+fn hold_some(handles: &mut [Handle], rng: &mut Rng) {
     let mut chosen: Vec<&mut Handle> =
-        handles.iter_mut().filter(|_| dice.random_bool(0.6)).collect();
+        handles.iter_mut().filter(|_| rng.random_bool(0.6)).collect();
     for handle in &mut chosen {
         handle.acquire();
     }
-    sleep(Duration::from_millis(dice.random_range(1..60)));
+    sleep(Duration::from_millis(rng.random_range(1..60)));
     for handle in chosen {
         handle.release();
     }
-    sleep(Duration::from_millis(dice.random_range(0..60)));
+    sleep(Duration::from_millis(rng.random_range(0..60)));
 }

@@ -6,13 +6,13 @@ use labrt::rand::Rng;
 use rand::RngExt as _;
 
 /// Returns a position at which to cut a write. Headers and checksums are short, so it is often near an end of the range.
-pub(crate) fn cut(range: Range<usize>, dice: &mut Rng) -> usize {
-    let near = [4, 8, 16, 64][dice.random_range(0..4)];
-    let distance = dice.random_range(0..range.len().min(near));
-    match dice.random_range(0..4) {
+pub(crate) fn cut(range: Range<usize>, rng: &mut Rng) -> usize {
+    let near = [4, 8, 16, 64][rng.random_range(0..4)];
+    let distance = rng.random_range(0..range.len().min(near));
+    match rng.random_range(0..4) {
         0 | 1 => range.start + distance,
         2 => range.end - 1 - distance,
-        _ => dice.random_range(range),
+        _ => rng.random_range(range),
     }
 }
 
@@ -28,36 +28,35 @@ pub(crate) enum Fate {
 /// Returns the fates of `count` changes, in their order.
 ///
 /// Independent draws alone would hardly ever keep or lose all of many changes, or lose just one.
-pub(crate) fn fates(count: usize, dice: &mut Rng) -> Vec<Fate> {
+pub(crate) fn fates(count: usize, rng: &mut Rng) -> Vec<Fate> {
     use Fate::{Kept, Lost, Torn};
     if count == 0 {
         return Vec::new();
     }
-    let one =
-        if dice.random_ratio(1, 3) { cut(0..count, dice) } else { dice.random_range(0..count) };
-    let damage = if dice.random_ratio(3, 4) { Torn } else { Lost };
+    let one = if rng.random_ratio(1, 3) { cut(0..count, rng) } else { rng.random_range(0..count) };
+    let damage = if rng.random_ratio(3, 4) { Torn } else { Lost };
     let around = |before, middle, after| {
         [vec![before; one], vec![middle], vec![after; count - one - 1]].concat()
     };
-    match dice.random_range(0..15) {
+    match rng.random_range(0..15) {
         0 | 1 => vec![Lost; count],
         2 | 3 => vec![Kept; count],
         4..=8 => around(Kept, damage, Lost),
         9 | 10 => around(Kept, damage, Kept),
         11 | 12 => around(Lost, Kept, Kept),
-        _ => (0..count).map(|_| [Kept, Kept, Torn, Lost][dice.random_range(0..4)]).collect(),
+        _ => (0..count).map(|_| [Kept, Kept, Torn, Lost][rng.random_range(0..4)]).collect(),
     }
 }
 
 /// Returns the parts of a torn write that reach the disk: its beginning, its end, or both.
-pub(crate) fn torn(len: usize, dice: &mut Rng) -> [Range<usize>; 2] {
+pub(crate) fn torn(len: usize, rng: &mut Rng) -> [Range<usize>; 2] {
     if len < 2 {
         return [0..0, 0..0];
     }
-    let first = cut(1..len, dice);
-    match dice.random_range(0..8) {
+    let first = cut(1..len, rng);
+    match rng.random_range(0..8) {
         0 => [0..0, first..len],
-        1 => [0..first, dice.random_range(first + 1..=len)..len],
+        1 => [0..first, rng.random_range(first + 1..=len)..len],
         _ => [0..first, 0..0],
     }
 }

@@ -125,10 +125,10 @@ impl Contents {
     }
 
     /// Gives up some writes, as ext4 does: readers still see them, but no later sync saves them.
-    pub(crate) fn fail_sync(&mut self, mark: Mark, dice: &mut Rng) {
+    pub(crate) fn fail_sync(&mut self, mark: Mark, rng: &mut Rng) {
         let changes = self.settle(mark);
-        let fates = chance::fates(changes.len(), dice);
-        let loses_all = dice.random();
+        let fates = chance::fates(changes.len(), rng);
+        let loses_all = rng.random();
         for (change, fate) in changes.iter().zip(fates) {
             match change {
                 Change::Write { at, bytes } if loses_all || fate != Fate::Kept => {
@@ -157,13 +157,13 @@ impl Contents {
     ) -> Option<String> {
         self.end_write(self.next_number());
         let changes = self.settle(self.mark());
-        let fates = chance::fates(changes.len(), power.dice);
+        let fates = chance::fates(changes.len(), power.rng);
         let size_before = self.synced.len();
         let has_torn_truncation = power.keep(&changes, &fates, &mut self.synced);
         let is_damaged = fates.iter().any(|fate| *fate != Fate::Kept);
         if is_damaged && self.synced.len() > size_before && has_garbage() {
             for position in self.missing_tail(&changes, size_before) {
-                self.synced.write(position, &[power.dice.random()]);
+                self.synced.write(position, &[power.rng.random()]);
             }
         }
 

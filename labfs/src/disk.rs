@@ -45,10 +45,10 @@ pub(crate) struct Disk {
     pub(crate) faults: Mutex<Faults>,
     pub(crate) hooks: Mutex<Vec<(When, Weak<Hook>)>>,
     pub(crate) guarantees: Arc<Mutex<Guarantees>>,
-    dice: Mutex<Dice>,
+    rngs: Mutex<Rngs>,
 }
 
-struct Dice {
+struct Rngs {
     /// How long an operation takes, and how many steps a write has.
     timing: Rng,
     /// Where the pieces of a write end.
@@ -59,19 +59,19 @@ struct Dice {
 
 impl Disk {
     pub(crate) fn new(name: &str, guarantees: Arc<Mutex<Guarantees>>) -> Disk {
-        let dice = |purpose: &str| stream(&format!("volume/{name}{purpose}")).rng();
-        let dice = Dice {
-            timing: dice(""),
-            pieces: dice("/pieces"),
-            power_losses: dice("/power"),
-            sizes: dice("/sizes"),
+        let rng = |purpose: &str| stream(&format!("volume/{name}{purpose}")).rng();
+        let rngs = Rngs {
+            timing: rng(""),
+            pieces: rng("/pieces"),
+            power_losses: rng("/power"),
+            sizes: rng("/sizes"),
         };
         Disk {
             tree: Mutex::default(),
             faults: Mutex::new(Faults::new(name)),
             hooks: Mutex::default(),
             guarantees,
-            dice: Mutex::new(dice),
+            rngs: Mutex::new(rngs),
         }
     }
 
@@ -96,7 +96,7 @@ impl Disk {
         ensure_alive(&Node::current())?;
         self.call_hooks(When::Before, operation);
         let micros = if operation.action == Action::Sync { 500..5000 } else { 10..100 };
-        let micros = self.dice.lock().timing.random_range(micros);
+        let micros = self.rngs.lock().timing.random_range(micros);
         time::sleep(Duration::from_micros(micros));
 
         let result = effect(&mut self.tree.lock()).map_err(|error| operation.failed(&error))?;
@@ -118,14 +118,14 @@ impl Disk {
 
     /// Splits a write into at most three pieces, and returns where each ends.
     pub(crate) fn pieces(&self, len: usize) -> Vec<usize> {
-        let dice = &mut *self.dice.lock();
-        let mean = dice.timing.random_range(len.div_ceil(3)..=len);
+        let rng = &mut *self.rngs.lock();
+        let mean = rng.timing.random_range(len.div_ceil(3)..=len);
         let mut end = 0;
         let next_end = |later| {
             end = if later == 0 {
                 len
             } else {
-                chance::cut(end + 1..len - later + 1, &mut dice.pieces)
+                chance::cut(end + 1..len - later + 1, &mut rng.pieces)
             };
             end
         };
@@ -135,14 +135,14 @@ impl Disk {
     /// Forgets some of what is not synced, and describes each loss.
     pub(crate) fn lose_power(&self, may_tear: &dyn Fn(&str) -> bool) -> Vec<String> {
         let Guarantees { names, sector } = *self.guarantees.lock();
-        let (mut tree, dice) = (self.tree.lock(), &mut *self.dice.lock());
-        let mut losses = tree.journal.lose_power(names, &mut dice.power_losses);
+        let (mut tree, rng) = (self.tree.lock(), &mut *self.rngs.lock());
+        let mut losses = tree.journal.lose_power(names, &mut rng.power_losses);
         tree.forget_changes();
         for (path, file) in tree.files() {
             let power = PowerLoss {
                 sector,
-                dice: &mut dice.power_losses,
-                size_dice: &mut dice.sizes,
+                rng: &mut rng.power_losses,
+                size_rng: &mut rng.sizes,
                 may_tear: &|| may_tear(&shown(&path)),
             };
             let loss = file.lock().lose_power(power, || self.faults.lock().has_garbage(&path));

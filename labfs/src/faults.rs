@@ -83,8 +83,8 @@ impl Faults {
         let setting = self.settings.get(&fault)?;
         let chance = self.chances.entry(fault).or_default();
         *chance += 1;
-        let mut dice = stream(&format!("volume/{}/{fault:?}", self.volume)).at(*chance);
-        let (details, what) = dice.random_bool(setting.probability).then(|| details(&mut dice))?;
+        let mut rng = stream(&format!("volume/{}/{fault:?}", self.volume)).at(*chance);
+        let (details, what) = rng.random_bool(setting.probability).then(|| details(&mut rng))?;
         let what = format!("the disk of {} {what}", self.volume);
         (setting.gate)(&what).then(|| {
             tracing::info!(target: "fault", "{what}");
@@ -104,10 +104,10 @@ impl Faults {
         error.map_or(Ok(()), Err)
     }
 
-    /// If this sync fails, returns the dice that decide what it loses.
+    /// If this sync fails, returns the generator that decides what it loses.
     pub(crate) fn failed_sync(&mut self, path: &Path) -> Option<Rng> {
-        self.draw(DiskFault::FailedSync, |dice| {
-            (dice.clone(), format!("fails to sync {}", shown(path)))
+        self.draw(DiskFault::FailedSync, |rng| {
+            (rng.clone(), format!("fails to sync {}", shown(path)))
         })
     }
 
@@ -123,8 +123,8 @@ impl Faults {
             Action::Read => (DiskFault::ShortRead, "reads", "from"),
             _ => (DiskFault::ShortWrite, "writes", "to"),
         };
-        let short = self.draw(fault, |dice| {
-            let (count, path) = (chance::cut(1..len, dice), shown(operation.path));
+        let short = self.draw(fault, |rng| {
+            let (count, path) = (chance::cut(1..len, rng), shown(operation.path));
             (count, format!("{verb} only {count} of {len} bytes {preposition} {path}"))
         });
         short.unwrap_or(len)
@@ -137,9 +137,9 @@ impl Faults {
         } else if self.ensure_space().is_err() {
             allocated
         } else {
-            let full = self.draw(DiskFault::Full, |dice| {
-                let count = chance::cut(allocated..len, dice);
-                let millis = dice.random_range(1..=LONGEST_FULL);
+            let full = self.draw(DiskFault::Full, |rng| {
+                let count = chance::cut(allocated..len, rng);
+                let millis = rng.random_range(1..=LONGEST_FULL);
                 let what = format!(
                     "is full for {millis} ms, after {count} of {len} bytes for {}",
                     shown(path)

@@ -109,13 +109,13 @@ impl Journal {
     }
 
     /// Keeps some of the pending changes, and describes the others.
-    pub(crate) fn lose_power(&mut self, rule: Rule, dice: &mut Rng) -> Vec<String> {
+    pub(crate) fn lose_power(&mut self, rule: Rule, rng: &mut Rng) -> Vec<String> {
         self.unsynced_since = None;
         let count = self.pending.len();
         let fates = match rule {
-            Rule::Strict => chance::fates(count, dice),
+            Rule::Strict => chance::fates(count, rng),
             Rule::Lenient => {
-                let kept = count - chance::cut(0..count + 1, dice);
+                let kept = count - chance::cut(0..count + 1, rng);
                 [vec![Fate::Kept; kept], vec![Fate::Lost; count - kept]].concat()
             }
         };

@@ -162,7 +162,7 @@ impl Open {
             if let Some((file, mark)) = file {
                 let mut file = file.lock();
                 match failure {
-                    Some(mut dice) => file.fail_sync(mark, &mut dice),
+                    Some(mut rng) => file.fail_sync(mark, &mut rng),
                     None => file.sync(mark),
                 }
                 let mut known = self.known_failed_syncs.lock();

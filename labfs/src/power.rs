@@ -15,9 +15,9 @@ pub(crate) const BLOCK: u64 = 4096;
 pub(crate) struct PowerLoss<'a> {
     /// The number of bytes that the disk writes atomically; 1 unless the test assumes more.
     pub(crate) sector: u64,
-    pub(crate) dice: &'a mut Rng,
+    pub(crate) rng: &'a mut Rng,
     /// A stream of its own, so that leaving out a torn change of size changes nothing else.
-    pub(crate) size_dice: &'a mut Rng,
+    pub(crate) size_rng: &'a mut Rng,
     /// Is told of a change of size that is about to tear, and returns `false` to leave that out.
     pub(crate) may_tear: &'a dyn Fn() -> bool,
 }
@@ -26,7 +26,7 @@ impl PowerLoss<'_> {
     /// Applies changes to the disk, as their fates say. Returns `true` if a truncation was torn.
     pub(crate) fn keep(&mut self, changes: &[Change], fates: &[Fate], disk: &mut Sparse) -> bool {
         // The size of a file can reach the disk before its data.
-        let size_is_ahead = self.dice.random_ratio(1, 3);
+        let size_is_ahead = self.rng.random_ratio(1, 3);
         let mut has_torn_truncation = false;
         let mut cache = disk.clone();
         for (change, fate) in changes.iter().zip(fates) {
@@ -37,7 +37,7 @@ impl PowerLoss<'_> {
                     if size_is_ahead && *fate != Fate::Kept {
                         disk.set_len(self.size_ahead(disk.len(), written.end));
                     }
-                    saved_parts(written, *fate, self.sector, self.dice)
+                    saved_parts(written, *fate, self.sector, self.rng)
                 }
                 Change::Resize(len) if *fate == Fate::Kept => {
                     disk.set_len(*len);
@@ -59,8 +59,8 @@ impl PowerLoss<'_> {
     /// Returns the size of a file that grows without its data. ext4 can stop at the end of any block on the way.
     fn size_ahead(&mut self, old_len: u64, len: u64) -> u64 {
         let blocks = old_len / BLOCK + 1..len.div_ceil(BLOCK);
-        if !blocks.is_empty() && self.size_dice.random_ratio(1, 3) {
-            let partial = self.size_dice.random_range(blocks) * BLOCK;
+        if !blocks.is_empty() && self.size_rng.random_ratio(1, 3) {
+            let partial = self.size_rng.random_range(blocks) * BLOCK;
             if (self.may_tear)() {
                 return partial;
             }
@@ -75,8 +75,8 @@ impl PowerLoss<'_> {
         if cleared.is_empty() {
             return Vec::new();
         }
-        let fate = [Fate::Kept, Fate::Torn, Fate::Lost][self.size_dice.random_range(0..3)];
-        let zeros = saved_parts(cleared, fate, self.sector, self.size_dice);
+        let fate = [Fate::Kept, Fate::Torn, Fate::Lost][self.size_rng.random_range(0..3)];
+        let zeros = saved_parts(cleared, fate, self.sector, self.size_rng);
         if !zeros.is_empty() && (self.may_tear)() { zeros } else { Vec::new() }
     }
 
@@ -92,14 +92,14 @@ impl PowerLoss<'_> {
 }
 
 /// Returns the parts of a write that reach the disk. None of them is empty.
-fn saved_parts(written: Range<u64>, fate: Fate, sector: u64, dice: &mut Rng) -> Vec<Range<u64>> {
+fn saved_parts(written: Range<u64>, fate: Fate, sector: u64, rng: &mut Rng) -> Vec<Range<u64>> {
     let mut parts = match fate {
         Fate::Kept => vec![written],
         Fate::Lost => Vec::new(),
         Fate::Torn => {
             let first = written.start / sector;
             let count = usize::try_from(written.end.div_ceil(sector) - first);
-            let sectors = chance::torn(count.expect("the write was in memory"), dice);
+            let sectors = chance::torn(count.expect("the write was in memory"), rng);
             let position =
                 |n: usize| ((first + n as u64) * sector).clamp(written.start, written.end);
             sectors.map(|part| position(part.start)..position(part.end)).to_vec()

@@ -73,7 +73,7 @@ pub(crate) struct Job {
     begun: Mutex<Vec<Phase>>,
     /// The tasks that were handed out again while they ran.
     impatient: Mutex<BTreeSet<String>>,
-    dice: Mutex<Rng>,
+    rng: Mutex<Rng>,
     done_at: OnceLock<Duration>,
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn run(world: &World, plan: Plan) {
         files: Mutex::default(),
         begun: Mutex::default(),
         impatient: Mutex::default(),
-        dice: Mutex::new(world.dice("calls")),
+        rng: Mutex::new(world.rng("calls")),
         done_at: OnceLock::new(),
         plan,
     });
@@ -217,7 +217,7 @@ impl Job {
             (output_name(reduce), &self.plan.reduce_ms, self.expected.lines[reduce].len().max(1))
         };
         let length =
-            Duration::from_millis(self.dice.lock().random_range(millis.clone()) / shares as u64);
+            Duration::from_millis(self.rng.lock().random_range(millis.clone()) / shares as u64);
         let call = Call {
             worker,
             phase,

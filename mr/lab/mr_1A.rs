@@ -99,15 +99,15 @@ fn unusual_inputs() {
 #[test]
 fn generated_runs() {
     lab("1A", "generated runs").worth(4, &[WORK_IS_SHARED]).runs_per_seed(12).run(|world| {
-        let mut dice = world.dice("plan");
+        let mut rng = world.rng("plan");
         // With twelve tasks, one task number is a prefix of another (1 and 11), so file names are easy to confuse.
-        let [maps, reduces] = [(); 2].map(|()| [1, 2, 3, 5, 12][dice.random_range(0..5)]);
+        let [maps, reduces] = [(); 2].map(|()| [1, 2, 3, 5, 12][rng.random_range(0..5)]);
         // When all tasks take the same time, the workers' requests arrive together.
         let [map_ms, reduce_ms] = [(); 2]
-            .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][dice.random_range(0..4)].clone());
+            .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][rng.random_range(0..4)].clone());
         // Pause any thread that releases a lock and then takes one, so that other requests run in between.
         labrt::sim::at_gaps("mr/src", |_| labrt::time::sleep(std::time::Duration::from_millis(1)));
-        let plan = Plan::new(world, maps, reduces, dice.random_range(1..=6));
+        let plan = Plan::new(world, maps, reduces, rng.random_range(1..=6));
         run(world, Plan { map_ms, reduce_ms, demands: &[LONG_TIMEOUT], ..plan });
     });
 }

@@ -52,11 +52,11 @@ fn run_with(world: &World, faults: impl IntoIterator<Item = Fault>) {
 
 /// Picks a file operation for a fault: either the next one of some kind, or the nth. The range of n varies, because
 /// solutions differ widely in how many operations a task takes.
-fn any_operation(dice: &mut Rng) -> When {
+fn any_operation(rng: &mut Rng) -> When {
     let kinds = [Action::Create, Action::Write, Action::Rename, Action::Remove, Action::Open];
-    match dice.random_range(0..5) {
-        0 => When::At(Moment::File(kinds[dice.random_range(0..kinds.len())])),
-        size => When::Files(dice.random_range(0..[4, 8, 24, 100][size - 1])),
+    match rng.random_range(0..5) {
+        0 => When::At(Moment::File(kinds[rng.random_range(0..kinds.len())])),
+        size => When::Files(rng.random_range(0..[4, 8, 24, 100][size - 1])),
     }
 }
 
@@ -64,7 +64,7 @@ fn any_operation(dice: &mut Rng) -> When {
 #[test]
 fn crash_worker() {
     lab_1b("workers crash and stall at random", 3).run(|world| {
-        let mut dice = world.dice("faults");
+        let mut rng = world.rng("faults");
 
         // Of the first ten attempts in each phase, about a third crash and a third stall for up to 10 s. The
         // coordinator must reassign every task that times out.
@@ -72,8 +72,8 @@ fn crash_worker() {
             [Map, Reduce].into_iter().flat_map(|phase| (0..10).map(move |task| (phase, task)));
         let faults = tasks.filter_map(|(phase, task)| {
             let stall =
-                Stall(Until::Time(Duration::from_millis(dice.random_range(0..10_000))), None);
-            let effect = *[Crash(SOON), stall].get(dice.random_range(0..3))?;
+                Stall(Until::Time(Duration::from_millis(rng.random_range(0..10_000))), None);
+            let effect = *[Crash(SOON), stall].get(rng.random_range(0..3))?;
             Some(fault(phase, task, IN_THE_CALL, effect))
         });
         run_with(world, faults);
@@ -113,9 +113,9 @@ fn a_task_fails_again_and_again() {
 #[test]
 fn a_task_is_reported_twice() {
     lab_1b("a task is reported twice", 2).runs_per_seed(3).run(|world| {
-        let mut dice = world.dice("faults");
-        let phase = if dice.random() { Map } else { Reduce };
-        let until = if dice.random() { Until::TakenOver } else { Until::Time(15 * SOON) };
+        let mut rng = world.rng("faults");
+        let phase = if rng.random() { Map } else { Reduce };
+        let until = if rng.random() { Until::TakenOver } else { Until::Time(15 * SOON) };
         // The phase has two tasks. The first one's report is delayed and the second one's worker crashes, so both are
         // reassigned, and one of the retries crashes too. The late report then arrives as well. The phase must not end
         // until both tasks are really finished.
@@ -138,7 +138,7 @@ fn a_map_is_reported_among_the_reduces() {
         let crashes = (0..2).map(|task| fault(Reduce, task, IN_THE_CALL, Crash(SOON)));
         let late = fault(
             Map,
-            world.dice("faults").random_range(0..4),
+            world.rng("faults").random_range(0..4),
             AT_THE_REPORT,
             Late(Until::Reducing),
         );
@@ -150,20 +150,20 @@ fn a_map_is_reported_among_the_reduces() {
 #[test]
 fn a_slow_worker_damages_nothing() {
     lab_1b("a worker goes on after its task was finished", 3).runs_per_seed(10).run(|world| {
-        let mut dice = world.dice("faults");
+        let mut rng = world.rng("faults");
 
         // In each phase, one worker stalls at a file operation. It resumes once its phase is over, or just as its
         // replacement writes, and then crashes at a later file operation. The output must be correct, and stay so.
         let slow = [(Map, Until::Reducing), (Reduce, Until::Done)].map(|(phase, until)| {
-            let until = if dice.random_bool(0.3) { Until::RivalWrites } else { until };
-            let when = if dice.random() { When::Files(0) } else { any_operation(&mut dice) };
-            fault(phase, 0, when, Stall(until, Some(any_operation(&mut dice))))
+            let until = if rng.random_bool(0.3) { Until::RivalWrites } else { until };
+            let when = if rng.random() { When::Files(0) } else { any_operation(&mut rng) };
+            fault(phase, 0, when, Stall(until, Some(any_operation(&mut rng))))
         });
         // In some runs, another worker stalls until the job is done, just before it opens a file. By then it has
         // typically been given its next task, but has read none of the input.
         let unread =
             fault(Reduce, 1, When::At(Moment::File(Action::Open)), Stall(Until::Done, None));
-        run_with(world, slow.into_iter().chain(dice.random_bool(0.3).then_some(unread)));
+        run_with(world, slow.into_iter().chain(rng.random_bool(0.3).then_some(unread)));
     });
 }
 
@@ -171,11 +171,11 @@ fn a_slow_worker_damages_nothing() {
 #[test]
 fn a_fault_at_every_file_operation() {
     lab_1b("a fault at each file operation in turn", 2).runs_per_seed(3).run(|world| {
-        let mut dice = world.dice("faults");
+        let mut rng = world.rng("faults");
         // In each phase, the first attempt crashes or stalls at its first file operation, the second attempt at its
         // second, and so on, until attempts get through.
         let faults = [Map, Reduce].into_iter().flat_map(|phase| {
-            let effect = if dice.random() { Crash(SOON) } else { Stall(Until::TakenOver, None) };
+            let effect = if rng.random() { Crash(SOON) } else { Stall(Until::TakenOver, None) };
             (0..20).map(move |n| fault(phase, n, When::Files(n), effect))
         });
         run(world, Plan { faults: faults.collect(), ..Plan::new(world, 2, 2, 3) });
@@ -188,16 +188,16 @@ fn a_fault_at_every_file_operation() {
 fn generated_runs() {
     lab_1b("generated runs", 4).runs_per_seed(40).run(|world| {
         // In half of the runs, threads are paused between locks while tasks time out.
-        let mut races = world.dice("races");
+        let mut races = world.rng("races");
         if races.random() {
             return run(world, racing_timeouts(world, &mut races));
         }
 
         // The other half run a small job with one to five random faults.
-        let mut dice = world.dice("faults");
-        let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| dice.random_range(range));
+        let mut rng = world.rng("faults");
+        let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| rng.random_range(range));
         let faults =
-            (0..dice.random_range(1..=5)).map(|_| any_fault(&mut dice, maps, reduces)).collect();
+            (0..rng.random_range(1..=5)).map(|_| any_fault(&mut rng, maps, reduces)).collect();
         let plan = Plan::new(world, maps, reduces, workers);
         run(world, Plan { faults, demands: &[LONG_TIMEOUT, WORKERS_EXIT], ..plan });
     });
@@ -220,20 +220,20 @@ fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
 }
 
 /// Picks a random fault: its effect, the moment at which it strikes, and the attempt that it hits.
-fn any_fault(dice: &mut Rng, maps: usize, reduces: usize) -> Fault {
-    let length = Duration::from_millis(dice.random_range(0..15_000));
+fn any_fault(rng: &mut Rng, maps: usize, reduces: usize) -> Fault {
+    let length = Duration::from_millis(rng.random_range(0..15_000));
     let untils =
         [Until::Time(length), Until::TakenOver, Until::RivalWrites, Until::Reducing, Until::Done];
-    let until = untils[dice.random_range(0..untils.len())];
-    let when = [IN_THE_CALL, AT_THE_REPORT].get(dice.random_range(0..8)).copied();
-    let when = when.unwrap_or_else(|| any_operation(dice));
-    let (when, effect) = match dice.random_range(0..8) {
+    let until = untils[rng.random_range(0..untils.len())];
+    let when = [IN_THE_CALL, AT_THE_REPORT].get(rng.random_range(0..8)).copied();
+    let when = when.unwrap_or_else(|| any_operation(rng));
+    let (when, effect) = match rng.random_range(0..8) {
         0 | 1 => (when, Crash(length)),
         2 => (when, Loss),
         3 | 4 => (when, Stall(until, None)),
-        5 | 6 => (when, Stall(until, Some(any_operation(dice)))),
+        5 | 6 => (when, Stall(until, Some(any_operation(rng)))),
         _ => (AT_THE_REPORT, Late(until)),
     };
-    let (phase, tasks) = if dice.random() { (Map, maps) } else { (Reduce, reduces) };
-    fault(phase, dice.random_range(0..=tasks), when, effect)
+    let (phase, tasks) = if rng.random() { (Map, maps) } else { (Reduce, reduces) };
+    fault(phase, rng.random_range(0..=tasks), when, effect)
 }

@@ -110,7 +110,7 @@ impl Job {
     pub(crate) fn pause_threads(self: &Arc<Job>) {
         *self.world.measures().environment.lock() =
             Some("threads are paused between locks; the replay file lists the pauses".to_owned());
-        let rng = self.world.dice("pauses");
+        let rng = self.world.rng("pauses");
         let pauses = Mutex::new(Pauses { rng, sites: Vec::new(), recent: Vec::new(), overdue: 0 });
         let job = Arc::downgrade(self);
         sim::at_pause_points("mr/src", move |point| {

@@ -33,10 +33,10 @@ pub(crate) struct Plan {
 impl Plan {
     /// Returns a job without faults. Its tasks are long enough for every worker to get one.
     pub(crate) fn new(world: &World, maps: usize, reduces: usize, workers: usize) -> Plan {
-        let mut dice = world.dice("inputs");
+        let mut rng = world.rng("inputs");
         let inputs =
-            ('a'..).take(maps).map(|name| (format!("in-{name}.txt"), text(&mut dice))).collect();
-        let app = Arc::new(Tagged(dice.random_range(100..1000)));
+            ('a'..).take(maps).map(|name| (format!("in-{name}.txt"), text(&mut rng))).collect();
+        let app = Arc::new(Tagged(rng.random_range(100..1000)));
         Plan {
             app,
             inputs,
@@ -51,13 +51,10 @@ impl Plan {
     }
 }
 
-fn text(dice: &mut Rng) -> String {
+fn text(rng: &mut Rng) -> String {
     let mut text = String::new();
-    for _ in 0..dice.random_range(5..12) {
-        text.extend([
-            WORDS[dice.random_range(0..WORDS.len())],
-            [" ", "\n"][dice.random_range(0..2)],
-        ]);
+    for _ in 0..rng.random_range(5..12) {
+        text.extend([WORDS[rng.random_range(0..WORDS.len())], [" ", "\n"][rng.random_range(0..2)]]);
     }
     text.trim_end().to_owned()
 }

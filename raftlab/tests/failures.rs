@@ -9,7 +9,7 @@ use raftlab::rand::RngExt as _;
 use raftlab::test::{Failure, World, scenario, start};
 
 fn toss(world: &World) {
-    if world.dice("coin").random() {
+    if world.rng("coin").random() {
         Failure::safety("tails").observed("not heads").raise();
     }
 }

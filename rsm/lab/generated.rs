@@ -28,11 +28,11 @@ const ECHOING: Conditions = Conditions {
 
 /// Chooses the number of servers, their log size limit, and the network.
 pub(crate) fn shape(world: &World) -> Shape {
-    let mut dice = world.dice("shape");
-    let conditions = [&RELIABLE, &labworld::UNRELIABLE, &ECHOING][dice.random_range(0..3)];
+    let mut rng = world.rng("shape");
+    let conditions = [&RELIABLE, &labworld::UNRELIABLE, &ECHOING][rng.random_range(0..3)];
     Shape {
-        servers: [3, 3, 4, 5][dice.random_range(0..4)],
-        max_raft_state: [None, Some(LIMIT / 2), Some(LIMIT)][dice.random_range(0..3)],
+        servers: [3, 3, 4, 5][rng.random_range(0..4)],
+        max_raft_state: [None, Some(LIMIT / 2), Some(LIMIT)][rng.random_range(0..3)],
         conditions,
         as_in_go: false,
         padding: 0,
@@ -41,9 +41,9 @@ pub(crate) fn shape(world: &World) -> Shape {
 
 /// Runs a workload through crashes, partitions or both, while the student's tasks are paused at random.
 pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
-    let mut dice = cluster.dice("campaign");
-    let campaign = Campaign::of(dice.random_range(2..=4)).rounds(1);
-    let campaign = match dice.random_range(0..3) {
+    let mut rng = cluster.rng("campaign");
+    let campaign = Campaign::of(rng.random_range(2..=4)).rounds(1);
+    let campaign = match rng.random_range(0..3) {
         0 => campaign.crashes(),
         1 => campaign.partitions(),
         _ => campaign.crashes().partitions(),
@@ -58,15 +58,15 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
 pub(crate) fn hold_up_new_tasks(world: &World) {
     const FIRST: u32 = 3;
     let mut steps = BTreeMap::new();
-    hold_up_tasks(world, move |dice| {
+    hold_up_tasks(world, move |rng| {
         let node = Node::current();
         let step = steps.entry((node.name(), node.incarnation())).or_insert(0);
         *step += 1;
-        if *step <= FIRST && dice.random_bool(0.5) {
-            return Duration::from_millis(dice.random_range(0..1000));
+        if *step <= FIRST && rng.random_bool(0.5) {
+            return Duration::from_millis(rng.random_range(0..1000));
         }
-        if dice.random_bool(0.02) {
-            return Duration::from_millis(dice.random_range(0..10));
+        if rng.random_bool(0.02) {
+            return Duration::from_millis(rng.random_range(0..10));
         }
         Duration::ZERO
     });
@@ -90,10 +90,10 @@ pub(crate) fn hold_up_tasks(
     world: &World,
     mut length: impl FnMut(&mut Rng) -> Duration + Send + 'static,
 ) {
-    let mut dice = world.dice("hold-ups");
+    let mut rng = world.rng("hold-ups");
     let held_until = world.singleton(Arc::<HeldUntil>::default);
     let length = move || {
-        let length = length(&mut dice);
+        let length = length(&mut rng);
         if length > MOMENT {
             let mut until = held_until.0.lock();
             *until = (*until).max(sim::elapsed() + length);

@@ -537,14 +537,14 @@ fn a_client_finds_the_new_leader() {
 fn generated_runs() {
     let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
     lab_4d("generated runs").worth(5, premises).runs_per_seed(8).virtual_time_only().run(|world| {
-        let scenes = world.dice("scenes or a campaign").random_bool(0.7).then(OtherService::draw);
+        let scenes = world.rng("scenes or a campaign").random_bool(0.7).then(OtherService::draw);
         let shape = match &scenes {
             Some(run) => Shape { max_raft_state: run.max_raft_state(), ..Shape::of(run.servers()) },
             None => generated::shape(world),
         };
         Service::play(world, shape, |service| {
             world.set_patience(WITH_ELECTIONS);
-            let load = Load::generate(&mut world.dice("load"), LONGEST_PAUSE);
+            let load = Load::generate(&mut world.rng("load"), LONGEST_PAUSE);
 
             // Write some keys that stay untouched during the faults. In some runs, they make snapshots very large.
             let stock = service.stock();

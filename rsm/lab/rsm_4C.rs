@@ -332,8 +332,8 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             // its tasks are also paused for 4 s, so their callers sleep through what follows.
             let deaf = counters.deafen(old_leader);
             let until = Instant::now() + Duration::from_millis(5);
-            generated::hold_up_tasks(world, move |dice| {
-                let stops = Instant::now() < until && dice.random_bool(0.3);
+            generated::hold_up_tasks(world, move |rng| {
+                let stops = Instant::now() < until && rng.random_bool(0.3);
                 if stops { Duration::from_secs(4) } else { Duration::ZERO }
             });
             let mut stranded = counters.submit_many(old_leader, 20);
@@ -414,9 +414,9 @@ fn an_entry_may_be_applied_before_submit_waits() {
         Counters::play(world, THREE, |counters| {
             // Pause the solution's tasks at random, just before they use a lock or a channel. An entry can then be
             // applied after Raft's `start` returns but before `submit` waits for it.
-            generated::hold_up_tasks(world, |dice| {
+            generated::hold_up_tasks(world, |rng| {
                 // 3 ms is longer than a commit takes.
-                if dice.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
+                if rng.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
             });
 
             // The leader keeps leading, so each call must still get its output.
@@ -557,7 +557,7 @@ impl Workload for Callers {
         kv: &KvCluster,
         _: u64,
         stop: Arc<AtomicBool>,
-        mut dice: Rng,
+        mut rng: Rng,
     ) -> Self::Worker {
         let counters = self.0.clone();
         kv.world().client().begin(move || {
@@ -571,10 +571,10 @@ impl Workload for Callers {
                 if returned.is_some_and(|returned| returned.result.is_err())
                     || !counters.is_up(server)
                 {
-                    server = ServerId(dice.random_range(0..counters.len()));
+                    server = ServerId(rng.random_range(0..counters.len()));
                 }
                 submits.push(submit);
-                counters.sleep(Duration::from_millis(dice.random_range(0..60)));
+                counters.sleep(Duration::from_millis(rng.random_range(0..60)));
             }
             submits
         })

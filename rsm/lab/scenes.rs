@@ -23,7 +23,7 @@ const LONGEST_STOP: Duration = Duration::from_secs(5);
 pub(crate) fn play(world: &World, run: OtherService) {
     // An increment is much smaller than a key/value operation, so scale the log limit down to match.
     let max_raft_state = run.max_raft_state().map(|limit| limit / 24);
-    let padding = pick(&mut world.dice("padding"), &[(7, 0), (1, 12_000)]);
+    let padding = pick(&mut world.rng("padding"), &[(7, 0), (1, 12_000)]);
     let shape = Shape { max_raft_state, padding, ..Shape::of(run.servers()) };
     Counters::play(world, shape, |counters| {
         play_with_stops(counters, run);
@@ -33,12 +33,12 @@ pub(crate) fn play(world: &World, run: OtherService) {
 
 fn play_with_stops(counters: &Counters, run: OtherService) {
     let world = counters.world();
-    let share = pick(&mut world.dice("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
+    let share = pick(&mut world.rng("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
     let is_stopping = Arc::new(AtomicBool::new(share > 0.0));
     let goes_on = Arc::clone(&is_stopping);
-    hold_up_tasks(world, move |dice| {
-        let stops = goes_on.load(Ordering::Relaxed) && dice.random_bool(share);
-        if stops { LONGEST_STOP.mul_f64(dice.random()) } else { Duration::ZERO }
+    hold_up_tasks(world, move |rng| {
+        let stops = goes_on.load(Ordering::Relaxed) && rng.random_bool(share);
+        if stops { LONGEST_STOP.mul_f64(rng.random()) } else { Duration::ZERO }
     });
     run.play(
         counters,

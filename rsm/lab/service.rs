@@ -122,7 +122,7 @@ impl Service {
     /// Creates a client. Its clerk gets the servers in random order, since it must not rely on the order.
     pub(crate) fn client(&self) -> KvClient {
         let servers =
-            self.shuffled(&mut self.dice(&format!("ends of client {}", self.world().clients())));
+            self.shuffled(&mut self.rng(&format!("ends of client {}", self.world().clients())));
         self.client_with(&servers)
     }
 
@@ -145,9 +145,9 @@ impl Service {
     /// runs they make the state many times larger than the log limit.
     pub(crate) fn stock(&self) -> Load {
         let mut values = ODD_STRINGS.map(str::to_owned).to_vec();
-        let dice = &mut self.dice("stock");
-        if dice.random_bool(0.25) {
-            values.resize_with(dice.random_range(20..40), || ".".repeat(LIMIT));
+        let rng = &mut self.rng("stock");
+        if rng.random_bool(0.25) {
+            values.resize_with(rng.random_range(20..40), || ".".repeat(LIMIT));
         }
         let client = self.client();
         let keys: Vec<String> = (0..values.len()).map(|n| format!("stock {n}")).collect();
@@ -177,7 +177,7 @@ impl Workload for ContendingClients {
         _: &KvCluster,
         number: u64,
         stop: Arc<AtomicBool>,
-        mut dice: Rng,
+        mut rng: Rng,
     ) -> Begun<()> {
         let mut load = self.load.clone();
         // With many keys, clients would hardly ever meet.
@@ -185,7 +185,7 @@ impl Workload for ContendingClients {
             load.keys.truncate(1);
         }
         let goes_on = move || !stop.load(Ordering::Relaxed);
-        self.service.client().begin(move |client| load.run(client, &mut dice, goes_on))
+        self.service.client().begin(move |client| load.run(client, &mut rng, goes_on))
     }
 
     fn finish(&mut self, _: &KvCluster, workers: Vec<Begun<()>>) {

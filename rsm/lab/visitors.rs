@@ -53,11 +53,11 @@ impl Visitors {
     fn send(
         &mut self,
         server: ServerId,
-        dice: &mut Rng,
+        rng: &mut Rng,
         action: impl FnOnce(&KvClient) + Send + 'static,
     ) {
         let idle = self.all.iter_mut().enumerate().filter(|(_, visitor)| visitor.is_idle());
-        let Some((position, visitor)) = idle.choose(dice) else { return };
+        let Some((position, visitor)) = idle.choose(rng) else { return };
         visitor.client.client().reach(self.service.group(), &[server]);
         visitor.task = Some(visitor.client.begin(action));
         self.last = position;
@@ -65,13 +65,13 @@ impl Visitors {
 }
 
 impl Load for Visitors {
-    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+    fn give(&mut self, server: ServerId, count: u64, rng: &mut Rng) {
         let load = self.load.clone();
-        let mut own_dice = self.service.dice(&format!("visit {}", dice.random::<u64>()));
+        let mut own_rng = self.service.rng(&format!("visit {}", rng.random::<u64>()));
         // Each round is a get and a put.
         let mut rounds = 0..count.div_ceil(2);
-        self.send(server, dice, move |client| {
-            load.run(client, &mut own_dice, || rounds.next().is_some())
+        self.send(server, rng, move |client| {
+            load.run(client, &mut own_rng, || rounds.next().is_some())
         });
     }
 
@@ -79,11 +79,11 @@ impl Load for Visitors {
         poll(patience + SEARCH, Duration::from_millis(10), || self.all[self.last].is_idle());
     }
 
-    fn lose_reply(&mut self, server: ServerId, dice: &mut Rng) {
+    fn lose_reply(&mut self, server: ServerId, rng: &mut Rng) {
         let (found, version) = labrt::channel::bounded(1);
         let key = self.load.keys[0].clone();
         let read = key.clone();
-        self.send(server, dice, move |client| {
+        self.send(server, rng, move |client| {
             let _ = found.send(client.get(&read).unwrap_or_default().version);
         });
         let Ok(version) = version.recv_timeout(SEARCH) else { return };
@@ -107,11 +107,11 @@ impl Load for Visitors {
         }
     }
 
-    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
+    fn ask(&mut self, leader: ServerId, rng: &mut Rng) {
         let load = self.load.clone();
-        self.send(leader, dice, move |client| load.read_all(client));
+        self.send(leader, rng, move |client| load.read_all(client));
         self.wait(Duration::ZERO);
-        self.give(leader, 1, dice);
+        self.give(leader, 1, rng);
         self.wait(Duration::ZERO);
     }
 

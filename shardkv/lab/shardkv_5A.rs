@@ -44,7 +44,7 @@ fn init_query() {
         // Start only the store, and save a first configuration. Its server name is random, so the
         // answer cannot be hard-coded.
         let service = Sharded::without_groups(world, &SOLUTION, Setting::RELIABLE);
-        let server = format!("server {}", world.dice("name").random::<u16>());
+        let server = format!("server {}", world.rng("name").random::<u16>());
         service.init_config(&Config::first(vec![server]));
 
         // A new controller has no state, so it must read the configuration from the store.

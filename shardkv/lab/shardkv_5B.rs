@@ -76,7 +76,7 @@ fn recovery_waits(world: &World, service: &Sharded) {
 
     // The successor's `recover` must outlast the outage and complete the join. The put must then
     // finish.
-    change.kill_and_recover(None, Some(if world.dice("outage").random() { G1 } else { G2 }));
+    change.kill_and_recover(None, Some(if world.rng("outage").random() { G1 } else { G2 }));
     put.expect_end();
     service.change_to(&service.with_left(G2));
 }
@@ -133,11 +133,11 @@ pub(crate) fn takeover<T>(
     group: GroupId,
     dispose: impl FnOnce(Job) -> T,
 ) -> T {
-    let mut dice = world.dice(&format!("takeover with {group}"));
+    let mut rng = world.rng(&format!("takeover with {group}"));
     service.start_group(group);
 
     // The seed decides whether the interrupted change is the group's join or its leave.
-    let new = if dice.random() {
+    let new = if rng.random() {
         service.with_joined(group)
     } else {
         service.join(group);
@@ -147,7 +147,7 @@ pub(crate) fn takeover<T>(
 
     // Pause the controller partway through. A fast solution may finish before a late pause, so the
     // first takeover of a test pauses after the first call.
-    let call = if group == G2 { 1 } else { dice.random_range(1..25) };
+    let call = if group == G2 { 1 } else { rng.random_range(1..25) };
     let change = service.begin_change(&service.controller_to_interrupt(), &new, Some(call));
     change.await_pause();
 
@@ -226,7 +226,7 @@ fn expect_recovery_to_free_space(world: &World, service: &Sharded, shards: &[Sha
 fn killed_at_every_call() {
     lab("5B", "the controller dies at every call").worth(6, &[PAUSED, RECOVERED]).run(|world| {
         let service = start(world).with_recovery();
-        let mut dice = world.dice("successors");
+        let mut rng = world.rng("successors");
         let (mut call, mut after_publishing) = (0, Vec::new());
 
         // Move two shards back and forth, pausing the controller one RPC later each time. During
@@ -243,7 +243,7 @@ fn killed_at_every_call() {
             // Kill the controller, and sometimes its first successor too. The next `recover` must
             // complete the change if any group has been called for it. Otherwise, the tester may
             // have to propose the change again.
-            change.kill_and_recover(dice.random_bool(0.3).then(|| dice.random_range(1..12)), None);
+            change.kill_and_recover(rng.random_bool(0.3).then(|| rng.random_range(1..12)), None);
         });
 
         // A controller that makes more calls after publishing can leave work unfinished that

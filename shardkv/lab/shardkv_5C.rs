@@ -276,7 +276,7 @@ fn superseded_at_every_call() {
     test.worth(3, &[RECOVERED, SUPERSEDED]).run(|world| {
         let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
-        let mut dice = world.dice("sleeps");
+        let mut rng = world.rng("sleeps");
 
         // Leaves the old controller paused while a new one takes over. If the old proposal was
         // never recorded, the new controller uses its number for a change that moves nothing.
@@ -289,7 +289,7 @@ fn superseded_at_every_call() {
             // Make up to two more changes, which move the shards back and then forward again. If
             // the shards never moved, leave them in place, so that only the loss of its number
             // stops the old controller from moving them.
-            let changes = if service.query() == rival { 1 } else { dice.random_range(0..=2) };
+            let changes = if service.query() == rival { 1 } else { rng.random_range(0..=2) };
             for &group in &groups[..changes] {
                 service.change_to(&service.with_moved(&shards, group));
             }

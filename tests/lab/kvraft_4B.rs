@@ -318,7 +318,7 @@ fn sometimes_fill_the_logs(kv: &KvCluster) {
     // others check only if a log is over twice its limit.
     let otherwise = (kv.largest_state().0 > 2 * limit).then_some(Lives::Long);
     let choices = [(1, Some(Lives::Short)), (1, Some(Lives::Long)), (6, otherwise)];
-    let Some(lives) = generated::pick(&mut kv.dice("lives"), &choices) else { return };
+    let Some(lives) = generated::pick(&mut kv.rng("lives"), &choices) else { return };
 
     // Make small writes until every server has saved a new snapshot. The logs must be short by then.
     let mut client = kv.client().unshrinkable().with_promise(Duration::from_secs(30));

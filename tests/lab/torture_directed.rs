@@ -55,7 +55,7 @@ fn leader_with_a_tail(cluster: &Cluster, commands: u64) -> ServerId {
 /// Returns a random follower.
 fn some_follower(cluster: &Cluster) -> ServerId {
     let leader = cluster.expect_settled_leader();
-    cluster.after(leader, cluster.dice("a follower").random_range(1..cluster.len()))
+    cluster.after(leader, cluster.rng("a follower").random_range(1..cluster.len()))
 }
 
 /// Connects all servers, and expects them to agree whatever was in their logs.
@@ -322,7 +322,7 @@ fn terms_of_one_entry_each_are_repaired() {
 fn a_former_leader_is_the_only_server_that_can_win() {
     history("the only server that can win led before").run(|cluster| {
         cluster.expect_agreement_of(5);
-        let servers = cluster.shuffled(&mut cluster.dice("who lacks it"));
+        let servers = cluster.shuffled(&mut cluster.rng("who lacks it"));
         let (lacking, having) = servers.split_at(2);
         // An entry is committed on three servers; then two of them are disconnected, and the leader restarts.
         cluster.disconnect_each(lacking);

@@ -92,21 +92,21 @@ fn story(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
     let history = History::new(world, Registers);
     let clients = [(); 3].map(|()| {
         let (client, history) = (world.client(), history.clone());
-        let mut dice = world.dice(client.name());
+        let mut rng = world.rng(client.name());
         client.clone().begin(move || {
             for n in 0..12 {
-                let key = KEYS[dice.random_range(0..KEYS.len())].to_owned();
+                let key = KEYS[rng.random_range(0..KEYS.len())].to_owned();
                 let value = format!("{}.{n}", client.name());
-                let request = if dice.random_ratio(2, 3) { Put(key, value) } else { Get(key) };
+                let request = if rng.random_ratio(2, 3) { Put(key, value) } else { Get(key) };
                 // After a lost reply or an error, a put may or may not have happened.
                 history.perform(&client, request, |request| client.end("S0").call(&request).ok()?.ok());
-                thread::sleep(Duration::from_millis(dice.random_range(0..40)));
+                thread::sleep(Duration::from_millis(rng.random_range(0..40)));
             }
         })
     });
-    let mut dice = world.dice("faults");
+    let mut rng = world.rng("faults");
     for _ in 0..6 {
-        world.sleep(Duration::from_micros(dice.random_range(0..120_000)));
+        world.sleep(Duration::from_micros(rng.random_range(0..120_000)));
         lose_power(&server, S0);
     }
     for client in clients {

@@ -58,14 +58,14 @@ fn story(world: &World, coordinator_saves: bool) {
     let (history, client) = (History::new(world, OneOutcome), world.client());
     let ask =
         |server, request| history.perform(&client, request, |request| client.end(server).call(&request).ok());
-    let mut dice = world.dice("faults");
+    let mut rng = world.rng("faults");
 
     world.set_conditions(UNRELIABLE);
     for n in 0..10 {
         ask("S0", Commit(format!("t{n}")));
-        world.sleep(Duration::from_millis(dice.random_range(0..400)));
-        let victim = ServerId(dice.random_range(0..servers.len()));
-        match dice.random_range(0..4) {
+        world.sleep(Duration::from_millis(rng.random_range(0..400)));
+        let victim = ServerId(rng.random_range(0..servers.len()));
+        match rng.random_range(0..4) {
             0 => servers.partition(|server| usize::from(server == victim)),
             1 => servers.heal(),
             _ => lose_power(&servers, victim),

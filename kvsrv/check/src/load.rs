@@ -34,30 +34,30 @@ impl Load {
     }
 
     /// Creates a load with unusual keys, values and versions, for a generated run.
-    pub fn generate(dice: &mut Rng, longest_pause: Duration) -> Load {
-        let count = dice.random_range(1..=3);
-        let keys = ODD_STRINGS.sample(dice, count).map(|&key| key.to_owned()).collect();
-        Load { keys, longest_pause, oddness: dice.random_range(0.0..0.5) }
+    pub fn generate(rng: &mut Rng, longest_pause: Duration) -> Load {
+        let count = rng.random_range(1..=3);
+        let keys = ODD_STRINGS.sample(rng, count).map(|&key| key.to_owned()).collect();
+        Load { keys, longest_pause, oddness: rng.random_range(0.0..0.5) }
     }
 
     /// Runs rounds for as long as `goes_on` returns `true`.
-    pub fn run(&self, client: &KvClient, dice: &mut Rng, mut goes_on: impl FnMut() -> bool) {
+    pub fn run(&self, client: &KvClient, rng: &mut Rng, mut goes_on: impl FnMut() -> bool) {
         for round in (0_u64..).take_while(|_| goes_on()) {
-            let key = &self.keys[dice.random_range(0..self.keys.len())];
+            let key = &self.keys[rng.random_range(0..self.keys.len())];
             let read = client.get(key).unwrap_or_default();
-            self.pause(dice);
+            self.pause(rng);
 
             let unique = format!("{}.{round}", client.client().name());
-            let value = if dice.random_bool(self.oddness) {
-                odd_value(dice, unique, read.value)
+            let value = if rng.random_bool(self.oddness) {
+                odd_value(rng, unique, read.value)
             } else {
                 unique
             };
-            let is_odd = dice.random_bool(self.oddness);
-            let version = if is_odd { odd_version(dice, read.version) } else { read.version };
+            let is_odd = rng.random_bool(self.oddness);
+            let version = if is_odd { odd_version(rng, read.version) } else { read.version };
             // Whatever the result is, the linearizability check decides whether it is correct.
             let _ = client.put(key, &value, version);
-            self.pause(dice);
+            self.pause(rng);
         }
     }
 
@@ -68,26 +68,26 @@ impl Load {
         }
     }
 
-    fn pause(&self, dice: &mut Rng) {
-        if !self.longest_pause.is_zero() && dice.random_bool(0.5) {
-            time::sleep(self.longest_pause.mul_f64(dice.random()));
+    fn pause(&self, rng: &mut Rng) {
+        if !self.longest_pause.is_zero() && rng.random_bool(0.5) {
+            time::sleep(self.longest_pause.mul_f64(rng.random()));
         }
     }
 }
 
 /// Returns a long value, the value that the key already has, or one of [`ODD_STRINGS`].
-fn odd_value(dice: &mut Rng, unique: String, current: String) -> String {
-    match dice.random_range(0..4) {
+fn odd_value(rng: &mut Rng, unique: String, current: String) -> String {
+    match rng.random_range(0..4) {
         0 => unique + &".".repeat(300),
         1 => current,
-        _ => ODD_STRINGS[dice.random_range(0..ODD_STRINGS.len())].to_owned(),
+        _ => ODD_STRINGS[rng.random_range(0..ODD_STRINGS.len())].to_owned(),
     }
 }
 
 /// Returns a version that the key has already had, or one that it will never reach. With any other version, a late
 /// request could take effect after its put has returned.
-fn odd_version(dice: &mut Rng, read: Version) -> Version {
-    match dice.random_range(0..3) {
+fn odd_version(rng: &mut Rng, read: Version) -> Version {
+    match rng.random_range(0..3) {
         0 => Version::ABSENT,
         1 => Version(read.0.saturating_sub(1)),
         _ => NEVER_REACHED,

@@ -95,7 +95,7 @@ pub(crate) fn kills() -> Result<()> {
     let options = Options { servers: 4, max_raft_state: 4000, ..options(21_060)? };
     let cluster = &Cluster::start_with_spares(options, 1)?;
     let spare = cluster.peer_address(3)?.to_string();
-    let mut dice = labrt::rand::Stream::new(0, "kills").fixed_rng();
+    let mut rng = labrt::rand::Stream::new(0, "kills").fixed_rng();
     let mut acknowledged = [0_u64; 3];
     let check = |server: usize, acknowledged| {
         let mut client = eventually(|| cluster.connect(server).ok())?;
@@ -135,7 +135,7 @@ pub(crate) fn kills() -> Result<()> {
                     is_changing.store(false, SeqCst);
                 });
             }
-            thread::sleep(Duration::from_micros(dice.random_range(0..200_000)));
+            thread::sleep(Duration::from_micros(rng.random_range(0..200_000)));
             interrupted += u32::from(is_changing.load(SeqCst));
             cluster.kill_all();
         });

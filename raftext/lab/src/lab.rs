@@ -127,11 +127,11 @@ impl Lab {
 /// Chooses the cluster for a hunt. All servers start as voters, because a hunt starts copies of
 /// them that assume this.
 fn plan_of_hunt(seed: u64) -> Plan {
-    let mut dice = Stream::new(seed, "hunt/lab 6").fixed_rng();
+    let mut rng = Stream::new(seed, "hunt/lab 6").fixed_rng();
     Plan {
-        servers: [3, 4, 4, 5][dice.random_range(0..4)],
+        servers: [3, 4, 4, 5][rng.random_range(0..4)],
         voters: None,
-        max_clock_ratio: dice.random_bool(0.5).then_some(1.0),
+        max_clock_ratio: rng.random_bool(0.5).then_some(1.0),
         snapshots: Snapshots::ByFaults,
     }
 }

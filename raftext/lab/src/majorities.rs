@@ -132,10 +132,10 @@ impl ExtCluster {
     /// Checks that a majority of the latest configuration is both necessary and sufficient. A
     /// minority of the voters plus all non-voters must not commit anything or elect another leader,
     /// and a bare majority must make progress alone. All servers must be up and connected.
-    pub fn expect_majorities_to_decide(&self, leader: ServerId, dice: &mut Rng) {
+    pub fn expect_majorities_to_decide(&self, leader: ServerId, rng: &mut Rng) {
         let (configuration, mut voters) = (self.configuration(), self.voters());
         let needed = quorums(&configuration).map(labtester::Quorum::needed).max().unwrap_or(1);
-        voters.shuffle(dice);
+        voters.shuffle(rng);
         voters.sort_by_key(|voter| *voter != leader);
 
         if needed > 1 {
@@ -147,7 +147,7 @@ impl ExtCluster {
             self.expect_no_leader_among(&side, term);
         }
 
-        voters.shuffle(dice);
+        voters.shuffle(rng);
         self.expect_progress_of(&voters[..needed]);
     }
 

@@ -61,7 +61,7 @@ impl ExtCluster {
                 phase: clients.phase.clone(),
                 history: clients.history.clone(),
                 are_served: Arc::clone(&clients.are_served),
-                dice: self.dice(&name),
+                rng: self.rng(&name),
                 name: name.clone(),
                 keys: keys.clone(),
             };
@@ -100,16 +100,16 @@ struct Client {
     phase: Phase,
     history: Recorder,
     are_served: Arc<AtomicBool>,
-    dice: Rng,
+    rng: Rng,
     name: String,
     keys: [String; 2],
 }
 
 impl Client {
     fn run(mut self, pause: Duration) {
-        while self.phase.sleep(pause.mul_f64(self.dice.random())) {
-            let key = &*self.keys[self.dice.random_range(0..self.keys.len())].clone();
-            let writes = self.dice.random_bool(0.4);
+        while self.phase.sleep(pause.mul_f64(self.rng.random())) {
+            let key = &*self.keys[self.rng.random_range(0..self.keys.len())].clone();
+            let writes = self.rng.random_bool(0.4);
             let value = String::from_utf8_lossy(&self.cluster.command()).into_owned();
             let op = if writes { KvOp::put(key, value.as_str()) } else { KvOp::get(key) };
             let call = self.history.call(self.name.as_str(), sim::elapsed(), op);
@@ -154,10 +154,10 @@ impl Client {
 
     fn try_get(&mut self, key: &str) -> Option<KvOutput> {
         let cluster = &self.cluster;
-        let anybody = ServerId(self.dice.random_range(0..cluster.len()));
+        let anybody = ServerId(self.rng.random_range(0..cluster.len()));
         // Prefer the oldest leader, which is the most likely to return a stale index.
         let leader = cluster.leaders().first().map(|(_, leader)| *leader);
-        let server = leader.filter(|_| self.dice.random_bool(0.5)).unwrap_or(anybody);
+        let server = leader.filter(|_| self.rng.random_bool(0.5)).unwrap_or(anybody);
         let index = cluster.read_within(server, TIMEOUT).ok()??;
         cluster.wait_until_applied(server, index, HEARTBEAT);
         let value = cluster.value_at(server, index, key)?;

@@ -79,9 +79,9 @@ fn story(
     if let Some(fault) = fault {
         set_disk_fault(&server, ServerId(0), fault, 0.1);
     }
-    let mut dice = world.dice("faults");
+    let mut rng = world.rng("faults");
     for _ in 0..4 {
-        world.sleep(Duration::from_micros(dice.random_range(0..30_000)));
+        world.sleep(Duration::from_micros(rng.random_range(0..30_000)));
         lose_power(&server, ServerId(0));
     }
     world.sleep(Duration::from_millis(10));

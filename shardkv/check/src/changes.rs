@@ -132,8 +132,8 @@ impl Sharded {
     pub fn resend_old_requests(&self, method: &str, most: usize) {
         let mut requests = self.wire.old_requests();
         requests.retain(|request| request.method == method);
-        let mut dice = self.world.dice(&format!("old requests at {:?}", sim::elapsed()));
-        self.resend(requests.sample(&mut dice, most));
+        let mut rng = self.world.rng(&format!("old requests at {:?}", sim::elapsed()));
+        self.resend(requests.sample(&mut rng, most));
     }
 
     /// Replays all the requests that controllers have sent to groups for one change.

@@ -35,23 +35,23 @@ impl Sharded {
     /// Delays messages for a few seconds, and tries to change the leader of `group` meanwhile. The
     /// network must be reliable, and is reliable again afterwards. Only clerks' messages may still
     /// be in flight.
-    pub(crate) fn delay_messages(&self, group: GroupId, dice: &mut Rng) {
+    pub(crate) fn delay_messages(&self, group: GroupId, rng: &mut Rng) {
         let cluster = self.group(group);
         await_late_requests(self.world.network(), AWAITED);
         self.world.set_conditions(LATE);
         // Wait for up to a few round trips, so that the leader can be deposed at any point in a
         // call.
-        self.world.sleep(Duration::from_micros(dice.random_range(0..3000)));
+        self.world.sleep(Duration::from_micros(rng.random_range(0..3000)));
         self.depose_in_favour_of(group, cluster.after(self.leader_of(group), 1));
-        let arrived = self.let_arrive(0.5, dice, |message| group_of(message.to) == Some(group));
+        let arrived = self.let_arrive(0.5, rng, |message| group_of(message.to) == Some(group));
         self.world.measures().count("late-messages-at-a-change", arrived);
 
-        self.world.sleep(Duration::from_millis(dice.random_range(0..1000)));
+        self.world.sleep(Duration::from_millis(rng.random_range(0..1000)));
         self.world.set_conditions(Conditions::reliable());
         // Wait first, because a delayed message cannot be delivered faster than a normal one.
         self.world.sleep(SPREAD);
         let is_clerk = |name: &str| self.journal.lock().awaited.contains_key(name);
-        self.let_arrive(1.0, dice, |message| !is_clerk(message.from) && !is_clerk(message.to));
+        self.let_arrive(1.0, rng, |message| !is_clerk(message.from) && !is_clerk(message.to));
         self.world.sleep(2 * SPREAD);
     }
 
@@ -60,11 +60,11 @@ impl Sharded {
     fn let_arrive(
         &self,
         share: f64,
-        dice: &mut Rng,
+        rng: &mut Rng,
         is_chosen: impl Fn(&Outgoing<'_>) -> bool,
     ) -> u64 {
         hasten(self.world.network(), |message| {
-            (is_chosen(message) && dice.random_bool(share)).then(|| SPREAD.mul_f64(dice.random()))
+            (is_chosen(message) && rng.random_bool(share)).then(|| SPREAD.mul_f64(rng.random()))
         })
     }
 }

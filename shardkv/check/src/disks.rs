@@ -54,9 +54,9 @@ impl Sharded {
         let before = counts();
         let have_saved = || counts().iter().zip(&before).all(|(now, before)| now > before);
 
-        let mut dice = self.world.dice(&format!("ballast at {:?}", sim::elapsed()));
+        let mut rng = self.world.rng(&format!("ballast at {:?}", sim::elapsed()));
         for _ in 0..WRITES_PER_LIMIT * MOST_LIMITS {
-            let ballast = random_text(&mut dice, limit / WRITES_PER_LIMIT);
+            let ballast = random_text(&mut rng, limit / WRITES_PER_LIMIT);
             self.run(move |service, clerk| {
                 let key = &service.keys.of(shard).hot;
                 service.put(clerk, key, &ballast);
@@ -181,11 +181,11 @@ impl Sharded {
 
     /// Writes a value of this length to a new key of every shard.
     pub fn add_large_values(&self, length: usize) {
-        let mut dice = self.world.dice("large values");
+        let mut rng = self.world.rng("large values");
         self.run(move |service, clerk| {
             for shard in Shard::all() {
                 let key = &service.keys.of(shard).spare;
-                service.put(clerk, key, &random_text(&mut dice, length));
+                service.put(clerk, key, &random_text(&mut rng, length));
                 // A solution may store each client's last operation on a shard. Follow up with a
                 // small write, so that the large value is not stored twice.
                 service.write(clerk, shard);

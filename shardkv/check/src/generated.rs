@@ -83,26 +83,26 @@ pub enum Fate {
 
 /// Runs one generated scenario, in which interrupted controllers are treated according to `fate`.
 pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
-    let mut dice = world.dice("generated run");
-    let network = if dice.random_bool(0.2) { Setting::UNRELIABLE } else { Setting::RELIABLE };
+    let mut rng = world.rng("generated run");
+    let network = if rng.random_bool(0.2) { Setting::UNRELIABLE } else { Setting::RELIABLE };
     let setting = Setting {
-        store: if dice.random_bool(0.25) { Store::Replicated } else { Store::Single },
-        doubtful_puts: dice.random(),
-        max_raft_state: [None, Some(500), Some(1000), Some(4000)][dice.random_range(0..4)],
+        store: if rng.random_bool(0.25) { Store::Replicated } else { Store::Single },
+        doubtful_puts: rng.random(),
+        max_raft_state: [None, Some(500), Some(1000), Some(4000)][rng.random_range(0..4)],
         ..network
     };
     let mut service = Sharded::without_keys(world, solution, setting);
     if fate != Fate::Resumed {
         service = service.with_recovery();
     }
-    if dice.random_bool(0.6) {
+    if rng.random_bool(0.6) {
         service.join(GROUPS[1]);
     }
     service.fill();
     pause_tasks(&service);
     let writers = service.start_writers(SHARDS);
 
-    let mut story = Story { service, dice, fate, old_clerks: Vec::new(), superseded: Vec::new() };
+    let mut story = Story { service, rng, fate, old_clerks: Vec::new(), superseded: Vec::new() };
     for _ in 0..CHANGES {
         story.change();
         story.aftermath();
@@ -113,13 +113,13 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     writers.stop();
     story.service.expect_moved_data_deleted();
     story.service.finish();
-    let lives = if story.dice.random_bool(0.3) { Lives::Short } else { Lives::Long };
-    story.service.expect_compaction(Shard(story.dice.random_range(0..SHARDS)), lives);
+    let lives = if story.rng.random_bool(0.3) { Lives::Short } else { Lives::Long };
+    story.service.expect_compaction(Shard(story.rng.random_range(0..SHARDS)), lives);
 }
 
 /// Injects random pauses between lock acquisitions in the tasks of controllers and servers.
 fn pause_tasks(service: &Sharded) {
-    let (mut rng, journal) = (service.world.dice("pauses"), Arc::clone(&service.journal));
+    let (mut rng, journal) = (service.world.rng("pauses"), Arc::clone(&service.journal));
     let mut spent = BTreeMap::<_, Duration>::new();
     let length = move || {
         let node = Node::current().name();
@@ -139,7 +139,7 @@ fn pause_tasks(service: &Sharded) {
 
 struct Story {
     service: Sharded,
-    dice: Rng,
+    rng: Rng,
     fate: Fate,
     /// Idle clerks, which last saw various earlier configurations.
     old_clerks: Vec<OldClerk>,
@@ -153,26 +153,26 @@ impl Story {
         let old = self.service.query();
         let new = self.propose(&old);
         let moves = old.moves_to(&new);
-        let step = *moves.choose(&mut self.dice).expect("every proposal moves a shard");
+        let step = *moves.choose(&mut self.rng).expect("every proposal moves a shard");
         for _ in 0..4 {
             self.old_clerks.push(self.service.old_clerk(step.shard));
         }
 
-        if self.dice.random_bool(LARGE_SHARD) {
+        if self.rng.random_bool(LARGE_SHARD) {
             self.service.run(move |service, clerk| {
                 (0..MANY_KEYS).for_each(|_| service.create(clerk, step.shard));
             });
         }
         let stalled = self
-            .dice
+            .rng
             .random_bool(STALLED_WRITE)
             .then(|| self.service.begin_stalled_write(step.shard));
 
         // About three calls for each shard, and some to read, record, publish and find leaders.
         let calls = 3 * moves.len() + 7;
-        let is_early = self.fate == Fate::Superseded && self.dice.random_bool(EARLY_INTERRUPTION);
-        let call = self.dice.random_range(1..=if is_early { 3 } else { calls });
-        let victim = if self.dice.random_bool(SOURCE_IS_HIT) { step.from } else { step.to };
+        let is_early = self.fate == Fate::Superseded && self.rng.random_bool(EARLY_INTERRUPTION);
+        let call = self.rng.random_range(1..=if is_early { 3 } else { calls });
+        let victim = if self.rng.random_bool(SOURCE_IS_HIT) { step.from } else { step.to };
         let mut change = self.interrupt(&new, call, victim);
         self.strike(victim);
 
@@ -180,17 +180,17 @@ impl Story {
         challengers.extend(self.take_clerk_that_expects(step.shard, step.to));
         change.challenge(step, challengers);
         self.service.heal(victim);
-        if self.dice.random_bool(OTHERS_ARE_USED) {
+        if self.rng.random_bool(OTHERS_ARE_USED) {
             change.expect_others_served();
         }
         if self.fate == Fate::Superseded {
             self.exchange_sleepers();
         }
-        if self.dice.random_bool(FOLLOWER_AWAY) {
+        if self.rng.random_bool(FOLLOWER_AWAY) {
             self.service.clone().without_followers(&[victim], || self.end(change, &old, None));
             self.service.expect_moved_data_deleted();
         } else {
-            let away = Some(victim).filter(|_| self.dice.random_bool(GROUP_AWAY));
+            let away = Some(victim).filter(|_| self.rng.random_bool(GROUP_AWAY));
             self.end(change, &old, away);
         }
         if let Some(write) = stalled {
@@ -202,16 +202,16 @@ impl Story {
     /// Runs a change until the controller has sent `call` calls. Meanwhile, `victim` may change
     /// leaders, and messages may be delayed.
     fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
-        let Story { service, dice, .. } = self;
-        service.lose_replies_in_pauses(dice.random_bool(LOST_REPLY));
+        let Story { service, rng, .. } = self;
+        service.lose_replies_in_pauses(rng.random_bool(LOST_REPLY));
         Interrupted::at_call_after(service, new, call, |job| {
-            if dice.random_bool(LATE_MESSAGES) && !service.setting.loses_messages {
-                job.await_calls(call.saturating_sub(dice.random_range(1..8)));
-                service.delay_messages(victim, dice);
+            if rng.random_bool(LATE_MESSAGES) && !service.setting.loses_messages {
+                job.await_calls(call.saturating_sub(rng.random_range(1..8)));
+                service.delay_messages(victim, rng);
                 for group in GROUPS.into_iter().filter(|group| service.is_up(*group)) {
                     service.leader_of(group);
                 }
-            } else if dice.random_bool(DOOMED_LEADER) {
+            } else if rng.random_bool(DOOMED_LEADER) {
                 service.await_other_leader(victim, service.isolate_leader(victim));
                 service.heal(victim);
             }
@@ -222,16 +222,16 @@ impl Story {
     /// `recover`. Called while the current change is paused.
     fn exchange_sleepers(&mut self) {
         for sleeper in std::mem::take(&mut self.superseded) {
-            if self.dice.random() {
+            if self.rng.random() {
                 sleeper.expect_return();
             } else {
                 self.superseded.push(sleeper);
             }
         }
-        if self.dice.random_bool(0.8) {
+        if self.rng.random_bool(0.8) {
             // Favor early pauses, because the first reads determine what `recover` does.
-            let most = [1, 2, 12][self.dice.random_range(0..3)];
-            let call = Some(self.dice.random_range(1..=most));
+            let most = [1, 2, 12][self.rng.random_range(0..3)];
+            let call = Some(self.rng.random_range(1..=most));
             let sleeper = self.service.begin_recovery(&self.service.new_controller(), call);
             sleeper.await_pause();
             self.superseded.push(sleeper);
@@ -241,23 +241,23 @@ impl Story {
     /// Returns a next configuration that moves at least one shard, and starts the groups in it.
     fn propose(&mut self, old: &Config) -> Config {
         loop {
-            let group = *GROUPS.choose(&mut self.dice).expect("there are groups");
+            let group = *GROUPS.choose(&mut self.rng).expect("there are groups");
             let mut new = if !old.groups.contains_key(&group) {
                 self.service.start_group(group);
                 let joined = self.service.with_joined(group);
-                if self.dice.random_bool(REPLACEMENT) {
+                if self.rng.random_bool(REPLACEMENT) {
                     Config { num: joined.num, ..joined.leave(self.member_of(old)) }
                 } else {
                     joined
                 }
-            } else if old.groups.len() > 1 && self.dice.random_bool(0.25) {
+            } else if old.groups.len() > 1 && self.rng.random_bool(0.25) {
                 self.service.with_left(group)
             } else {
                 let shards = self.shards_for(group, old);
                 self.service.with_moved(&shards, group)
             };
-            if self.dice.random_bool(ANY_OWNERS) {
-                for shard in Shard::all().sample(&mut self.dice, 4) {
+            if self.rng.random_bool(ANY_OWNERS) {
+                for shard in Shard::all().sample(&mut self.rng, 4) {
                     new.owners[shard.0] = self.member_of(&new);
                 }
             }
@@ -268,26 +268,26 @@ impl Story {
     }
 
     fn member_of(&mut self, config: &Config) -> GroupId {
-        *config.groups.keys().choose(&mut self.dice).expect("there is a group")
+        *config.groups.keys().choose(&mut self.rng).expect("there is a group")
     }
 
     /// Picks up to three shards that `group` does not own, preferring those that it has owned
     /// before.
     fn shards_for(&mut self, group: GroupId, config: &Config) -> Vec<Shard> {
         let foreign = || Shard::all().filter(|&shard| config.owner(shard) != group);
-        let count = self.dice.random_range(1..=3);
+        let count = self.rng.random_range(1..=3);
         let journal = self.service.journal.lock();
         let has_had = |&shard: &Shard| {
             journal.journeys(shard).iter().any(|journey| journey.step.from == group)
         };
-        let returning = foreign().filter(has_had).sample(&mut self.dice, count);
-        if returning.is_empty() { foreign().sample(&mut self.dice, count) } else { returning }
+        let returning = foreign().filter(has_had).sample(&mut self.rng, count);
+        if returning.is_empty() { foreign().sample(&mut self.rng, count) } else { returning }
     }
 
     /// Injects at most one fault, which [`Sharded::heal`] ends.
     fn strike(&mut self, group: GroupId) {
         let service = &self.service;
-        match self.dice.random_range(0..8) {
+        match self.rng.random_range(0..8) {
             0 | 1 => {
                 service.restart(group);
                 service.leader_of(group);
@@ -306,11 +306,10 @@ impl Story {
         match self.fate {
             Fate::Resumed => change.resume(),
             Fate::Killed => {
-                let second_pause =
-                    self.dice.random_bool(0.4).then(|| self.dice.random_range(1..12));
+                let second_pause = self.rng.random_bool(0.4).then(|| self.rng.random_range(1..12));
                 change.kill_and_recover_after(OUTAGE, second_pause, away);
             }
-            Fate::Superseded if self.dice.random_bool(0.3) => change.resume(),
+            Fate::Superseded if self.rng.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
                 // If the change is published, the rival is not used, and its number is out of date.
                 let is_open = self.service.query().num == old.num;
@@ -331,36 +330,36 @@ impl Story {
         }
 
         // A group must be able to recognize old requests from its snapshot alone.
-        if self.dice.random_bool(0.3) {
+        if self.rng.random_bool(0.3) {
             let group = self.member_of(&config);
             self.service.force_snapshot(group);
             self.service.restart(group);
         }
-        if self.dice.random_bool(0.7) {
+        if self.rng.random_bool(0.7) {
             self.resend();
         }
-        if !self.superseded.is_empty() && self.dice.random_bool(0.6) {
-            let position = self.dice.random_range(0..self.superseded.len());
+        if !self.superseded.is_empty() && self.rng.random_bool(0.6) {
+            let position = self.rng.random_range(0..self.superseded.len());
             self.superseded.remove(position).expect_return();
             self.service.query();
         }
 
         // Sometimes make a change that moves no shards.
-        if self.dice.random_bool(0.15) {
+        if self.rng.random_bool(0.15) {
             self.service.change_to(&self.service.with_moved(&[], GroupId::FIRST));
         }
 
         // Access a shard with a clerk that remembers its previous owner.
-        let old = self.old_clerks.remove(self.dice.random_range(0..self.old_clerks.len()));
-        if let Some(step) = old.config.moves_to(&config).choose(&mut self.dice) {
-            let begin = if self.dice.random() { Sharded::begin_read } else { Sharded::begin_write };
+        let old = self.old_clerks.remove(self.rng.random_range(0..self.old_clerks.len()));
+        if let Some(step) = old.config.moves_to(&config).choose(&mut self.rng) {
+            let begin = if self.rng.random() { Sharded::begin_read } else { Sharded::begin_write };
             begin(&self.service, &old.clerk, step.shard).expect_end();
         }
         self.service.verify();
     }
 
     fn resend(&mut self) {
-        if let Some(method) = self.service.methods_of_controllers().choose(&mut self.dice) {
+        if let Some(method) = self.service.methods_of_controllers().choose(&mut self.rng) {
             self.service.resend_old_requests(method, 8);
         }
     }

@@ -32,16 +32,16 @@ pub(crate) struct ShardKeys {
 
 impl Keys {
     pub(crate) fn new(world: &World) -> Keys {
-        let mut dice = world.dice("tracers");
+        let mut rng = world.rng("tracers");
         let keys_of = |shard| {
             let mut keys = (0..).map(|n| format!("k{n}")).filter(|key| Shard::of(key) == shard);
             let mut next = || keys.next().expect("there is no last key");
             ShardKeys {
                 hot: next(),
                 cold: next(),
-                cold_value: random_text(&mut dice, 64),
+                cold_value: random_text(&mut rng, 64),
                 tracer: next(),
-                tracer_value: random_text(&mut dice, 20),
+                tracer_value: random_text(&mut rng, 20),
                 spare: next(),
             }
         };
@@ -54,6 +54,6 @@ impl Keys {
 }
 
 /// Returns letters and digits that do not compress well.
-pub(crate) fn random_text(dice: &mut Rng, length: usize) -> String {
-    dice.sample_iter(Alphanumeric).take(length).map(char::from).collect()
+pub(crate) fn random_text(rng: &mut Rng, length: usize) -> String {
+    rng.sample_iter(Alphanumeric).take(length).map(char::from).collect()
 }

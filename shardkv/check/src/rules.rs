@@ -76,7 +76,7 @@ impl Sharded {
     /// Checks that a group can serve a shard whichever one of its servers is missing. All groups
     /// run the same code, so testing one is enough.
     pub(crate) fn expect_no_indispensable_server(&self) {
-        let shard = Shard(self.world.dice("shard of the last check").random_range(0..SHARDS));
+        let shard = Shard(self.world.rng("shard of the last check").random_range(0..SHARDS));
         let owner = self.journal.lock().current().owner(shard);
         let cluster = self.group(owner);
         let (service, clerk) = (self.clone(), self.new_clerk());

@@ -35,10 +35,10 @@ impl WatchedStore {
         store: Arc<dyn KvClerk>,
     ) -> WatchedStore {
         let Sharded { world, setting, journal, .. } = service;
-        let dice = || Mutex::new(world.dice(&format!("doubts of {controller}")));
+        let rng = || Mutex::new(world.rng(&format!("doubts of {controller}")));
         WatchedStore {
             store,
-            doubts: setting.doubtful_puts.then(dice),
+            doubts: setting.doubtful_puts.then(rng),
             controller,
             choices: Arc::clone(world.choices()),
             journal: Arc::clone(journal),
@@ -58,7 +58,7 @@ impl WatchedStore {
 
     fn hides_result(&self, key: &str) -> bool {
         let about = || format!("{}'s put of {key:?} returns Maybe", self.controller);
-        self.doubts.as_ref().is_some_and(|dice| !dice.lock().random::<bool>())
+        self.doubts.as_ref().is_some_and(|rng| !rng.lock().random::<bool>())
             && self.choices.story_fault(StoryFault::DOUBT, about)
     }
 

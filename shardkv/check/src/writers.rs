@@ -48,27 +48,27 @@ impl Sharded {
     }
 
     fn keep_writing(&self, clerk: &KvClient, shards: &[Shard], is_stopped: &AtomicBool) {
-        let mut dice = self.world.dice(&format!("writer {}", clerk.client().name()));
+        let mut rng = self.world.rng(&format!("writer {}", clerk.client().name()));
         let mut idle_until = Instant::now();
         while !is_stopped.load(Ordering::Relaxed) {
             let shard = if self.wire.await_step(idle_until) {
                 let journal = self.journal.lock();
-                shards.iter().copied().filter(|&shard| journal.is_moving(shard)).choose(&mut dice)
+                shards.iter().copied().filter(|&shard| journal.is_moving(shard)).choose(&mut rng)
             } else {
                 idle_until = Instant::now() + IDLE / 2;
                 let is_up = |&shard: &Shard| self.is_up(self.journal.lock().current().owner(shard));
-                shards.iter().copied().filter(is_up).choose(&mut dice)
+                shards.iter().copied().filter(is_up).choose(&mut rng)
             };
             let Some(shard) = shard else { continue };
 
             // Aim for the put to enter the log just before or just after the controller's request.
-            time::sleep(dice.random_range(Duration::ZERO..ROUND_TRIP / 2));
-            if dice.random_bool(0.1) {
+            time::sleep(rng.random_range(Duration::ZERO..ROUND_TRIP / 2));
+            if rng.random_bool(0.1) {
                 self.create(clerk, shard);
             } else {
                 self.write(clerk, shard);
             }
-            idle_until = Instant::now() + dice.random_range(Duration::ZERO..IDLE);
+            idle_until = Instant::now() + rng.random_range(Duration::ZERO..IDLE);
         }
     }
 }

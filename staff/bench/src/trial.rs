@@ -72,11 +72,11 @@ pub(crate) fn downtime(
     timing::set(min, max);
     let logs = logs.to_vec();
     let story = move || {
-        let mut dice = Rng::seed_from_u64(seed);
-        let mut cluster = Cluster::start(max + min / 2, broadcast, &logs, &mut dice);
+        let mut rng = Rng::seed_from_u64(seed);
+        let mut cluster = Cluster::start(max + min / 2, broadcast, &logs, &mut rng);
         cluster.keep_leading(3 * max);
         cluster.let_followers_talk(true);
-        sleep(timing::heartbeat_interval().mul_f64(dice.random()));
+        sleep(timing::heartbeat_interval().mul_f64(rng.random()));
         cluster.nodes[0].kill();
         cluster.network.remove("S0");
         cluster.time_to_leader()
@@ -104,7 +104,7 @@ impl Cluster {
         first_election: Duration,
         broadcast: Broadcast,
         logs: &[Vec<u8>],
-        dice: &mut Rng,
+        rng: &mut Rng,
     ) -> Cluster {
         let network = Network::new();
         network.set_conditions(broadcast.conditions());
@@ -113,7 +113,7 @@ impl Cluster {
         cluster.let_followers_talk(false);
         let mut lengths: Vec<usize> = (0..SERVERS - 1).collect();
         for last in (1..lengths.len()).rev() {
-            lengths.swap(last, dice.random_range(0..=last));
+            lengths.swap(last, rng.random_range(0..=last));
         }
         cluster.add(&logs[SERVERS - 1]);
         sleep(first_election);

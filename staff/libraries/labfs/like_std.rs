@@ -97,37 +97,37 @@ fn a_large_file_takes_no_memory() {
 
 fn play() -> Vec<String> {
     Volume::of("main");
-    let (mut dice, mut open) = (labrt::rand::stream("operations").rng(), Vec::new());
-    let step = |_| match dice.random_range(0..2 * open.len() + 1) {
-        n if n < open.len() => format!("file {n}: {}", on_a_file(&open[n], &mut dice)),
-        _ => on_a_path(&mut open, &mut dice),
+    let (mut rng, mut open) = (labrt::rand::stream("operations").rng(), Vec::new());
+    let step = |_| match rng.random_range(0..2 * open.len() + 1) {
+        n if n < open.len() => format!("file {n}: {}", on_a_file(&open[n], &mut rng)),
+        _ => on_a_path(&mut open, &mut rng),
     };
     (0..150).map(step).collect()
 }
 
-fn any_path(dice: &mut Rng) -> String {
+fn any_path(rng: &mut Rng) -> String {
     let paths = ["a", "b", "c", "./c", "a/a", "a/b", "b/a", "a/a/a", ""];
-    let path = paths[dice.random_range(0..paths.len())];
-    if path.is_empty() || dice.random_ratio(3, 4) {
+    let path = paths[rng.random_range(0..paths.len())];
+    if path.is_empty() || rng.random_ratio(3, 4) {
         return path.to_owned();
     }
-    match dice.random_range(0..12) {
+    match rng.random_range(0..12) {
         0..=2 => format!("{path}/"),
         3 => format!("{path}/."),
         4 => format!("{path}/.."),
         5 => format!("{path}/../b"),
         6 => format!("/{path}//a"),
         7 => format!("{path}\0"),
-        8 => format!("{path}/{}", "n".repeat(dice.random_range(255..=256))),
+        8 => format!("{path}/{}", "n".repeat(rng.random_range(255..=256))),
         9 => format!("{path} \\*é\n"),
         10 => "n".repeat(300),
         _ => ".".to_owned(),
     }
 }
 
-fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
-    let [path, other] = &[(); 2].map(|()| any_path(dice));
-    let result = match dice.random_range(0..15) {
+fn on_a_path(open: &mut Vec<File>, rng: &mut Rng) -> String {
+    let [path, other] = &[(); 2].map(|()| any_path(rng));
+    let result = match rng.random_range(0..15) {
         0 => shown("write", labfs::write(path, other)),
         1 => shown("read", labfs::read_to_string(path)),
         // Of two errors that apply, versions of Linux return different ones.
@@ -146,8 +146,8 @@ fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
         11 => shown("copy", labfs::copy(path, other)),
         _ => {
             let mut options = File::options();
-            options.read(dice.random()).write(dice.random()).create(dice.random());
-            let [append, truncate, create_new] = [(); 3].map(|()| dice.random_bool(0.2));
+            options.read(rng.random()).write(rng.random()).create(rng.random());
+            let [append, truncate, create_new] = [(); 3].map(|()| rng.random_bool(0.2));
             let file = options.append(append).truncate(truncate).create_new(create_new).open(path);
             // Seeking in a directory differs between file systems.
             let keep = |file: File| Ok(file.metadata()?.is_file().then(|| open.push(file)));
@@ -157,13 +157,13 @@ fn on_a_path(open: &mut Vec<File>, dice: &mut Rng) -> String {
     format!("{path}: {result}")
 }
 
-fn on_a_file(mut file: &File, dice: &mut Rng) -> String {
+fn on_a_file(mut file: &File, rng: &mut Rng) -> String {
     let mut bytes: Vec<u8> =
-        (0..dice.random_range(0..9)).map(|_| dice.random_range(60..150)).collect();
-    let distance: i64 = dice.random_range(-9..9);
+        (0..rng.random_range(0..9)).map(|_| rng.random_range(60..150)).collect();
+    let distance: i64 = rng.random_range(-9..9);
     // Near the start, near the end of a page, or beyond what Linux accepts.
-    let offset = [0, 0, 0, 4090, u64::MAX - 9][dice.random_range(0..5)] + distance.unsigned_abs();
-    match dice.random_range(0..12) {
+    let offset = [0, 0, 0, 4090, u64::MAX - 9][rng.random_range(0..5)] + distance.unsigned_abs();
+    match rng.random_range(0..12) {
         0 | 1 => shown("write", file.write(&bytes)),
         2 => shown("read", file.read(&mut bytes).map(|count| &bytes[..count])),
         3 => shown("read_to_end", file.read_to_end(&mut bytes).map(|_| bytes)),

@@ -19,8 +19,8 @@ fn a_leader_that_a_partition_is_aimed_at_commits_nothing() {
             cluster.expect_agreement_of(5);
             let (leader, phase) = (cluster.expect_settled_leader(), Phase::default());
             let driver = Driver::new(cluster, &phase, move || Some(leader));
-            let mut dice = cluster.dice(&format!("round {round}"));
-            phase.start("partitions", move || driver.partitions(LASTING, 1.0, &mut dice));
+            let mut rng = cluster.rng(&format!("round {round}"));
+            phase.start("partitions", move || driver.partitions(LASTING, 1.0, &mut rng));
             cluster.sleep(ms(1));
             let entry = cluster.start(leader, &cluster.command()).unwrap();
             assert!(!cluster.applied_within(entry.index, 1, ms(100)));
@@ -36,8 +36,8 @@ fn some_crashed_servers_restart_immediately_and_others_stay_down() {
         for round in 0..50 {
             let (before, phase) = (cluster.restarts(), Phase::default());
             let driver = Driver::new(cluster, &phase, || None);
-            let mut dice = cluster.dice(&format!("round {round}"));
-            phase.start("crashes", move || driver.crashes(LASTING, 0.0, &mut dice));
+            let mut rng = cluster.rng(&format!("round {round}"));
+            phase.start("crashes", move || driver.crashes(LASTING, 0.0, &mut rng));
             cluster.sleep(ms(50));
             assert_eq!(cluster.count_up(), cluster.len() - 1);
             immediate_restarts += cluster.restarts() - before;

@@ -103,7 +103,7 @@ fn rerun_has_the_variables_that_matter() {
 fn the_last_line_of_a_report_repeats_it() {
     let output = fails(lab("self", "a failure"), &[], |cluster| {
         let leader = cluster.expect_one_leader();
-        cluster.sleep(Duration::from_micros(cluster.dice("when").random_range(0..1_000_000)));
+        cluster.sleep(Duration::from_micros(cluster.rng("when").random_range(0..1_000_000)));
         for n in 1..3 {
             cluster.disconnect(cluster.after(leader, n));
         }

@@ -36,7 +36,7 @@ fn a_premise_that_never_happens_fails_the_test() {
 fn a_premise_that_some_runs_miss_costs_nothing() {
     TEST.default_runs(50).run(|world| {
         world.witness(STARTED);
-        if world.dice("read").random_bool(0.6) {
+        if world.rng("read").random_bool(0.6) {
             world.witness(ANSWERED);
         }
     });

@@ -44,9 +44,9 @@ fn crashes_at_saves_are_left_out_as_a_whole() {
 fn the_report_says_when_the_run_was_lost() {
     let output =
         fails(lab("self", "a coin"), &[("LAB_WHEN", "600"), ("LAB_RUNS", "100")], |cluster| {
-            let mut dice = cluster.dice("coin");
+            let mut rng = cluster.rng("coin");
             cluster.sleep(Duration::from_micros(1_234_500).saturating_sub(labrt::sim::elapsed()));
-            if dice.random_bool(0.2) {
+            if rng.random_bool(0.2) {
                 lose_a_majority(cluster);
             }
         });
@@ -66,9 +66,9 @@ fn lose_a_majority(cluster: &Cluster) {
 fn a_failing_run_is_reduced_and_can_be_replayed() {
     let fail = |variables: &[(&str, &str)]| {
         fails(lab("self", "two faults").unreliable(), variables, |cluster| {
-            let mut dice = cluster.dice("victims");
+            let mut rng = cluster.rng("victims");
             for round in 0..9 {
-                let victim = ServerId(dice.random_range(0..3));
+                let victim = ServerId(rng.random_range(0..3));
                 if round % 3 == 0 {
                     cluster.restart(victim);
                 } else {

@@ -18,11 +18,11 @@ fn a_command_is_sent_immediately() {
     lab.virtual_time_only().run(|cluster| {
         cluster.expect_agreement_of(3);
         let leader = cluster.expect_one_leader();
-        let mut dice = cluster.dice("pauses");
+        let mut rng = cluster.rng("pauses");
         let mut total = Duration::ZERO;
         for _ in 0..COMMANDS {
             // Submit each command at a random time between two heartbeats, and measure how long it takes to be applied.
-            cluster.sleep(Duration::from_millis(dice.random_range(20..120)));
+            cluster.sleep(Duration::from_millis(rng.random_range(20..120)));
             let began = sim::elapsed();
             let id = cluster.expect_accepted(leader);
             cluster.applied_within(id.index, 1, COMMIT);

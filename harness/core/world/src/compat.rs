@@ -1,5 +1,7 @@
 //! Items that are kept only so that code written for earlier releases still compiles.
 
+use labrt::rand::Rng;
+
 use crate::World;
 
 impl World {
@@ -10,5 +12,11 @@ impl World {
         if !happened && self.all_faults_applied() {
             self.not_checked(&format!("what happens if {what}: it did not occur"));
         }
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `rng`"]
+    pub fn dice(&self, name: &str) -> Rng {
+        self.rng(name)
     }
 }

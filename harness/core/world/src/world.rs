@@ -32,7 +32,7 @@ pub const UNRELIABLE: Conditions =
 /// The test runner creates a new world for each run and passes it to the scenario. A new world has
 /// no servers or clients, and a reliable network. Add servers with
 /// [`start_group`](Self::start_group) and clients with [`client`](Self::client). Take random
-/// numbers from [`dice`](Self::dice), so that the seed reproduces the run. Clones refer to the same
+/// numbers from [`rng`](Self::rng), so that the seed reproduces the run. Clones refer to the same
 /// world.
 ///
 /// ```ignore
@@ -191,7 +191,7 @@ impl World {
     }
 
     /// Returns a random number generator derived from the run's seed and `name`.
-    pub fn dice(&self, name: &str) -> rand::Rng {
+    pub fn rng(&self, name: &str) -> rand::Rng {
         rand::stream(&format!("test/{name}")).rng()
     }
 

@@ -32,7 +32,7 @@ impl Cluster {
     /// shrinking. Client deadlines stay [suspended](labworld::World::disturb).
     pub fn expect_no_indispensable_server(&self, mut serve: impl FnMut(&[ServerId], &str)) {
         self.end_all_faults();
-        let mut dice = self.dice("values without a minority");
+        let mut rng = self.rng("values without a minority");
         for absent in self.minorities() {
             let _check =
                 self.world().check(&format!("the service works without {}", list(&absent)));
@@ -46,7 +46,7 @@ impl Cluster {
             let _serving = self.limit_turn(&absent);
 
             let (began, bytes) = (sim::elapsed(), self.commits().bytes());
-            serve(&self.all_but(&absent), &Alphanumeric.sample_string(&mut dice, LETTERS));
+            serve(&self.all_but(&absent), &Alphanumeric.sample_string(&mut rng, LETTERS));
             self.expect_value_in_commands(began, self.commits().bytes() - bytes);
             self.connect_each(&absent);
         }

@@ -2,6 +2,7 @@
 
 #![expect(deprecated, reason = "these items call each other")]
 
+use labrt::rand::Rng;
 use labrt::time::Duration;
 use raftapi::{RaftView, ServerId, Term};
 
@@ -13,6 +14,12 @@ impl Cluster {
     #[deprecated = "declare a `Premise` with `worth`, and call `witness`"]
     pub fn note_premise(&self, happened: bool, what: &str) {
         self.world().note_premise(happened, what);
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `rng`"]
+    pub fn dice(&self, name: &str) -> Rng {
+        self.rng(name)
     }
 }
 

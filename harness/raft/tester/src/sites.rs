@@ -49,7 +49,7 @@ impl Sites {
             return None;
         }
         site.visits += 1;
-        let mut dice = self.fate.at((site.visits << 16) + number as u64);
-        (dice.random_range(0..site.visits + 5) < 3).then_some(dice)
+        let mut rng = self.fate.at((site.visits << 16) + number as u64);
+        (rng.random_range(0..site.visits + 5) < 3).then_some(rng)
     }
 }

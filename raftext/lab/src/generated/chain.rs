@@ -43,11 +43,11 @@ impl<'a> Visitor<'a> {
         Visitor { cluster, part, is_rough: background.is_some(), traps, reads: Vec::new() }
     }
 
-    pub(super) fn play(&mut self, dice: &mut Rng) {
-        if self.part >= Part::Membership && dice.random_bool(0.6) {
+    pub(super) fn play(&mut self, rng: &mut Rng) {
+        if self.part >= Part::Membership && rng.random_bool(0.6) {
             requests::try_to_add_learners(self.cluster);
         }
-        Chain::play(self.cluster, self.means(), self, dice);
+        Chain::play(self.cluster, self.means(), self, rng);
     }
 
     pub(super) fn means(&self) -> Means {
@@ -85,7 +85,7 @@ impl<'a> Visitor<'a> {
     }
 
     /// Asks a leader for a change that gives a server another role.
-    fn change_role(&self, leader: ServerId, server: ServerId, dice: &mut Rng) {
+    fn change_role(&self, leader: ServerId, server: ServerId, rng: &mut Rng) {
         let (cluster, current) = (self.cluster, self.cluster.configuration());
         if !current.is_member(server) {
             cluster.change(leader, &add_learner(server));
@@ -94,8 +94,8 @@ impl<'a> Visitor<'a> {
         let mut voters = cluster.other_voters(server);
         if !current.is_voter(server) {
             // It joins the voters, or takes the place of one.
-            if dice.random_bool(0.3) {
-                voters.remove(dice.random_range(0..voters.len()));
+            if rng.random_bool(0.3) {
+                voters.remove(rng.random_range(0..voters.len()));
             }
             voters.push(server);
         }
@@ -106,24 +106,24 @@ impl<'a> Visitor<'a> {
 }
 
 impl Requests for Visitor<'_> {
-    fn give(&mut self, leader: ServerId, dice: &mut Rng) {
-        if dice.random_bool(0.3) {
-            requests::make_any(self.cluster, leader, self.part, dice);
+    fn give(&mut self, leader: ServerId, rng: &mut Rng) {
+        if rng.random_bool(0.3) {
+            requests::make_any(self.cluster, leader, self.part, rng);
         } else {
             self.cluster.propose(leader);
         }
     }
 
-    fn visit(&mut self, server: ServerId, dice: &mut Rng) {
-        if self.part >= Part::Reads && dice.random_bool(0.7) {
+    fn visit(&mut self, server: ServerId, rng: &mut Rng) {
+        if self.part >= Part::Reads && rng.random_bool(0.7) {
             self.read(server);
         }
         // A deposed leader may get the request as well.
         for (_, leader) in self.cluster.leaders() {
-            match dice.random_range(0..10) {
+            match rng.random_range(0..10) {
                 0 if self.part >= Part::Transfer => _ = self.cluster.transfer(leader, server),
                 1..4 if self.part == Part::Transfer => _ = self.cluster.transfer(leader, server),
-                1..4 if self.part >= Part::Membership => self.change_role(leader, server, dice),
+                1..4 if self.part >= Part::Membership => self.change_role(leader, server, rng),
                 1..6 if self.part >= Part::Reads => self.read(leader),
                 6 => _ = self.cluster.propose(leader),
                 _ => {}
@@ -145,17 +145,17 @@ impl Requests for Visitor<'_> {
 
 /// Makes a few changes in an idle cluster. Each must complete and reach all members without a new
 /// command.
-pub(super) fn change_quietly(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn change_quietly(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = cluster.expect_calm();
     for _ in 0..4 {
         let (current, spare) = (cluster.configuration(), cluster.all_but(&cluster.voters()));
-        let voters = match dice.random_range(0..10) {
+        let voters = match rng.random_range(0..10) {
             0..3 => vec![leader],
-            3..6 => cluster.servers().filter(|server| *server == leader || dice.random()).collect(),
-            _ => other_voters(&current, dice),
+            3..6 => cluster.servers().filter(|server| *server == leader || rng.random()).collect(),
+            _ => other_voters(&current, rng),
         };
         let learners = spare.into_iter().filter(|server| !voters.contains(server));
-        let learners: Vec<_> = learners.take(pick(dice, &[(3, 0), (1, 1)])).collect();
+        let learners: Vec<_> = learners.take(pick(rng, &[(3, 0), (1, 1)])).collect();
         cluster.expect_change_to(&voters, &learners);
         cluster.expect_members_to_catch_up();
         if !voters.contains(&leader) {

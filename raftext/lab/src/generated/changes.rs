@@ -13,15 +13,15 @@ use super::requests::{add_all_as_learners, other_voters};
 use crate::configurations::{PossibleVoters, can_decide};
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT, configuration};
 
-pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = add_all_as_learners(cluster);
     let term = cluster.term_of(leader);
     let mut away = cluster.other_voters(leader);
-    away.shuffle(dice);
-    away.truncate(pick(dice, &[(3, cluster.voters().len() - cluster.quorum().needed()), (1, 0)]));
+    away.shuffle(rng);
+    away.truncate(pick(rng, &[(3, cluster.voters().len() - cluster.quorum().needed()), (1, 0)]));
     let present = cluster.all_but(&away);
     cluster.disconnect_each(&away);
-    if dice.random_bool(0.9) {
+    if rng.random_bool(0.9) {
         let delay = DelayRange::millis(18, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
     }
@@ -30,9 +30,9 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     cluster.sleep(TIMEOUT);
 
     // The other servers stay removed, and keep running.
-    let most_learners = pick(dice, &[(3, 1), (1, 3)]);
-    for _ in 0..dice.random_range(26..40) {
-        let Some(voters) = draw_voters(cluster, leader, &present, dice) else { break };
+    let most_learners = pick(rng, &[(3, 1), (1, 3)]);
+    for _ in 0..rng.random_range(26..40) {
+        let Some(voters) = draw_voters(cluster, leader, &present, rng) else { break };
         let learners: Vec<_> = present
             .iter()
             .copied()
@@ -44,7 +44,7 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
             cluster.configuration(),
             configuration(&voters, &learners)
         );
-        if dice.random_bool(0.15) {
+        if rng.random_bool(0.15) {
             cluster.begin_read(leader);
         }
         cluster.expect_change_to(&voters, &learners);
@@ -64,7 +64,7 @@ fn draw_voters(
     cluster: &ExtCluster,
     leader: ServerId,
     present: &[ServerId],
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) -> Option<Vec<ServerId>> {
     let current = cluster.configuration();
     let takes_large_steps = cluster.history().configurations.has_a_large_step();
@@ -79,5 +79,5 @@ fn draw_voters(
     let to_spare = |voters: &Vec<ServerId>| {
         voters.iter().filter(|voter| present.contains(voter)).count() - voters.len() / 2 - 1
     };
-    (0..30).map(|_| other_voters(&current, dice)).filter(is_possible).take(4).min_by_key(to_spare)
+    (0..30).map(|_| other_voters(&current, rng)).filter(is_possible).take(4).min_by_key(to_spare)
 }

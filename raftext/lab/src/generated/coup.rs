@@ -14,46 +14,46 @@ use super::{Part, Setting};
 use crate::ending::LATEST;
 use crate::{Drift, ExtCluster, HEARTBEAT, TIMEOUT};
 
-pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     let has_reads = setting.part >= Part::Reads;
     cluster.heal();
     let Some(old) = cluster.wait_for_leader(&cluster.all_but(&[]), 3 * TIMEOUT) else { return };
     cluster.propose(old);
-    cluster.sleep(Duration::from_millis(dice.random_range(1..200)));
+    cluster.sleep(Duration::from_millis(rng.random_range(1..200)));
     let mut others = cluster.all_but(&[old]);
-    others.shuffle(dice);
+    others.shuffle(rng);
     let rival = others[0];
-    if has_reads && dice.random_bool(0.25) {
+    if has_reads && rng.random_bool(0.25) {
         lead_again(cluster, old, rival);
     }
 
     // Sometimes give one follower a head start, so that it is already asking for votes.
-    let head_start = dice.random_bool(0.4).then(|| cluster.cut_between(&[(old, rival)]));
+    let head_start = rng.random_bool(0.4).then(|| cluster.cut_between(&[(old, rival)]));
     if head_start.is_some() {
-        cluster.sleep(TIMEOUT.mul_f64(dice.random()));
+        cluster.sleep(TIMEOUT.mul_f64(rng.random()));
     }
-    let _drift = (has_reads && dice.random_bool(0.8)).then(|| slow_down(cluster, old, setting));
-    let interval = Duration::from_millis(pick(dice, &[(1, 20), (1, 150)]));
-    let reads = (has_reads && dice.random_bool(0.5)).then(|| cluster.keep_reading(old, interval));
+    let _drift = (has_reads && rng.random_bool(0.8)).then(|| slow_down(cluster, old, setting));
+    let interval = Duration::from_millis(pick(rng, &[(1, 20), (1, 150)]));
+    let reads = (has_reads && rng.random_bool(0.5)).then(|| cluster.keep_reading(old, interval));
 
-    let late = DelayRange::millis(0, pick(dice, &[(2, 400), (1, 2500)]));
+    let late = DelayRange::millis(0, pick(rng, &[(2, 400), (1, 2500)]));
     let undelayed = &others[usize::from(head_start.is_some())..];
-    let delayed = match dice.random_range(0..4) {
+    let delayed = match rng.random_range(0..4) {
         0 => undelayed.iter().map(|server| cluster.delay_replies(*server, old, late)).collect(),
         1 => undelayed.iter().map(|server| cluster.delay_requests(old, *server, late)).collect(),
         _ => Vec::new(),
     };
-    if !has_reads || dice.random_bool(0.3) {
+    if !has_reads || rng.random_bool(0.3) {
         cluster.transfer(old, *others.last().unwrap_or(&rival));
     }
-    let moment = pick(dice, &[(2, Duration::from_micros(700)), (2, Duration::from_millis(200))]);
-    cluster.sleep(moment.mul_f64(dice.random()));
+    let moment = pick(rng, &[(2, Duration::from_micros(700)), (2, Duration::from_millis(200))]);
+    cluster.sleep(moment.mul_f64(rng.random()));
     drop((reads, delayed));
 
     // A soft cut still delivers the messages that are in flight, whereas a partition drops them.
     let side =
-        if others.len() > 3 && dice.random_bool(0.3) { vec![old, others[1]] } else { vec![old] };
-    let soft_cut = dice.random_bool(0.5).then(|| {
+        if others.len() > 3 && rng.random_bool(0.3) { vec![old, others[1]] } else { vec![old] };
+    let soft_cut = rng.random_bool(0.5).then(|| {
         let outside = cluster.all_but(&side);
         let pairs = side.iter().flat_map(|one| outside.iter().map(|other| (*one, *other)));
         cluster.cut_between(&pairs.collect::<Vec<_>>())
@@ -61,12 +61,12 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     if soft_cut.is_none() {
         cluster.split_off(&side);
     }
-    if dice.random_bool(0.3) {
+    if rng.random_bool(0.3) {
         for &voter in &others[1..] {
             cluster.reboot(voter);
         }
     }
-    let pause = dice.random_bool(0.2).then(|| cluster.pause(old));
+    let pause = rng.random_bool(0.2).then(|| cluster.pause(old));
 
     if has_reads {
         cluster.write_behind(old);
@@ -74,7 +74,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
         cluster.propose(new);
     }
     drop(pause);
-    if has_reads && dice.random_bool(0.7) {
+    if has_reads && rng.random_bool(0.7) {
         // Deliver the late replies while one read is waiting, and then start another read.
         cluster.release(|message| {
             message.kind == MessageKind::Reply && message.to == cluster.name_of(old)
@@ -82,7 +82,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
         cluster.sleep(Duration::from_millis(5));
         cluster.begin_read(old);
     }
-    cluster.sleep(late.max.mul_f64(dice.random_range(0.0..0.5)));
+    cluster.sleep(late.max.mul_f64(rng.random_range(0.0..0.5)));
     drop((soft_cut, head_start));
 }
 

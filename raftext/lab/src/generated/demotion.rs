@@ -7,9 +7,9 @@ use rand::seq::IndexedRandom as _;
 
 use crate::{ExtCluster, HEARTBEAT};
 
-pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = cluster.expect_calm();
-    let Some(&server) = cluster.other_voters(leader).choose(dice) else { return };
+    let Some(&server) = cluster.other_voters(leader).choose(rng) else { return };
     let others = cluster.other_voters(server);
     if !cluster.is_majority(&others) {
         return;

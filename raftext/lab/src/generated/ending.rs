@@ -11,7 +11,7 @@ use super::{Part, Scene, Setting};
 use crate::ending::LATEST;
 use crate::{ExtCluster, SLOW_TRANSFER};
 
-pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     let part = setting.part;
     cluster.expect_recovery();
     if part >= Part::Membership {
@@ -29,7 +29,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
     }
 
     match part {
-        Part::PreVote if setting.is_rough || dice.random_bool(0.5) => cluster.look_for_pre_vote(),
+        Part::PreVote if setting.is_rough || rng.random_bool(0.5) => cluster.look_for_pre_vote(),
         Part::PreVote => {
             let leader = cluster.expect_calm();
             cluster.disconnect(leader);
@@ -43,27 +43,27 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
                 cluster.expect_transfer(leader, cluster.after(leader, 1), SLOW_TRANSFER);
                 leader = cluster.expect_calm();
             }
-            let target = cluster.after(leader, dice.random_range(1..cluster.len()));
-            maybe_leave_a_bare_majority(cluster, &[leader, target], dice);
+            let target = cluster.after(leader, rng.random_range(1..cluster.len()));
+            maybe_leave_a_bare_majority(cluster, &[leader, target], rng);
             cluster.expect_transfer(leader, target, SLOW_TRANSFER);
         }
         Part::Reads => {
             let leader = cluster.expect_calm();
-            maybe_leave_a_bare_majority(cluster, &[leader], dice);
+            maybe_leave_a_bare_majority(cluster, &[leader], rng);
             cluster.expect_reads_outside_the_log(leader);
         }
         Part::Membership | Part::Rivals => {
             if setting.is_chain() {
-                let voter = cluster.voters().choose(dice).copied();
-                if let Some(voter) = voter.filter(|_| dice.random_bool(0.5)) {
+                let voter = cluster.voters().choose(rng).copied();
+                if let Some(voter) = voter.filter(|_| rng.random_bool(0.5)) {
                     cluster.expect_to_know_the_members(voter);
                 }
-                return change_quietly(cluster, dice);
+                return change_quietly(cluster, rng);
             }
             if setting.is_rough {
-                examine_members(cluster, dice);
+                examine_members(cluster, rng);
             }
-            if dice.random_bool(0.6) {
+            if rng.random_bool(0.6) {
                 cluster.expect_new_voters_to_decide();
             }
         }
@@ -71,22 +71,22 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
 }
 
 /// In half of the runs, disconnects as many servers as a majority can spare, but none that is `needed`.
-fn maybe_leave_a_bare_majority(cluster: &ExtCluster, needed: &[ServerId], dice: &mut Rng) {
-    if dice.random_bool(0.5) {
+fn maybe_leave_a_bare_majority(cluster: &ExtCluster, needed: &[ServerId], rng: &mut Rng) {
+    if rng.random_bool(0.5) {
         let spare = cluster.len() - cluster.quorum().needed();
-        for &server in cluster.all_but(needed).sample(dice, spare) {
+        for &server in cluster.all_but(needed).sample(rng, spare) {
             cluster.disconnect(server);
         }
     }
 }
 
 /// Checks that the faults have left no server with a wrong configuration.
-fn examine_members(cluster: &ExtCluster, dice: &mut Rng) {
+fn examine_members(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = cluster.expect_calm();
-    let voter = cluster.voters().choose(dice).copied().unwrap_or(leader);
-    if dice.random_bool(0.6) {
+    let voter = cluster.voters().choose(rng).copied().unwrap_or(leader);
+    if rng.random_bool(0.6) {
         return cluster.expect_to_know_the_members(voter);
     }
-    let leader = cluster.expect_members(&other_voters(&cluster.configuration(), dice), &[]);
-    cluster.expect_majorities_to_decide(leader, dice);
+    let leader = cluster.expect_members(&other_voters(&cluster.configuration(), rng), &[]);
+    cluster.expect_majorities_to_decide(leader, rng);
 }

@@ -26,20 +26,20 @@ enum Fault {
     LateMessages,
 }
 
-pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     let mut leader = cluster.expect_calm();
     let mut last = leader;
-    for left in (0..dice.random_range(2..4)).rev() {
-        let Some(&target) = cluster.all_but(&[leader, last]).choose(dice) else { return };
+    for left in (0..rng.random_range(2..4)).rev() {
+        let Some(&target) = cluster.all_but(&[leader, last]).choose(rng) else { return };
         let others = cluster.all_but(&[target]);
         if !cluster.is_majority(&others) {
             return;
         }
         // Only an up-to-date target is sent a TimeoutNow, which can then arrive during a later
         // transfer.
-        let lags = dice.random_bool(if left > 0 { 0.35 } else { 0.75 });
-        let (links, situation) = begin(cluster, leader, target, lags, dice);
-        if left > 0 || dice.random_bool(0.5) {
+        let lags = rng.random_bool(if left > 0 { 0.35 } else { 0.75 });
+        let (links, situation) = begin(cluster, leader, target, lags, rng);
+        if left > 0 || rng.random_bool(0.5) {
             cluster.expect_progress_while(&situation);
         }
         drop(links);
@@ -70,12 +70,12 @@ fn begin(
     leader: ServerId,
     target: ServerId,
     lags: bool,
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) -> (Option<LinkConditions>, String) {
     use Fault::{Crash, Isolation, LateMessages, LostRequests};
     let of_late = if lags { 1 } else { 9 };
     let fault =
-        pick(dice, &[(1, Crash), (1, Isolation), (1, LostRequests), (of_late, LateMessages)]);
+        pick(rng, &[(1, Crash), (1, Isolation), (1, LostRequests), (of_late, LateMessages)]);
     let strike = || match fault {
         Crash => {
             cluster.crash(target);
@@ -93,7 +93,7 @@ fn begin(
         }
     };
 
-    let early = dice.random_bool(0.8).then(strike);
+    let early = rng.random_bool(0.8).then(strike);
     if lags {
         cluster.propose(leader);
         if early.is_some() {
@@ -102,7 +102,7 @@ fn begin(
     }
     cluster.transfer(leader, target);
     // Let up to a few of the transfer's messages through.
-    cluster.sleep(Duration::from_millis(2).mul_f64(dice.random()));
+    cluster.sleep(Duration::from_millis(2).mul_f64(rng.random()));
     let (links, state) = early.unwrap_or_else(strike);
     (links, format!("{target}, the target of a transfer, {state}"))
 }

@@ -12,10 +12,10 @@ use crate::configurations::can_decide;
 use crate::faults::IN_TRANSIT;
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT, configuration};
 
-pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = add_all_as_learners(cluster);
     let highest = cluster.highest_applied();
-    let (is_leaving, has_old_voters) = (dice.random_bool(0.35), dice.random_bool(0.4));
+    let (is_leaving, has_old_voters) = (rng.random_bool(0.35), rng.random_bool(0.4));
     let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         if is_leaving {
             // The side would be a majority if the leader kept its vote.
@@ -24,7 +24,7 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
         }
         can_decide(old, side) == has_old_voters && can_decide(new, side) != has_old_voters
     };
-    if let Some(side) = begin_change(cluster, leader, fits, dice) {
+    if let Some(side) = begin_change(cluster, leader, fits, rng) {
         cluster.expect_no_commit_by_a_minority(leader, &side);
         cluster.expect_to_commit_or_refuse(&side, highest);
         cluster.heal();
@@ -37,8 +37,8 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         can_decide(new, side) && can_decide(old, &cluster.all_but(side))
     };
-    if dice.random_bool(0.6)
-        && let Some(side) = begin_change(cluster, leader, is_outvoted, dice)
+    if rng.random_bool(0.6)
+        && let Some(side) = begin_change(cluster, leader, is_outvoted, rng)
     {
         inherit(cluster, leader, &side);
         cluster.expect_recovery();
@@ -48,7 +48,7 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
 
     // Do this last, because a timer that was set under a slow clock could make later checks miss
     // their deadlines.
-    if begin_change(cluster, leader, is_outvoted, dice).is_some() {
+    if begin_change(cluster, leader, is_outvoted, rng).is_some() {
         let _drift = match cluster.clock_ratio() {
             Some(_) => cluster.slow_down(leader),
             None => cluster.set_clocks(&[(leader, 0.3)]),
@@ -83,16 +83,15 @@ fn begin_change(
     cluster: &ExtCluster,
     leader: ServerId,
     fits: impl Fn(&Configuration, &Configuration, &[ServerId]) -> bool,
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) -> Option<Vec<ServerId>> {
     let old = cluster.configuration();
     let (voters, side) = (0..100).find_map(|_| {
-        let voters = other_voters(&old, dice);
+        let voters = other_voters(&old, rng);
         let side: Vec<_> = cluster
             .servers()
             .filter(|server| {
-                *server == leader
-                    || dice.random_bool(if old.is_voter(*server) { 0.5 } else { 0.75 })
+                *server == leader || rng.random_bool(if old.is_voter(*server) { 0.5 } else { 0.75 })
             })
             .collect();
         fits(&old, &configuration(&voters, &[]), &side).then_some((voters, side))

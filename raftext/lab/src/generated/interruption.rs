@@ -17,7 +17,7 @@ use crate::faults::IN_TRANSIT;
 use crate::{add_learner, configuration};
 
 impl Visitor<'_> {
-    pub(super) fn interrupt(&mut self, dice: &mut Rng) {
+    pub(super) fn interrupt(&mut self, rng: &mut Rng) {
         let cluster = self.cluster;
         // Leaders' clocks jump too, so a leader may step down at any time.
         cluster.relax_deadlines();
@@ -25,7 +25,7 @@ impl Visitor<'_> {
             // Add removed servers back as learners, so that there is always one to promote.
             try_to_add_learners(cluster);
         }
-        let subject = Interruption::play(cluster, self.means(), self, dice);
+        let subject = Interruption::play(cluster, self.means(), self, rng);
         // Only a leader shows which configuration it has.
         if let Some(subject) = subject.filter(|_| self.part >= Part::Membership) {
             if !cluster.leads(subject) {
@@ -33,17 +33,17 @@ impl Visitor<'_> {
             }
             cluster.propose(subject);
             cluster.sleep(2 * IN_TRANSIT);
-            self.change_around(subject, &cluster.all_but(&[]), dice);
+            self.change_around(subject, &cluster.all_but(&[]), rng);
             cluster.sleep(2 * IN_TRANSIT);
         }
     }
 
     /// Requests a different voter set in which `majority` is still a majority. If it finds none,
     /// adds or removes a learner instead.
-    fn change_around(&self, leader: ServerId, majority: &[ServerId], dice: &mut Rng) {
+    fn change_around(&self, leader: ServerId, majority: &[ServerId], rng: &mut Rng) {
         let (cluster, current) = (self.cluster, self.cluster.configuration());
         let members = current.members();
-        let draw = |_| members.iter().copied().filter(|_| dice.random_bool(0.7)).collect();
+        let draw = |_| members.iter().copied().filter(|_| rng.random_bool(0.7)).collect();
         // Use three voters, so that two majorities can overlap in a single server. Other scenes
         // cover other sizes.
         let fits = |voters: &Vec<ServerId>| {
@@ -52,7 +52,7 @@ impl Visitor<'_> {
         };
         if let Some(voters) = (0..20).map(draw).find(fits) {
             cluster.change_voters(leader, &voters);
-        } else if let Some(&server) = cluster.all_but(&cluster.voters()).choose(dice) {
+        } else if let Some(&server) = cluster.all_but(&cluster.voters()).choose(rng) {
             let is_learner = current.is_member(server);
             let change =
                 if is_learner { Change::RemoveLearner(server) } else { add_learner(server) };
@@ -74,14 +74,14 @@ impl Majorities for Visitor<'_> {
         self.cluster.propose(leader);
     }
 
-    fn request(&mut self, leader: ServerId, majority: &[ServerId], dice: &mut Rng) {
+    fn request(&mut self, leader: ServerId, majority: &[ServerId], rng: &mut Rng) {
         match self.part {
-            Part::Transfer if dice.random_bool(0.5) => {
-                self.cluster.transfer(leader, *majority.choose(dice).unwrap_or(&leader));
+            Part::Transfer if rng.random_bool(0.5) => {
+                self.cluster.transfer(leader, *majority.choose(rng).unwrap_or(&leader));
             }
-            Part::PreVote | Part::Transfer => self.command(leader, dice),
+            Part::PreVote | Part::Transfer => self.command(leader, rng),
             Part::Reads => self.read(leader),
-            Part::Membership | Part::Rivals => self.change_around(leader, majority, dice),
+            Part::Membership | Part::Rivals => self.change_around(leader, majority, rng),
         }
     }
 

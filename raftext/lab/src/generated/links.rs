@@ -12,17 +12,17 @@ use crate::{ExtCluster, TIMEOUT};
 struct Cut(Vec<(ServerId, ServerId)>);
 
 impl Cut {
-    fn draw(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng) -> Cut {
-        let of_others = pick(dice, &[(2, 0.0), (2, 0.3), (1, 0.6)]);
-        let of_leader = pick(dice, &[(1, 0.4), (1, 0.8)]);
+    fn draw(cluster: &ExtCluster, leader: ServerId, rng: &mut Rng) -> Cut {
+        let of_others = pick(rng, &[(2, 0.0), (2, 0.3), (1, 0.6)]);
+        let of_leader = pick(rng, &[(1, 0.4), (1, 0.8)]);
         let mut links = Vec::new();
         for one in cluster.servers() {
             for other in cluster.servers().filter(|other| one < *other) {
                 let share = if one == leader || other == leader { of_leader } else { of_others };
                 let both = [(one, other), (other, one)];
-                if dice.random_bool(share) {
+                if rng.random_bool(share) {
                     links.extend_from_slice(pick(
-                        dice,
+                        rng,
                         &[(2, &both[..]), (1, &both[..1]), (1, &both[1..])],
                     ));
                 }
@@ -51,14 +51,14 @@ impl Cut {
     }
 }
 
-pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = cluster.expect_calm();
     let term = cluster.term_of(leader);
-    let cut = Cut::draw(cluster, leader, dice);
+    let cut = Cut::draw(cluster, leader, rng);
     let names: Vec<_> = cut.0.iter().map(|(from, to)| format!("{from} to {to}")).collect();
     let situation = format!("these links are cut: {}", names.join(", "));
     let _cut = cluster.lose_messages_on(cut.0.clone());
-    let _load = dice.random_bool(0.5).then(|| cluster.keep_writing(TIMEOUT / 3));
+    let _load = rng.random_bool(0.5).then(|| cluster.keep_writing(TIMEOUT / 3));
 
     let side = cut.side_of(cluster, leader);
     if cluster.is_majority(&side) {

@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use super::requests;
 use crate::{ExtCluster, HEARTBEAT};
 
-pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let old = cluster.expect_calm();
     if !cluster.is_majority(&cluster.all_but(&[old])) {
         return;
@@ -16,16 +16,16 @@ pub(super) fn play(cluster: &ExtCluster, dice: &mut Rng) {
     cluster.split_off(&[old]);
     // Vary the change's index, so that it may fall before or after the end of the snapshot that
     // replaces it.
-    for _ in 0..dice.random_range(0..12) {
+    for _ in 0..rng.random_range(0..12) {
         cluster.propose(old);
     }
-    requests::change_any(cluster, old, dice);
-    for _ in 0..dice.random_range(1..4) {
+    requests::change_any(cluster, old, rng);
+    for _ in 0..rng.random_range(1..4) {
         cluster.expect_progress_while("only the old leader is isolated");
     }
     cluster.heal();
     cluster.sleep(HEARTBEAT);
-    if dice.random_bool(0.2) {
+    if rng.random_bool(0.2) {
         cluster.reboot(old);
     }
     cluster.expect_changes_to_end();

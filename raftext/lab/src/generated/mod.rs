@@ -70,19 +70,19 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     let clients = setting.has_clients.then(|| cluster.start_clients(3, Duration::from_millis(400)));
 
     let mut visitor = Visitor::new(cluster, part, background.as_ref());
-    play_scenes(cluster, &setting.scenes, |scene, dice| match scene {
-        Scene::Chain => visitor.play(dice),
-        Scene::Links => links::play(cluster, dice),
-        Scene::SlowElection => slow_election::play(cluster, part, dice),
-        Scene::Changes => changes::play(cluster, dice),
-        Scene::HalfChange => half_change::play(cluster, dice),
-        Scene::Demotion => demotion::play(cluster, dice),
-        Scene::LostChange => lost_change::play(cluster, dice),
-        Scene::Interruption => visitor.interrupt(dice),
-        Scene::FailedTransfers => failed_transfers::play(cluster, part, dice),
-        Scene::Coup => coup::play(cluster, &setting, dice),
-        Scene::Rivals => rivals::play(cluster, &setting, dice),
-        Scene::RandomFaults => random_faults(cluster, part, dice),
+    play_scenes(cluster, &setting.scenes, |scene, rng| match scene {
+        Scene::Chain => visitor.play(rng),
+        Scene::Links => links::play(cluster, rng),
+        Scene::SlowElection => slow_election::play(cluster, part, rng),
+        Scene::Changes => changes::play(cluster, rng),
+        Scene::HalfChange => half_change::play(cluster, rng),
+        Scene::Demotion => demotion::play(cluster, rng),
+        Scene::LostChange => lost_change::play(cluster, rng),
+        Scene::Interruption => visitor.interrupt(rng),
+        Scene::FailedTransfers => failed_transfers::play(cluster, part, rng),
+        Scene::Coup => coup::play(cluster, &setting, rng),
+        Scene::Rivals => rivals::play(cluster, &setting, rng),
+        Scene::RandomFaults => random_faults(cluster, part, rng),
     });
 
     match background {
@@ -95,17 +95,17 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     if let Some(clients) = clients {
         clients.expect_linearizable();
     }
-    ending::play(cluster, &setting, &mut cluster.dice("generated/ending"));
+    ending::play(cluster, &setting, &mut cluster.rng("generated/ending"));
 }
 
 /// Makes random requests while all background faults are active.
-fn random_faults(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
-    let end = sim::elapsed() + Duration::from_millis(dice.random_range(2500..5000));
-    let longest_pause = Duration::from_millis(dice.random_range(40..400));
+fn random_faults(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
+    let end = sim::elapsed() + Duration::from_millis(rng.random_range(2500..5000));
+    let longest_pause = Duration::from_millis(rng.random_range(40..400));
     while sim::elapsed() < end {
-        cluster.sleep(longest_pause.mul_f64(dice.random()));
+        cluster.sleep(longest_pause.mul_f64(rng.random()));
         for (_, leader) in cluster.leaders() {
-            requests::make_any(cluster, leader, part, dice);
+            requests::make_any(cluster, leader, part, rng);
         }
     }
 }
@@ -113,8 +113,8 @@ fn random_faults(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
 /// Runs one scenario of a hunt. Every leader gets random requests of all kinds, and all faults are
 /// forced choices.
 pub fn hunt(cluster: &ExtCluster) {
-    hunt::with_requests(cluster, |leader, dice| {
-        requests::make_any(cluster, leader, Part::Membership, dice);
+    hunt::with_requests(cluster, |leader, rng| {
+        requests::make_any(cluster, leader, Part::Membership, rng);
     });
     cluster.expect_recovery();
     cluster.expect_changes_to_end();

@@ -11,24 +11,24 @@ use super::Part;
 use crate::{ExtCluster, TIMEOUT, add_learner, configuration};
 
 /// Makes a random request: a command, or any other kind that the part under test supports.
-pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, dice: &mut Rng) {
-    let anybody = ServerId(dice.random_range(0..cluster.len()));
-    match dice.random_range(0..10) {
+pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, rng: &mut Rng) {
+    let anybody = ServerId(rng.random_range(0..cluster.len()));
+    match rng.random_range(0..10) {
         0 if part >= Part::Transfer => _ = cluster.transfer(leader, anybody),
         1..3 if part == Part::Transfer => _ = cluster.transfer(leader, anybody),
         1 if part >= Part::Reads => cluster.begin_read(anybody),
         2 if part >= Part::Reads => cluster.begin_read(leader),
-        3..7 if part >= Part::Membership => change_any(cluster, leader, dice),
-        7 if part == Part::Membership => transfer_and_remove(cluster, leader, anybody, dice),
+        3..7 if part >= Part::Membership => change_any(cluster, leader, rng),
+        7 if part == Part::Membership => transfer_and_remove(cluster, leader, anybody, rng),
         _ => _ = cluster.propose(leader),
     }
 }
 
 /// Asks a leader for a transfer to a server and for its removal, in either order, so that one
 /// request finds the other in progress.
-fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId, dice: &mut Rng) {
+fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId, rng: &mut Rng) {
     let others = cluster.other_voters(server);
-    let transfers_first = dice.random_bool(0.5);
+    let transfers_first = rng.random_bool(0.5);
     if transfers_first {
         cluster.transfer(leader, server);
     }
@@ -41,15 +41,15 @@ fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId,
 }
 
 /// Asks a leader to add or remove a learner, or for other voters.
-pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, dice: &mut Rng) {
+pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, rng: &mut Rng) {
     let configuration = cluster.configuration();
-    let server = ServerId(dice.random_range(0..cluster.len()));
+    let server = ServerId(rng.random_range(0..cluster.len()));
     if !configuration.is_member(server) {
         cluster.change(leader, &add_learner(server));
-    } else if configuration.learners.contains(&server) && dice.random_bool(0.2) {
+    } else if configuration.learners.contains(&server) && rng.random_bool(0.2) {
         cluster.change(leader, &Change::RemoveLearner(server));
     } else {
-        cluster.change_voters(leader, &other_voters(&configuration, dice));
+        cluster.change_voters(leader, &other_voters(&configuration, rng));
     }
 }
 
@@ -66,11 +66,11 @@ pub(super) fn try_to_add_learners(cluster: &ExtCluster) {
 }
 
 /// Returns the voters of a configuration, with one or more members added or removed.
-pub(super) fn other_voters(configuration: &Configuration, dice: &mut Rng) -> Vec<ServerId> {
+pub(super) fn other_voters(configuration: &Configuration, rng: &mut Rng) -> Vec<ServerId> {
     let members = Vec::from_iter(configuration.members());
     let mut voters = configuration.voters.clone();
-    let count = pick(dice, &[(3, 1), (1, 2), (1, 4)]);
-    for server in members.sample(dice, count) {
+    let count = pick(rng, &[(3, 1), (1, 2), (1, 4)]);
+    for server in members.sample(rng, count) {
         if voters.insert(*server) || voters.len() == 1 {
             continue;
         }

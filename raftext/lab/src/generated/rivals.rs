@@ -26,52 +26,46 @@ struct Reign {
     voters: Vec<ServerId>,
 }
 
-pub(super) fn play(cluster: &ExtCluster, setting: &Setting, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     let all = cluster.all_but(&[]);
     if setting.part >= Part::Membership {
         requests::try_to_add_learners(cluster);
         cluster.sleep(10 * MOMENT);
     }
-    let is_slow = |_: &ServerId| dice.random_bool(0.1);
+    let is_slow = |_: &ServerId| rng.random_bool(0.1);
     let _stalls: Vec<_> =
         cluster.servers().filter(is_slow).map(|server| cluster.stall_service(server)).collect();
 
     let mut last = Reign::default();
-    for _ in 0..dice.random_range(3..7) {
+    for _ in 0..rng.random_range(3..7) {
         let others = cluster.all_but(&last.side);
         let leader = cluster.wait_for_leader(&others, 3 * TIMEOUT / 2).or_else(|| {
             cluster.heal();
             cluster.wait_for_leader(&all, 2 * TIMEOUT)
         });
         let Some(leader) = leader else { continue };
-        last = reign(cluster, leader, &last, setting.part, dice);
+        last = reign(cluster, leader, &last, setting.part, rng);
     }
 }
 
 /// Cuts a leader off with a few servers and sends it requests. Servers that were not on the
 /// previous leader's side are preferred.
-fn reign(
-    cluster: &ExtCluster,
-    leader: ServerId,
-    last: &Reign,
-    part: Part,
-    dice: &mut Rng,
-) -> Reign {
+fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: &mut Rng) -> Reign {
     // Vary the delay, so that some leaders have committed an entry in their term and others have
     // sent nothing.
-    cluster.sleep(pick(dice, &[(3, Duration::ZERO), (2, MOMENT)]));
+    cluster.sleep(pick(rng, &[(3, Duration::ZERO), (2, MOMENT)]));
     let has_changes = part >= Part::Membership;
     let Reign { mut side, voters } = if has_changes {
-        choose_change(cluster, leader, last, dice)
+        choose_change(cluster, leader, last, rng)
     } else {
         let voters = cluster.voters();
-        Reign { side: choose_side(cluster, leader, &voters, &last.side, dice), voters }
+        Reign { side: choose_side(cluster, leader, &voters, &last.side, rng), voters }
     };
     cluster.split_off(&side);
 
-    for step in 0..pick(dice, &[(3, 1), (1, 2)]) {
+    for step in 0..pick(rng, &[(3, 1), (1, 2)]) {
         if step > 0 {
-            side = choose_side(cluster, leader, &voters, &[], dice);
+            side = choose_side(cluster, leader, &voters, &[], rng);
             cluster.split_off(&side);
         }
         if has_changes {
@@ -79,14 +73,13 @@ fn reign(
         }
         cluster.propose(leader);
         if part != Part::Rivals {
-            requests::make_any(cluster, leader, part, dice);
+            requests::make_any(cluster, leader, part, rng);
         }
         // Wait long enough for part of a change, or for everything that this side can do.
-        cluster.sleep(
-            pick(dice, &[(1, MOMENT), (2, 10 * MOMENT)]).mul_f64(dice.random_range(0.1..1.0)),
-        );
+        cluster
+            .sleep(pick(rng, &[(1, MOMENT), (2, 10 * MOMENT)]).mul_f64(rng.random_range(0.1..1.0)));
     }
-    for server in cluster.servers().filter(|_| dice.random_bool(0.08)) {
+    for server in cluster.servers().filter(|_| rng.random_bool(0.08)) {
         cluster.reboot(server);
     }
     Reign { side, voters }
@@ -95,12 +88,12 @@ fn reign(
 /// Picks a change and a side. It often looks for the smallest change that could split the cluster:
 /// this side is a majority of the new voters, while the other side is a majority of those that the
 /// previous leader was asked for.
-fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, dice: &mut Rng) -> Reign {
+fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, rng: &mut Rng) -> Reign {
     let current = cluster.configuration();
-    let attempts = pick(dice, &[(1, 0), (2, 20)]);
+    let attempts = pick(rng, &[(1, 0), (2, 20)]);
     let mut draw = || {
-        let voters = other_voters(&current, dice);
-        Reign { side: choose_side(cluster, leader, &voters, &last.side, dice), voters }
+        let voters = other_voters(&current, rng);
+        Reign { side: choose_side(cluster, leader, &voters, &last.side, rng), voters }
     };
     let theirs = configuration(&last.voters, &[]);
     let is_pending = !last.voters.is_empty() && theirs.voters != current.voters;
@@ -124,13 +117,13 @@ fn choose_side(
     leader: ServerId,
     voters: &[ServerId],
     avoided: &[ServerId],
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) -> Vec<ServerId> {
     let mut others = cluster.all_but(&[leader]);
-    others.shuffle(dice);
+    others.shuffle(rng);
     others.sort_by_key(|server| avoided.contains(server));
     let mut side = vec![leader];
-    match dice.random_range(0..10) {
+    match rng.random_range(0..10) {
         0..3 => {}
         3..8 => {
             let quorum = Quorum::of(voters.iter().map(|server| server.0));
@@ -139,7 +132,7 @@ fn choose_side(
                 others.into_iter().take(quorum.needed() - usize::from(voters.contains(&leader))),
             );
         }
-        _ => side.extend(others.into_iter().filter(|_| dice.random_bool(0.5))),
+        _ => side.extend(others.into_iter().filter(|_| rng.random_bool(0.5))),
     }
     side
 }

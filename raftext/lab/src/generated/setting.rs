@@ -73,13 +73,13 @@ impl Setting {
         if let Some(setting) = Setting::of_interruptions(seed, part) {
             return setting;
         }
-        let dice = &mut Stream::new(seed, "generated/lab 6").fixed_rng();
-        let mut servers = pick(dice, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
+        let rng = &mut Stream::new(seed, "generated/lab 6").fixed_rng();
+        let mut servers = pick(rng, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
         let mut voters = servers;
         if part >= Part::Membership {
             // With an even number of voters, a change of one server alters the most majorities.
-            voters = pick(dice, &[(1, 1), (2, 2), (4, 3), (8, 4), (1, 5)]);
-            servers = (voters + pick(dice, &[(2, 0), (2, 1), (3, 2)])).clamp(3, 6);
+            voters = pick(rng, &[(1, 1), (2, 2), (4, 3), (8, 4), (1, 5)]);
+            servers = (voters + pick(rng, &[(2, 0), (2, 1), (3, 2)])).clamp(3, 6);
         }
 
         let share_of_chains = match part {
@@ -92,13 +92,13 @@ impl Setting {
         let (scenes, is_rough) = if is_chain {
             servers = servers.clamp(3, 5);
             voters = if part >= Part::Membership { voters } else { servers };
-            (vec![Scene::Chain; 2], dice.random_bool(0.4))
+            (vec![Scene::Chain; 2], rng.random_bool(0.4))
         } else {
-            draw_scenes(part, dice)
+            draw_scenes(part, rng)
         };
         let has_reads = matches!(part, Part::Reads | Part::Membership);
-        let ratio = pick(dice, &[(2, None), (1, Some(1.0)), (2, Some(2.0))]);
-        let interval = pick(dice, &[(2, 1), (1, 3), (3, 100)]);
+        let ratio = pick(rng, &[(2, None), (1, Some(1.0)), (2, Some(2.0))]);
+        let interval = pick(rng, &[(2, 1), (1, 3), (3, 100)]);
         let plan = Plan {
             servers,
             voters: Some(voters),
@@ -116,7 +116,7 @@ impl Setting {
             } else if part == Part::Membership {
                 is_rough
             } else {
-                has_reads && dice.random_bool(0.5)
+                has_reads && rng.random_bool(0.5)
             },
             scenes,
         }
@@ -124,7 +124,7 @@ impl Setting {
 
     /// Returns the setting of a run that consists of interruptions, if the seed chooses one.
     fn of_interruptions(seed: u64, part: Part) -> Option<Setting> {
-        let dice = &mut Stream::new(seed, "generated/interruptions").fixed_rng();
+        let rng = &mut Stream::new(seed, "generated/interruptions").fixed_rng();
         let (share, count) = match part {
             Part::Rivals => return None,
             Part::Membership => (0.25, 8),
@@ -132,19 +132,19 @@ impl Setting {
         };
         // Two majorities of an odd number of voters may share a single one.
         let (servers, voters) = match part {
-            Part::Membership => pick(dice, &[(3, (4, 3)), (1, (5, 3))]),
-            _ => pick(dice, &[(3, (3, 3)), (1, (5, 5))]),
+            Part::Membership => pick(rng, &[(3, (4, 3)), (1, (5, 3))]),
+            _ => pick(rng, &[(3, (3, 3)), (1, (5, 5))]),
         };
-        let is_rough = dice.random_bool(0.2);
-        let interval = pick(dice, &[(3, 1), (1, 3), (1, 100)]);
+        let is_rough = rng.random_bool(0.2);
+        let interval = pick(rng, &[(3, 1), (1, 3), (1, 100)]);
         let plan = Plan {
             servers,
             voters: Some(voters),
-            max_clock_ratio: (part == Part::Reads && dice.random_bool(0.3)).then_some(1.0),
+            max_clock_ratio: (part == Part::Reads && rng.random_bool(0.3)).then_some(1.0),
             snapshots: if is_rough { Snapshots::ByFaults } else { Snapshots::Every(interval) },
         };
         let scenes = vec![Scene::Interruption; count];
-        dice.random_bool(share).then_some(Setting {
+        rng.random_bool(share).then_some(Setting {
             part,
             plan,
             is_rough,
@@ -164,7 +164,7 @@ impl Setting {
 ///
 /// Each coverage condition of a test must be met by about half of the runs. Otherwise, all runs of
 /// a seed could miss it by chance.
-fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
+fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
         Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,
         Rivals, SlowElection,
@@ -197,7 +197,7 @@ fn draw_scenes(part: Part, dice: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
         ],
         Part::Rivals => &[(1, calm(&[Rivals]))],
     };
-    let (scenes, is_rough) = pick(dice, mix);
+    let (scenes, is_rough) = pick(rng, mix);
     (scenes.to_vec(), is_rough)
 }
 

@@ -33,9 +33,9 @@ enum Stage {
     Rivalry,
 }
 
-pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
+pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     use Stage::{Candidacy, Poll, Rivalry, Vacancy, Victory};
-    let stage = pick(dice, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (5, Rivalry)]);
+    let stage = pick(rng, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (5, Rivalry)]);
     let mut old = cluster.expect_calm();
     if part == Part::Transfer {
         // State left over from a transfer must not affect later elections.
@@ -45,12 +45,12 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
         old = cluster.expect_calm();
     }
     let held = cluster.hold_messages(|_, _| true);
-    if dice.random_bool(0.4) {
-        requests::make_any(cluster, old, part.min(Part::Reads), dice);
+    if rng.random_bool(0.4) {
+        requests::make_any(cluster, old, part.min(Part::Reads), rng);
     }
     let first = wait_for_call(cluster, &cluster.other_voters(old));
     if let Some(first) = first {
-        advance(cluster, part, stage, old, first, dice);
+        advance(cluster, part, stage, old, first, rng);
     }
     drop(held);
 
@@ -60,8 +60,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, dice: &mut Rng) {
         let others = cluster.all_but(&[outcast]).into_iter();
         cluster.cut_between(&others.map(|other| (outcast, other)).collect::<Vec<_>>())
     });
-    if stage == Vacancy || stage == Victory && dice.random_bool(0.3) {
-        cluster.release(|_| dice.random_bool(0.7));
+    if stage == Vacancy || stage == Victory && rng.random_bool(0.3) {
+        cluster.release(|_| rng.random_bool(0.7));
     }
     if let Some(outcast) = outcast.filter(|_| part >= Part::Membership) {
         cluster.expect_change_to(&cluster.other_voters(outcast), &[]);
@@ -95,7 +95,7 @@ fn advance(
     stage: Stage,
     old: ServerId,
     first: ServerId,
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) {
     let term = cluster.term_of(old);
     let early = Campaign { cluster, server: first, term, heard: cluster.other_voters(first) };
@@ -107,9 +107,9 @@ fn advance(
             wait_until_given_up(cluster, old);
         }
         Stage::Victory => {
-            let winner = Campaign::draw(cluster, &cluster.voters(), term, dice);
+            let winner = Campaign::draw(cluster, &cluster.voters(), term, rng);
             winner.run_until(Campaign::has_begun);
-            if dice.random_bool(0.7) {
+            if rng.random_bool(0.7) {
                 winner.deliver_requests();
                 wait_for_call(cluster, &[winner.server]);
                 winner.deliver_requests();
@@ -118,10 +118,10 @@ fn advance(
         }
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
-            let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, dice);
+            let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, rng);
             // In quick runs, the timeouts of the others expire before that of the early candidate.
             let share = if part == Part::PreVote { 0.8 } else { 0.5 };
-            let is_quick = cluster.clock_ratio().is_none() && dice.random_bool(share);
+            let is_quick = cluster.clock_ratio().is_none() && rng.random_bool(share);
             let hurry_out = |leader| {
                 if part == Part::PreVote {
                     hurry_until_given_up(cluster, leader);
@@ -156,11 +156,11 @@ struct Campaign<'a> {
 impl<'a> Campaign<'a> {
     /// Picks a candidate from these voters. It gets replies either from a bare majority or from all
     /// of them.
-    fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, dice: &mut Rng) -> Self {
-        let server = among.choose(dice).copied().unwrap_or(ServerId(0));
+    fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, rng: &mut Rng) -> Self {
+        let server = among.choose(rng).copied().unwrap_or(ServerId(0));
         let mut heard: Vec<_> = among.iter().copied().filter(|other| *other != server).collect();
-        heard.shuffle(dice);
-        if dice.random_bool(0.7) {
+        heard.shuffle(rng);
+        if rng.random_bool(0.7) {
             heard.truncate(cluster.quorum().needed() - 1);
         }
         Campaign { cluster, server, term, heard }

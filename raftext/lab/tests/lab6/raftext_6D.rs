@@ -38,7 +38,7 @@ fn a_cluster_grows_and_shrinks() {
     let lab = lab("6D", "from one voter to five, and back");
     let lab = lab.worth(3, &[NEW_VOTERS_DECIDE, CLIENTS_SERVED]);
     lab.servers(5).voters(1).run(|cluster| {
-        let mut dice = cluster.dice("majorities");
+        let mut rng = cluster.rng("majorities");
         for voters in [&S[..2], &S[..3], &S[..5], &S[1..5], &S[3..5], &S[4..5]] {
             // Change the voters while two clients read and write.
             let clients = cluster.start_clients(2, Duration::from_millis(20));
@@ -48,7 +48,7 @@ fn a_cluster_grows_and_shrinks() {
             // Partition the new configuration. A minority of its voters must neither commit nor
             // elect a leader, even with all non-voters on its side. A bare majority must commit.
             let leader = cluster.expect_members(voters, &[]);
-            cluster.expect_majorities_to_decide(leader, &mut dice);
+            cluster.expect_majorities_to_decide(leader, &mut rng);
         }
     });
 }
@@ -172,7 +172,7 @@ fn snapshots_keep_the_configuration() {
     let lab = lab("6D", "configurations in snapshots");
     let lab = lab.worth(3, &[NEW_VOTERS_DECIDE, SNAPSHOT_INSTALLED]);
     lab.servers(5).voters(3).snapshot_every(1).run(|cluster| {
-        let mut dice = cluster.dice("majorities");
+        let mut rng = cluster.rng("majorities");
         cluster.expect_calm();
 
         // S0 misses a change, and the others compact it out of their logs.
@@ -192,7 +192,7 @@ fn snapshots_keep_the_configuration() {
         }
         cluster.expect_members_to_follow();
         cluster.expect_to_know_the_members(S[1]);
-        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut dice);
+        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut rng);
     });
 }
 

@@ -29,13 +29,13 @@ impl fmt::Display for Every {
 }
 
 /// Returns a random duration between 0.3 and 1.7 times `mean`.
-pub fn around(mean: Duration, dice: &mut Rng) -> Duration {
-    mean.mul_f64(dice.random_range(0.3..1.7))
+pub fn around(mean: Duration, rng: &mut Rng) -> Duration {
+    mean.mul_f64(rng.random_range(0.3..1.7))
 }
 
 /// Returns a random duration of at most `length`.
-pub fn up_to(length: Duration, dice: &mut Rng) -> Duration {
-    length.mul_f64(dice.random())
+pub fn up_to(length: Duration, rng: &mut Rng) -> Duration {
+    length.mul_f64(rng.random())
 }
 
 /// The sides of a partition.
@@ -77,21 +77,21 @@ impl Driver {
     pub fn repeat<End: FnOnce()>(
         &self,
         every: Every,
-        dice: &mut Rng,
+        rng: &mut Rng,
         mut begin: impl FnMut(&mut Rng) -> Option<End>,
     ) {
-        while self.phase.sleep(around(every.interval, dice)) {
-            if let Some(end) = begin(dice) {
-                self.phase.sleep(up_to(every.length, dice));
+        while self.phase.sleep(around(every.interval, rng)) {
+            if let Some(end) = begin(rng) {
+                self.phase.sleep(up_to(every.length, rng));
                 end();
             }
         }
     }
 
     /// Returns the target with probability `aim`, and otherwise a random server.
-    pub fn victim(&self, aim: f64, dice: &mut Rng) -> ServerId {
-        let anybody = ServerId(dice.random_range(0..self.group.len()));
-        let is_aimed = dice.random_bool(aim);
+    pub fn victim(&self, aim: f64, rng: &mut Rng) -> ServerId {
+        let anybody = ServerId(rng.random_range(0..self.group.len()));
+        let is_aimed = rng.random_bool(aim);
         (self.target)().filter(|_| is_aimed).unwrap_or(anybody)
     }
 
@@ -100,14 +100,14 @@ impl Driver {
     ///
     /// When the target is isolated, its side has at most `largest` servers, but always includes the
     /// target itself.
-    pub fn split(&self, aim: f64, largest: usize, dice: &mut Rng) -> Split {
+    pub fn split(&self, aim: f64, largest: usize, rng: &mut Rng) -> Split {
         let all = self.group.len();
-        let mut sides: Vec<usize> = (0..all).map(|_| dice.random_range(0..2)).collect();
-        let cut_off = if dice.random_bool(aim) { (self.target)() } else { None };
+        let mut sides: Vec<usize> = (0..all).map(|_| rng.random_range(0..2)).collect();
+        let cut_off = if rng.random_bool(aim) { (self.target)() } else { None };
         if let Some(target) = cut_off {
             sides.fill(0);
-            let companions = dice.random_range(0..largest.max(1));
-            let first = dice.random_range(0..all);
+            let companions = rng.random_range(0..largest.max(1));
+            let first = rng.random_range(0..all);
             for n in 0..companions {
                 sides[(first + n) % all] = 1;
             }
@@ -118,22 +118,22 @@ impl Driver {
 
     /// Repeatedly partitions and heals the group. With probability `aim`, a partition is chosen to
     /// put the target in a minority.
-    pub fn partitions(&self, every: Every, aim: f64, dice: &mut Rng) {
+    pub fn partitions(&self, every: Every, aim: f64, rng: &mut Rng) {
         let minority = self.group.len() - Quorum::of_all(self.group.len()).needed();
-        self.repeat(every, dice, |dice| {
-            let Split { sides, .. } = self.split(aim, minority, dice);
+        self.repeat(every, rng, |rng| {
+            let Split { sides, .. } = self.split(aim, minority, rng);
             self.group.partition(|server| sides[server.0]);
             Some(|| self.group.heal())
         });
     }
 
     /// Repeatedly crashes and restarts one server, chosen each time by [`victim`](Self::victim).
-    pub fn crashes(&self, every: Every, aim: f64, dice: &mut Rng) {
-        self.repeat(every, dice, |dice| {
-            let victim = Some(self.victim(aim, dice)).filter(|victim| self.group.is_up(*victim))?;
+    pub fn crashes(&self, every: Every, aim: f64, rng: &mut Rng) {
+        self.repeat(every, rng, |rng| {
+            let victim = Some(self.victim(aim, rng)).filter(|victim| self.group.is_up(*victim))?;
             self.group.crash(victim);
             let restart = move || self.group.bring_up(victim);
-            if dice.random_bool(IMMEDIATE_RESTARTS) {
+            if rng.random_bool(IMMEDIATE_RESTARTS) {
                 restart();
                 return None;
             }

@@ -265,9 +265,9 @@ impl Group {
 
     /// Returns every server, in random order.
     #[doc(hidden)]
-    pub fn shuffled(&self, dice: &mut Rng) -> Vec<ServerId> {
+    pub fn shuffled(&self, rng: &mut Rng) -> Vec<ServerId> {
         let mut servers = self.all_but(&[]);
-        servers.shuffle(dice);
+        servers.shuffle(rng);
         servers
     }
 

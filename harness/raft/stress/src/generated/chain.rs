@@ -21,10 +21,10 @@ use super::stage::TIMEOUT;
 /// The lab-specific requests that a [`Chain`] makes of the servers.
 pub trait Requests {
     /// Submits a command to a leader, or makes another request that extends its log or ends its term.
-    fn give(&mut self, leader: ServerId, dice: &mut Rng);
+    fn give(&mut self, leader: ServerId, rng: &mut Rng);
 
     /// Optionally makes a request that is addressed to this server or concerns it.
-    fn visit(&mut self, server: ServerId, dice: &mut Rng);
+    fn visit(&mut self, server: ServerId, rng: &mut Rng);
 
     /// Tries to replace a working leader with this server.
     fn promote(&mut self, server: ServerId);
@@ -57,7 +57,7 @@ pub struct Chain<'a> {
     cluster: Cluster,
     means: Means,
     requests: &'a mut dyn Requests,
-    dice: &'a mut Rng,
+    rng: &'a mut Rng,
     /// The links that currently drop or delay messages.
     cut: Option<LinkConditions>,
     /// The last leader that was cut off.
@@ -66,12 +66,12 @@ pub struct Chain<'a> {
 
 impl Chain<'_> {
     /// Runs the scenes, then restores all links and delivers all delayed messages.
-    pub fn play(cluster: &Cluster, means: Means, requests: &mut dyn Requests, dice: &mut Rng) {
+    pub fn play(cluster: &Cluster, means: Means, requests: &mut dyn Requests, rng: &mut Rng) {
         use Scene::{Divergence, HalfRepair, SecondTerm, SlowMotion, SplitVote, Stragglers};
         let cluster = cluster.clone();
-        let mut chain = Chain { cluster, means, requests, dice, cut: None, stranded: None };
+        let mut chain = Chain { cluster, means, requests, rng, cut: None, stranded: None };
         let mut last = Stragglers;
-        for left in (0..chain.dice.random_range(6..11)).rev() {
+        for left in (0..chain.rng.random_range(6..11)).rev() {
             let weights = [
                 (4, Divergence),
                 (if last == Divergence { 15 } else { 1 }, HalfRepair),
@@ -82,7 +82,7 @@ impl Chain<'_> {
                 (if left == 0 { 15 } else { 1 }, SecondTerm),
                 (if last == Stragglers { 0 } else { 2 }, Stragglers),
             ];
-            last = pick(chain.dice, &weights);
+            last = pick(chain.rng, &weights);
             chain.play_scene(last);
         }
         chain.cut = None;
@@ -103,7 +103,7 @@ impl Chain<'_> {
         };
         tracing::info!(target: topic::TEST, "scene: {name}");
         play(self);
-        let probability = pick(self.dice, &[(12, 0.0), (4, 0.3), (1, 1.0)]);
+        let probability = pick(self.rng, &[(12, 0.0), (4, 0.3), (1, 1.0)]);
         for server in self.cluster.servers() {
             self.maybe_restart(server, probability);
         }
@@ -113,26 +113,26 @@ impl Chain<'_> {
     fn diverge(&mut self) -> Option<()> {
         let old = self.leader()?;
         let mut side = vec![old];
-        if self.cluster.len() > 3 && self.dice.random_bool(0.3) {
+        if self.cluster.len() > 3 && self.rng.random_bool(0.3) {
             side.push(self.other_than(old));
         }
         let is_across = |from, to| side.contains(&from) != side.contains(&to);
-        if self.dice.random_bool(0.5) {
+        if self.rng.random_bool(0.5) {
             self.hold(is_across);
         } else {
             self.lose(is_across);
         }
         self.stranded = Some(old);
-        for _ in 0..pick(self.dice, &[(1, 0), (2, 1), (2, 3), (3, 8)]) {
-            self.requests.give(old, self.dice);
+        for _ in 0..pick(self.rng, &[(1, 0), (2, 1), (2, 3), (3, 8)]) {
+            self.requests.give(old, self.rng);
         }
 
         let new = self.elect(&self.cluster.all_but(&side))?;
-        self.requests.visit(new, self.dice);
-        for _ in 0..self.dice.random_range(0..6) {
-            self.requests.give(new, self.dice);
+        self.requests.visit(new, self.rng);
+        for _ in 0..self.rng.random_range(0..6) {
+            self.requests.give(new, self.rng);
             self.cluster.sleep(MOMENT);
-            self.requests.visit(old, self.dice);
+            self.requests.visit(old, self.rng);
         }
         Some(())
     }
@@ -145,31 +145,31 @@ impl Chain<'_> {
         self.hold(|_, to| to == follower);
         let is_request =
             |kind, from, to| kind == MessageKind::Request && (from, to) == (leader, follower);
-        for _ in 0..self.dice.random_range(1..4) {
+        for _ in 0..self.rng.random_range(1..4) {
             if self.count(is_request) == 0 {
                 self.cluster.sleep(HEARTBEAT);
             }
             let waiting = self.count(is_request);
-            let (chosen, mut seen) = (self.dice.random_range(0..waiting.max(1)), 0);
-            let chosen = pick(self.dice, &[(1, chosen + 1), (1, waiting)]);
+            let (chosen, mut seen) = (self.rng.random_range(0..waiting.max(1)), 0);
+            let chosen = pick(self.rng, &[(1, chosen + 1), (1, waiting)]);
             self.release(|kind, from, to| {
                 seen += usize::from(is_request(kind, from, to));
                 is_request(kind, from, to) && seen == chosen
             });
-            self.requests.visit(follower, self.dice);
+            self.requests.visit(follower, self.rng);
             // The follower gets the replies to its own requests.
             self.cluster.sleep(2 * MOMENT);
             self.release(|kind, _, to| kind == MessageKind::Reply && to == follower);
             self.maybe_restart(follower, 0.1);
         }
-        if self.dice.random_bool(0.4) {
+        if self.rng.random_bool(0.4) {
             self.lose(|from, to| from == leader || to == leader);
             let mut others = self.cluster.all_but(&[leader]);
             others.sort_by_key(|server| *server != follower);
             self.stranded = Some(leader);
             let next = self.elect(&others)?;
-            self.requests.visit(next, self.dice);
-            self.requests.give(next, self.dice);
+            self.requests.visit(next, self.rng);
+            self.requests.give(next, self.rng);
         }
         Some(())
     }
@@ -179,10 +179,10 @@ impl Chain<'_> {
         let last = self.cluster.servers().last()?;
         self.hold(|_, _| true);
         if !self.means.clock_jumps {
-            self.cluster.sleep(TIMEOUT.mul_f64(self.dice.random_range(0.4..1.0)));
+            self.cluster.sleep(TIMEOUT.mul_f64(self.rng.random_range(0.4..1.0)));
         }
         for server in self.cluster.servers() {
-            if server == last || self.dice.random_bool(0.7) {
+            if server == last || self.rng.random_bool(0.7) {
                 self.time_out(server);
             }
         }
@@ -194,13 +194,13 @@ impl Chain<'_> {
     fn slow_motion(&mut self) -> Option<()> {
         self.cut = None;
         let leader = self.leader()?;
-        if self.dice.random_bool(0.7) {
+        if self.rng.random_bool(0.7) {
             self.cluster.sleep(2 * MOMENT);
         }
         self.hold(|_, _| true);
-        self.requests.give(leader, self.dice);
+        self.requests.give(leader, self.rng);
         let server = self.anybody();
-        self.requests.visit(server, self.dice);
+        self.requests.visit(server, self.rng);
         self.trickle();
         Some(())
     }
@@ -213,16 +213,16 @@ impl Chain<'_> {
         let is_its_link = |from, to| (from, to) == (leader, follower);
         self.release(|_, from, to| from == leader || to == leader);
         self.hold(is_its_link);
-        for _ in 0..pick(self.dice, &[(1, 1), (2, 4), (2, 11)]) {
-            self.requests.give(leader, self.dice);
+        for _ in 0..pick(self.rng, &[(1, 1), (2, 4), (2, 11)]) {
+            self.requests.give(leader, self.rng);
         }
         self.cluster.sleep(HEARTBEAT);
 
         self.lose(is_its_link);
-        let rival = if self.dice.random_bool(0.5) { follower } else { self.other_than(leader) };
+        let rival = if self.rng.random_bool(0.5) { follower } else { self.other_than(leader) };
         self.requests.promote(rival);
         self.requests.promote(leader);
-        self.requests.visit(leader, self.dice);
+        self.requests.visit(leader, self.rng);
         self.release(|_, _, _| true);
         Some(())
     }
@@ -231,27 +231,27 @@ impl Chain<'_> {
     fn stragglers(&mut self) -> Option<()> {
         self.cut = None;
         let leader = self.leader()?;
-        self.requests.give(leader, self.dice);
+        self.requests.give(leader, self.rng);
         self.trickle();
         Some(())
     }
 
     /// Delivers a random subset of the delayed messages in each of a few rounds, visiting a server after each round.
     fn trickle(&mut self) {
-        let share = pick(self.dice, &[(1, 0.3), (2, 0.6), (2, 0.9)]);
-        let mut fates = self.cluster.dice(&format!("chain/{}", self.dice.random::<u32>()));
+        let share = pick(self.rng, &[(1, 0.3), (2, 0.6), (2, 0.9)]);
+        let mut fates = self.cluster.rng(&format!("chain/{}", self.rng.random::<u32>()));
         self.cluster.sleep(MOMENT);
-        for _ in 0..self.dice.random_range(1..7) {
+        for _ in 0..self.rng.random_range(1..7) {
             self.release(|_, _, _| fates.random_bool(share));
             let server = self.anybody();
-            self.requests.visit(server, self.dice);
+            self.requests.visit(server, self.rng);
             self.maybe_restart(server, 0.05);
         }
     }
 
     /// Returns the newest leader. If there is none, restores the links and holds an election.
     fn leader(&mut self) -> Option<ServerId> {
-        let all = self.cluster.shuffled(self.dice);
+        let all = self.cluster.shuffled(self.rng);
         self.requests.await_leader(&all, Duration::ZERO).or_else(|| {
             self.cut = None;
             self.elect(&all)
@@ -280,17 +280,17 @@ impl Chain<'_> {
     }
 
     fn maybe_restart(&mut self, server: ServerId, probability: f64) {
-        if self.dice.random_bool(probability) && self.means.restarts {
+        if self.rng.random_bool(probability) && self.means.restarts {
             self.cluster.reboot(server);
         }
     }
 
     fn anybody(&mut self) -> ServerId {
-        ServerId(self.dice.random_range(0..self.cluster.len()))
+        ServerId(self.rng.random_range(0..self.cluster.len()))
     }
 
     fn other_than(&mut self, server: ServerId) -> ServerId {
-        self.cluster.after(server, self.dice.random_range(1..self.cluster.len()))
+        self.cluster.after(server, self.rng.random_range(1..self.cluster.len()))
     }
 
     /// Delays messages on each link for which `is_cut(from, to)` is `true`, and restores all other links.

@@ -87,19 +87,19 @@ impl Clients {
             Payload::Plain | Payload::Many(_) => ["a", "b"].map(String::from).to_vec(),
         };
         let (workers, last, idle) = (Vec::new(), Vec::new(), channel::unbounded());
-        let dice = &mut kv.dice("generated/mix");
-        let gets = pick(dice, &[(6, 0.35), (1, 0.0), (1, 0.8), (1, 1.0)]);
-        let puts = pick(dice, &[(5, 0.25), (2, 0.0), (1, 1.0)]);
+        let rng = &mut kv.rng("generated/mix");
+        let gets = pick(rng, &[(6, 0.35), (1, 0.0), (1, 0.8), (1, 1.0)]);
+        let puts = pick(rng, &[(5, 0.25), (2, 0.0), (1, 1.0)]);
         let (kv, payload) = (kv.clone(), setting.payload);
         Clients { kv, payload, keys, workers, last, idle, values: 0, gets, puts }
     }
 
-    fn value(&mut self, dice: &mut Rng) -> String {
+    fn value(&mut self, rng: &mut Rng) -> String {
         self.values += 1;
         let unique = format!("{} ", self.values);
         match self.payload {
             Payload::Odd => {
-                pick(dice, &[(2, ""), (2, "x"), (1, "\u{e9}\0\n"), (3, &unique)]).to_owned()
+                pick(rng, &[(2, ""), (2, "x"), (1, "\u{e9}\0\n"), (3, &unique)]).to_owned()
             }
             Payload::Large(bytes) if self.values == 2 => unique + &".".repeat(bytes),
             _ => unique,
@@ -107,30 +107,30 @@ impl Clients {
     }
 
     /// Returns a put or an append, or a get if this run is read-only.
-    fn write(&mut self, dice: &mut Rng) -> Operation {
-        let key = self.keys.choose(dice).cloned().unwrap_or_default();
+    fn write(&mut self, rng: &mut Rng) -> Operation {
+        let key = self.keys.choose(rng).cloned().unwrap_or_default();
         if self.gets >= 1.0 {
             return Operation::Get { key };
         }
-        let value = self.value(dice);
-        if dice.random_bool(self.puts) {
+        let value = self.value(rng);
+        if rng.random_bool(self.puts) {
             Operation::Put { key, value }
         } else {
             Operation::Append { key, value }
         }
     }
 
-    fn operations(&mut self, count: u64, dice: &mut Rng) -> Vec<Operation> {
+    fn operations(&mut self, count: u64, rng: &mut Rng) -> Vec<Operation> {
         // A service must remember a client however many others come after it.
         let new_clerks = if matches!(self.payload, Payload::Many(_)) { 1.0 } else { 0.05 };
         let mut operations = Vec::new();
         for _ in 0..count {
-            if dice.random_bool(new_clerks) {
+            if rng.random_bool(new_clerks) {
                 operations.push(Operation::NewClerk);
             }
-            operations.push(match self.keys.choose(dice).filter(|_| dice.random_bool(self.gets)) {
+            operations.push(match self.keys.choose(rng).filter(|_| rng.random_bool(self.gets)) {
                 Some(key) => Operation::Get { key: key.clone() },
-                None => self.write(dice),
+                None => self.write(rng),
             });
         }
         operations
@@ -142,13 +142,13 @@ impl Clients {
     }
 
     /// Returns the batch for `lose_reply`. Its first operation will get no reply, and so will be retried.
-    fn unanswered(&mut self, dice: &mut Rng) -> Vec<Operation> {
-        match dice.random_range(0..10) {
+    fn unanswered(&mut self, rng: &mut Rng) -> Vec<Operation> {
+        match rng.random_range(0..10) {
             0..7 if self.gets < 1.0 => {
-                let (key, value) = (RETRIED.to_owned(), self.value(dice));
+                let (key, value) = (RETRIED.to_owned(), self.value(rng));
                 vec![Operation::Append { key: key.clone(), value }, Operation::Get { key }]
             }
-            0..9 => vec![self.write(dice)],
+            0..9 => vec![self.write(rng)],
             _ => self.reads(),
         }
     }
@@ -158,15 +158,15 @@ impl Clients {
         &mut self,
         servers: &[ServerId],
         operations: Vec<Operation>,
-        dice: &mut Rng,
+        rng: &mut Rng,
     ) -> Option<&Worker> {
         let mut idle: Vec<usize> =
             (0..self.workers.len()).filter(|n| !self.workers[*n].is_busy()).collect();
-        if self.workers.len() < CLIENTS && (idle.is_empty() || dice.random_bool(0.1)) {
+        if self.workers.len() < CLIENTS && (idle.is_empty() || rng.random_bool(0.1)) {
             idle = vec![self.workers.len()];
             self.workers.push(self.hire());
         }
-        let chosen = *idle.choose(dice)?;
+        let chosen = *idle.choose(rng)?;
         self.last.push(chosen);
         let worker = &self.workers[chosen];
         worker.task.reach(servers);
@@ -208,17 +208,17 @@ fn perform(client: &mut Client, operation: Operation) {
 }
 
 impl Load for Clients {
-    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+    fn give(&mut self, server: ServerId, count: u64, rng: &mut Rng) {
         self.last.clear();
-        let clients = count.min(dice.random_range(1..4));
+        let clients = count.min(rng.random_range(1..4));
         for client in 0..clients {
-            let mut operations = self.operations(count / clients, dice);
+            let mut operations = self.operations(count / clients, rng);
             if client == 0 && count >= BURST && self.gets < 1.0 {
                 // A long value triggers a snapshot.
-                let value = self.value(dice) + &".".repeat(pick(dice, &[(1, 0), (2, 1000)]));
+                let value = self.value(rng) + &".".repeat(pick(rng, &[(1, 0), (2, 1000)]));
                 operations.insert(0, Operation::Put { key: COLD.to_owned(), value });
             }
-            self.order(&[server], operations, dice);
+            self.order(&[server], operations, rng);
         }
     }
 
@@ -231,12 +231,12 @@ impl Load for Clients {
         }
     }
 
-    fn lose_reply(&mut self, server: ServerId, dice: &mut Rng) {
+    fn lose_reply(&mut self, server: ServerId, rng: &mut Rng) {
         // The client first finds the server, so that the next request goes there immediately.
-        self.give(server, 1, dice);
+        self.give(server, 1, rng);
         self.wait(Duration::ZERO);
         let Some(worker) = self.last.pop().filter(|n| !self.workers[*n].is_busy()) else { return };
-        let operations = self.unanswered(dice);
+        let operations = self.unanswered(rng);
         let worker = &self.workers[worker];
         let what = format!("the replies of {server} to {} are lost", worker.task.client());
         if self.kv.world().injects(StoryFault::DEAFEN_CLIENT, &what) {
@@ -255,15 +255,15 @@ impl Load for Clients {
         }
     }
 
-    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
+    fn ask(&mut self, leader: ServerId, rng: &mut Rng) {
         self.last.clear();
         let mut operations = self.reads();
-        operations.push(self.write(dice));
-        self.order(&[leader], operations, dice);
+        operations.push(self.write(rng));
+        self.order(&[leader], operations, rng);
         self.wait(Duration::ZERO);
     }
 
-    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng) {
+    fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng) {
         if servers.len() < self.kv.len() {
             let mut client = self.kv.client_of(servers).with_promise(PROGRESS);
             return self.reads().into_iter().for_each(|read| perform(&mut client, read));
@@ -273,9 +273,9 @@ impl Load for Clients {
         // Pending operations must complete without new ones to push them through.
         self.wait_for_all();
         let mut operations = self.reads();
-        operations.push(self.write(dice));
+        operations.push(self.write(rng));
         operations.extend(self.reads());
-        self.order(servers, operations, dice);
+        self.order(servers, operations, rng);
         self.wait_for_all();
         self.kv.disturb();
     }

@@ -28,16 +28,16 @@ impl Commands {
         Commands { cluster: cluster.clone(), payload, large_ones: 0, last: None }
     }
 
-    fn next(&mut self, dice: &mut Rng) -> Option<Bytes> {
+    fn next(&mut self, rng: &mut Rng) -> Option<Bytes> {
         Some(match self.payload? {
-            Payload::Odd => match dice.random_range(0..8) {
+            Payload::Odd => match rng.random_range(0..8) {
                 0..3 => Bytes::from(Vec::new()),
                 3 => Bytes::from(vec![0]),
                 4 => Bytes::from(vec![0xff; 3]),
-                5 => self.cluster.command_of(dice.random_range(100..3000)),
+                5 => self.cluster.command_of(rng.random_range(100..3000)),
                 _ => self.cluster.command(),
             },
-            Payload::Large(bytes) if self.large_ones < LARGE_COMMANDS && dice.random_bool(0.4) => {
+            Payload::Large(bytes) if self.large_ones < LARGE_COMMANDS && rng.random_bool(0.4) => {
                 self.large_ones += 1;
                 self.cluster.command_of(bytes / self.large_ones as usize)
             }
@@ -47,10 +47,10 @@ impl Commands {
 }
 
 impl Load for Commands {
-    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng) {
+    fn give(&mut self, server: ServerId, count: u64, rng: &mut Rng) {
         self.last = None;
         for _ in 0..count {
-            let Some(command) = self.next(dice) else { return };
+            let Some(command) = self.next(rng) else { return };
             self.last = self.cluster.start(server, &command).or(self.last);
         }
     }
@@ -61,8 +61,8 @@ impl Load for Commands {
         }
     }
 
-    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng) {
-        let Some(command) = self.next(dice) else { return };
+    fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng) {
+        let Some(command) = self.next(rng) else { return };
         let cluster = &self.cluster;
         // Submit only one command: a second would hide the bug of a leader that replicates only when a new command
         // arrives. Retrying is allowed only after a leader change.

@@ -11,7 +11,7 @@ use super::scenes::comeback;
 use super::setting::{Part, Payload};
 use super::stage::{Stage, TIMEOUT};
 
-pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
+pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     stage.heal();
     stage.injector.end();
     stage.load.end_faults();
@@ -19,35 +19,35 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
     stage.cluster.sleep(Duration::from_millis(1));
     stage.cluster.connect_all();
 
-    let (all, mut servers) = (stage.all(), stage.cluster.shuffled(dice));
+    let (all, mut servers) = (stage.all(), stage.cluster.shuffled(rng));
     // These runs have already exercised bare majorities and many different leaders.
     if matches!(stage.setting.kind, Kind::Interrupted(_) | Kind::Stepped) {
-        return expect_recovery(stage, &all, dice);
+        return expect_recovery(stage, &all, rng);
     }
-    if all.len() > stage.majority() && dice.random_bool(0.4) {
-        if !stage.setting.part.is_service() && dice.random_bool(0.3) {
-            leave_behind(stage, &mut servers, dice);
+    if all.len() > stage.majority() && rng.random_bool(0.4) {
+        if !stage.setting.part.is_service() && rng.random_bool(0.3) {
+            leave_behind(stage, &mut servers, rng);
         }
-        only_a_majority(stage, &servers, dice);
+        only_a_majority(stage, &servers, rng);
     }
-    expect_recovery(stage, &all, dice);
+    expect_recovery(stage, &all, rng);
 
-    if matches!(stage.setting.payload, Payload::Plain | Payload::Odd) && dice.random_bool(0.4) {
-        comeback(stage, servers[0], Duration::ZERO, dice);
-        expect_recovery(stage, &all, dice);
+    if matches!(stage.setting.payload, Payload::Plain | Payload::Odd) && rng.random_bool(0.4) {
+        comeback(stage, servers[0], Duration::ZERO, rng);
+        expect_recovery(stage, &all, rng);
     }
-    if stage.setting.keeps_logs_short() && dice.random_bool(0.1) {
-        short_lives(stage, dice);
+    if stage.setting.keeps_logs_short() && rng.random_bool(0.1) {
+        short_lives(stage, rng);
         // Keep snapshots enabled, unlike in `expect_recovery`: skipping one would double the length of a log.
         stage.cluster.expect_quiet_recovery();
-        stage.load.expect_progress(&all, dice);
+        stage.load.expect_progress(&all, rng);
         stage.cluster.expect_small_states();
     }
     // Bad state that the scenes left on a server may stay hidden until it leads, so try to elect two random servers.
-    servers = stage.cluster.shuffled(dice);
+    servers = stage.cluster.shuffled(rng);
     for &server in servers.iter().take(2) {
         if stage.crown(server) {
-            expect_recovery(stage, &all, dice);
+            expect_recovery(stage, &all, rng);
         }
     }
 }
@@ -55,40 +55,40 @@ pub(super) fn play(stage: &mut Stage, dice: &mut Rng) {
 /// Moves the leader to the front of `servers`, and makes the rest of the first majority miss a command and time out.
 ///
 /// When that majority is later left on its own, the lagging servers depose the only member that can win an election.
-fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], dice: &mut Rng) {
+fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], rng: &mut Rng) {
     let leader = stage.cluster.expect_quiet_recovery();
     servers.sort_by_key(|server| *server != leader);
     stage.split_off(&servers[1..stage.majority()]);
-    stage.load.give(leader, 1, dice);
+    stage.load.give(leader, 1, rng);
     stage.cluster.sleep(TIMEOUT);
     stage.heal();
 }
 
 /// Crashes or disconnects all but the first majority of `servers`, and checks that this majority makes progress.
-fn only_a_majority(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
+fn only_a_majority(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
     let (majority, others) = servers.split_at(stage.majority());
     for &server in others {
-        if stage.setting.part.has_crashes() && dice.random_bool(0.5) {
+        if stage.setting.part.has_crashes() && rng.random_bool(0.5) {
             stage.cluster.crash(server);
         } else {
             stage.cluster.disconnect(server);
         }
     }
-    expect_recovery(stage, majority, dice);
+    expect_recovery(stage, majority, rng);
     if stage.setting.part == Part::Snapshots {
         // The absent servers may need a snapshot by now. Trying to send it must not block the others.
-        stage.load.expect_progress(majority, dice);
+        stage.load.expect_progress(majority, rng);
     }
     stage.bring_up(others);
     stage.cluster.connect_each(others);
 }
 
 /// Commits more commands than a log may hold, restarting servers so often that each incarnation sees only a few.
-fn short_lives(stage: &Stage, dice: &mut Rng) {
+fn short_lives(stage: &Stage, rng: &mut Rng) {
     let cluster = &stage.cluster;
-    for &absent in cluster.shuffled(dice).iter().cycle().take(15) {
+    for &absent in cluster.shuffled(rng).iter().cycle().take(15) {
         let leader = cluster.expect_quiet_recovery();
-        if absent != leader && dice.random_bool(0.5) {
+        if absent != leader && rng.random_bool(0.5) {
             cluster.crash(absent);
         }
         for _ in 0..12 {
@@ -99,10 +99,10 @@ fn short_lives(stage: &Stage, dice: &mut Rng) {
     }
 }
 
-fn expect_recovery(stage: &mut Stage, servers: &[ServerId], dice: &mut Rng) {
+fn expect_recovery(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
     // Suppress snapshots, because a new one would unblock a follower that is stuck on the previous one and hide the
     // bug.
     let _no_snapshots = stage.injector.shared.no_snapshots.hold();
     stage.cluster.expect_quiet_recovery();
-    stage.load.expect_progress(servers, dice);
+    stage.load.expect_progress(servers, rng);
 }

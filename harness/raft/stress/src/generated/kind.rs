@@ -38,7 +38,7 @@ pub(super) enum OtherFaults {
 
 impl Kind {
     /// Picks the kind of a Lab 3 run. `raft/mutants/RULES.md` lists the bugs that need each kind.
-    pub(super) fn of_raft(part: Part, dice: &mut Rng) -> Kind {
+    pub(super) fn of_raft(part: Part, rng: &mut Rng) -> Kind {
         let [stepped, calm, faulty, stopped, chain, heavy, long, ordinary] = match part {
             // 3A needs no runs with paused tasks, because its enumerated races cover them.
             Part::Elections => [0, 0, 0, 0, 1, 0, 0, 4],
@@ -56,14 +56,14 @@ impl Kind {
             (long, Kind::Long),
             (ordinary, Kind::Ordinary),
         ];
-        pick(dice, &kinds)
+        pick(rng, &kinds)
     }
 
     /// Picks the kind of a service's run. None of these uses clock jumps, which would break a service that has leases.
-    pub(super) fn of_service(payload: Payload, dice: &mut Rng) -> Kind {
+    pub(super) fn of_service(payload: Payload, rng: &mut Rng) -> Kind {
         match payload {
             Payload::Large(_) | Payload::Many(_) => Kind::Heavy,
-            _ if dice.random_bool(0.04) => Kind::Long,
+            _ if rng.random_bool(0.04) => Kind::Long,
             _ => Kind::Ordinary,
         }
     }

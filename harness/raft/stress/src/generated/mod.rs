@@ -119,8 +119,8 @@ fn play(cluster: &Cluster, setting: Setting, load: Box<dyn Load>) {
         reigns: Vec::new(),
         informed: Vec::new(),
     };
-    play_scenes(cluster, &scenes, |scene, dice| scene.play(&mut stage, dice));
-    ending::play(&mut stage, &mut cluster.dice("generated/ending"));
+    play_scenes(cluster, &scenes, |scene, rng| scene.play(&mut stage, rng));
+    ending::play(&mut stage, &mut cluster.rng("generated/ending"));
     stage.injector.shared.coverage.count_history(cluster);
 }
 
@@ -133,6 +133,6 @@ pub fn play_scenes<S: Display>(
 ) {
     for (n, scene) in scenes.iter().enumerate() {
         tracing::info!(target: topic::TEST, "scene: {scene}");
-        play(scene, &mut cluster.dice(&format!("generated/scene {n}")));
+        play(scene, &mut cluster.rng(&format!("generated/scene {n}")));
     }
 }

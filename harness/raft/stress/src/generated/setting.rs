@@ -122,8 +122,8 @@ pub(super) struct Setting {
 /// # Panics
 ///
 /// If all weights are zero.
-pub fn pick<T: Copy>(dice: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
-    let mut left = dice.random_range(0..weighted.iter().map(|(weight, _)| weight).sum());
+pub fn pick<T: Copy>(rng: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
+    let mut left = rng.random_range(0..weighted.iter().map(|(weight, _)| weight).sum());
     for &(weight, value) in weighted {
         if left < weight {
             return value;
@@ -145,39 +145,39 @@ impl Setting {
         if let Some(case) = Case::of(seed, part) {
             return Setting::stepped(part, case.servers, Scene::Rules(case));
         }
-        let dice = &mut Stream::new(seed, "generated/setting").fixed_rng();
+        let rng = &mut Stream::new(seed, "generated/setting").fixed_rng();
         let (kind, payload) = if part.is_service() {
-            let payload = payload(part, None, dice);
-            (Kind::of_service(payload, dice), payload)
+            let payload = payload(part, None, rng);
+            (Kind::of_service(payload, rng), payload)
         } else {
-            let kind = Kind::of_raft(part, dice);
-            (kind, payload(part, Some(kind), dice))
+            let kind = Kind::of_raft(part, rng);
+            (kind, payload(part, Some(kind), rng))
         };
         let is_costly = matches!(kind, Kind::Heavy | Kind::Long);
         let scenes = match kind {
             Kind::Heavy => vec![Scene::Comeback],
-            Kind::Long => vec![Scene::Reign, pick(dice, &[(1, Scene::Idle), (2, Scene::Outage)])],
+            Kind::Long => vec![Scene::Reign, pick(rng, &[(1, Scene::Idle), (2, Scene::Outage)])],
             Kind::Chain => vec![Scene::Chain; 2],
             Kind::Interrupted(_) => vec![Scene::Interruption; 7],
-            Kind::Ordinary => scenes(part, dice),
-            Kind::Stepped => return Setting::of_short_reigns(part, dice),
+            Kind::Ordinary => scenes(part, rng),
+            Kind::Stepped => return Setting::of_short_reigns(part, rng),
         };
         let servers = match kind {
-            Kind::Heavy | Kind::Long => pick(dice, &[(1, 2), (5, 3)]),
-            Kind::Chain => pick(dice, &[(3, 3), (2, 4), (1, 5)]),
+            Kind::Heavy | Kind::Long => pick(rng, &[(1, 2), (5, 3)]),
+            Kind::Chain => pick(rng, &[(3, 3), (2, 4), (1, 5)]),
             // Prefer odd sizes. With an even size, two majorities share a second server, which masks a bug in the
             // first.
-            Kind::Interrupted(OtherFaults::None) => pick(dice, &[(5, 3), (1, 4), (5, 5)]),
-            Kind::Interrupted(_) => pick(dice, &[(4, 3), (1, 4)]),
-            _ => pick(dice, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
+            Kind::Interrupted(OtherFaults::None) => pick(rng, &[(5, 3), (1, 4), (5, 5)]),
+            Kind::Interrupted(_) => pick(rng, &[(4, 3), (1, 4)]),
+            _ => pick(rng, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
         };
 
-        let mut environment = environment(seed, part, servers, kind, dice);
+        let mut environment = environment(seed, part, servers, kind, rng);
         if matches!(kind, Kind::Chain | Kind::Interrupted(_)) {
             environment.lateness = Lateness::AWAITED;
         }
-        limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), dice);
-        choose_snapshots(&mut environment, part, dice);
+        limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), rng);
+        choose_snapshots(&mut environment, part, rng);
         if matches!(payload, Payload::Large(_)) {
             // If a server retries immediately, duplicating its large requests would exhaust the run's memory.
             environment.conditions.duplicate = 0.0;
@@ -186,16 +186,16 @@ impl Setting {
             environment.chances.clear();
             environment.tried_on_disks = 0.0;
         } else {
-            choose_delays(&mut environment, part, dice);
-            if part.has_crashes() && dice.random_bool(0.3) {
+            choose_delays(&mut environment, part, rng);
+            if part.has_crashes() && rng.random_bool(0.3) {
                 environment.crash_between_saves = 0.33;
             }
-            if part == Part::Snapshots && dice.random_bool(0.5) {
+            if part == Part::Snapshots && rng.random_bool(0.5) {
                 environment.slow_snapshots = 0.8;
             }
         }
         if scenes.contains(&Scene::Interruption) {
-            suit_interruptions(&mut environment, kind, dice);
+            suit_interruptions(&mut environment, kind, rng);
         }
         let slow = if is_costly { 0 } else { 3 };
         let is_heavy = kind == Kind::Heavy;
@@ -205,9 +205,9 @@ impl Setting {
             environment,
             scenes,
             payload,
-            has_long_delays: !is_heavy && !kind.is_calm() && dice.random_bool(0.2),
-            cuts: pick(dice, &[(2, Cuts::Hard), (2, Cuts::Lossy), (slow, Cuts::Slow)]),
-            has_empty_snapshots: part == Part::Snapshots && !is_heavy && dice.random_bool(0.05),
+            has_long_delays: !is_heavy && !kind.is_calm() && rng.random_bool(0.2),
+            cuts: pick(rng, &[(2, Cuts::Hard), (2, Cuts::Lossy), (slow, Cuts::Slow)]),
+            has_empty_snapshots: part == Part::Snapshots && !is_heavy && rng.random_bool(0.05),
         }
     }
 
@@ -228,11 +228,11 @@ impl Setting {
             || self.kind == Kind::Stepped && self.part.has_crashes()
     }
 
-    fn of_short_reigns(part: Part, dice: &mut Rng) -> Setting {
+    fn of_short_reigns(part: Part, rng: &mut Rng) -> Setting {
         // Prefer odd sizes. With four servers, two majorities share a second server, which masks a bug in the first.
-        let servers = pick(dice, &[(5, 3), (1, 4), (4, 5)]);
+        let servers = pick(rng, &[(5, 3), (1, 4), (4, 5)]);
         let mut setting = Setting::stepped(part, servers, Scene::ShortReigns);
-        if part.has_crashes() && dice.random_bool(0.5) {
+        if part.has_crashes() && rng.random_bool(0.5) {
             setting.environment.crash_between_saves = 0.33;
         }
         setting
@@ -262,12 +262,12 @@ impl Setting {
 
 /// Draws the environment of a [`Background`](super::Background).
 pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> Environment {
-    let dice = &mut Stream::new(seed, "generated/background").fixed_rng();
+    let rng = &mut Stream::new(seed, "generated/background").fixed_rng();
     let part = Part::Snapshots;
-    let mut environment = environment(seed, part, servers, Kind::Chain, dice);
-    limit_faults(&mut environment, part, has_random_faults, dice);
-    choose_snapshots(&mut environment, part, dice);
-    choose_delays(&mut environment, part, dice);
+    let mut environment = environment(seed, part, servers, Kind::Chain, rng);
+    limit_faults(&mut environment, part, has_random_faults, rng);
+    choose_snapshots(&mut environment, part, rng);
+    choose_delays(&mut environment, part, rng);
     // Disable disk probes: they start copies of the servers, which would lack the calling lab's configuration.
     environment.tried_on_disks = 0.0;
     environment
@@ -277,24 +277,24 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
 ///
 /// Generated runs share the stress tests' injector, so the random faults and workload come from the stress test with
 /// the same seed. Callers then [limit](limit_faults) the faults and replace the snapshot settings.
-fn environment(seed: u64, part: Part, servers: usize, kind: Kind, dice: &mut Rng) -> Environment {
+fn environment(seed: u64, part: Part, servers: usize, kind: Kind, rng: &mut Rng) -> Environment {
     Environment {
         servers,
         clocks: vec![1.0; servers],
-        conditions: network(part, kind == Kind::Long, dice),
-        lateness: Lateness::draw(dice),
+        conditions: network(part, kind == Kind::Long, rng),
+        lateness: Lateness::draw(rng),
         has_pauses: kind.is_hurried(),
         ..Environment::draw(seed, if part.is_service() { KV } else { RAFT })
     }
 }
 
 /// Draws the payload. If `kind` is given, the payload is heavy if and only if the run is.
-fn payload(part: Part, kind: Option<Kind>, dice: &mut Rng) -> Payload {
+fn payload(part: Part, kind: Option<Kind>, rng: &mut Rng) -> Payload {
     if !part.has_commands() {
         return Payload::Plain;
     }
-    let bytes = pick(dice, &[(3, 70_000), (3, 140_000), (1, 1_100_000)]);
-    let many = if part.is_service() { 300 } else { pick(dice, &[(3, 150), (2, 300), (1, 1100)]) };
+    let bytes = pick(rng, &[(3, 70_000), (3, 140_000), (1, 1_100_000)]);
+    let many = if part.is_service() { 300 } else { pick(rng, &[(3, 150), (2, 300), (1, 1100)]) };
     let payloads = [
         (66, Payload::Plain),
         (28, Payload::Odd),
@@ -302,21 +302,21 @@ fn payload(part: Part, kind: Option<Kind>, dice: &mut Rng) -> Payload {
         (2, Payload::Many(many)),
     ];
     match kind {
-        None => pick(dice, &payloads),
-        Some(Kind::Heavy) => pick(dice, &payloads[2..]),
-        Some(_) => pick(dice, &payloads[..2]),
+        None => pick(rng, &payloads),
+        Some(Kind::Heavy) => pick(rng, &payloads[2..]),
+        Some(_) => pick(rng, &payloads[..2]),
     }
 }
 
-fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
+fn scenes(part: Part, rng: &mut Rng) -> Vec<Scene> {
     let comeback = if part.has_commands() { 3 } else { 1 };
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback)];
-    match dice.random_range(0..100) {
+    match rng.random_range(0..100) {
         0..25 => vec![Scene::RandomFaults],
         // Services only: Lab 3 covers these situations in its stepped and interrupted runs.
-        25..55 if part.is_service() => vec![Scene::Reign; dice.random_range(4..10)],
+        25..55 if part.is_service() => vec![Scene::Reign; rng.random_range(4..10)],
         55..60 if part.is_service() => vec![Scene::Interruption; 2],
-        _ => (0..dice.random_range(2..5)).map(|_| pick(dice, &mix)).collect(),
+        _ => (0..rng.random_range(2..5)).map(|_| pick(rng, &mix)).collect(),
     }
 }
 
@@ -324,27 +324,27 @@ fn scenes(part: Part, dice: &mut Rng) -> Vec<Scene> {
 ///
 /// The length of the delays varies too: some bugs need a late message to arrive in the same term, and others need it to
 /// arrive after a leader change or a snapshot.
-fn network(part: Part, is_long: bool, dice: &mut Rng) -> Conditions {
+fn network(part: Part, is_long: bool, rng: &mut Rng) -> Conditions {
     let mut conditions = Conditions::reliable();
-    let sometimes = |dice: &mut Rng, most: f64| {
-        if dice.random_bool(0.4) { dice.random_range(0.05..most) } else { 0.0 }
+    let sometimes = |rng: &mut Rng, most: f64| {
+        if rng.random_bool(0.4) { rng.random_range(0.05..most) } else { 0.0 }
     };
     let lateness =
-        |dice: &mut Rng| DelayRange::millis(0, pick(dice, &[(2, 5), (2, 50), (3, 500), (3, 3000)]));
-    if dice.random_bool(0.25) {
-        conditions.delay = DelayRange::millis(1, dice.random_range(3..25));
+        |rng: &mut Rng| DelayRange::millis(0, pick(rng, &[(2, 5), (2, 50), (3, 500), (3, 3000)]));
+    if rng.random_bool(0.25) {
+        conditions.delay = DelayRange::millis(1, rng.random_range(3..25));
     }
-    if dice.random_bool(0.3) {
-        conditions.request_loss = dice.random_range(0.0..0.2);
-        conditions.reply_loss = dice.random_range(0.0..0.2);
+    if rng.random_bool(0.3) {
+        conditions.request_loss = rng.random_range(0.0..0.2);
+        conditions.reply_loss = rng.random_range(0.0..0.2);
     }
-    conditions.duplicate = sometimes(dice, 1.0);
-    conditions.duplicate_delay = lateness(dice);
-    conditions.late_request = sometimes(dice, 0.3);
-    conditions.late_request_delay = lateness(dice);
+    conditions.duplicate = sometimes(rng, 1.0);
+    conditions.duplicate_delay = lateness(rng);
+    conditions.late_request = sometimes(rng, 0.3);
+    conditions.late_request_delay = lateness(rng);
     // A clerk makes one call at a time, so it would achieve little if most replies were late.
-    conditions.late_reply = sometimes(dice, if part.is_service() { 0.2 } else { 0.6 });
-    conditions.late_reply_delay = lateness(dice);
+    conditions.late_reply = sometimes(rng, if part.is_service() { 0.2 } else { 0.6 });
+    conditions.late_reply_delay = lateness(rng);
     if is_long {
         conditions.duplicate_delay = DelayRange::millis(0, 180_000);
     }
@@ -352,12 +352,7 @@ fn network(part: Part, is_long: bool, dice: &mut Rng) -> Conditions {
 }
 
 /// Removes the faults that the part has not introduced, and many of the rest, because one fault can mask another.
-fn limit_faults(
-    environment: &mut Environment,
-    part: Part,
-    has_random_faults: bool,
-    dice: &mut Rng,
-) {
+fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bool, rng: &mut Rng) {
     let is_taught = |what: Situation| match what {
         Situation::Partitions | Situation::OneWay | Situation::Flaps | Situation::Pauses => true,
         Situation::Stalls | Situation::CallsBack | Situation::LeadersCutOffAtApply => {
@@ -366,8 +361,8 @@ fn limit_faults(
         _ => part.has_crashes(),
     };
     environment.recurring.retain(|what, _| has_random_faults && is_taught(*what));
-    let share = if has_random_faults { 1.0 } else { pick(dice, &[(1, 0.0), (1, 0.4)]) };
-    environment.chances.retain(|what, _| is_taught(*what) && dice.random_bool(share));
+    let share = if has_random_faults { 1.0 } else { pick(rng, &[(1, 0.0), (1, 0.4)]) };
+    environment.chances.retain(|what, _| is_taught(*what) && rng.random_bool(share));
     environment.length /= 2;
     // Services need no disk probes, because Lab 3 has already tested the underlying Raft.
     environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.03 } else { 0.0 };
@@ -377,37 +372,36 @@ fn limit_faults(
 }
 
 /// Chooses which of a server's components are slow: its tasks, its disk or its service.
-fn choose_delays(environment: &mut Environment, part: Part, dice: &mut Rng) {
-    if dice.random_bool(0.45) {
-        environment.stopping_gaps = dice.random_range(0.08..0.35);
+fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
+    if rng.random_bool(0.45) {
+        environment.stopping_gaps = rng.random_range(0.08..0.35);
     }
     let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
-    if part.has_crashes() && dice.random_bool(slow_disks) {
-        environment.chances.insert(Situation::SlowDisk, dice.random_range(0.1..0.9));
+    if part.has_crashes() && rng.random_bool(slow_disks) {
+        environment.chances.insert(Situation::SlowDisk, rng.random_range(0.1..0.9));
         // Probe more often, because a slow disk is what lets a reply overtake the save that it depends on.
         environment.tried_on_disks *= 5.0;
     }
-    if part.has_commands() && dice.random_bool(0.2) {
+    if part.has_commands() && rng.random_bool(0.2) {
         environment.longest_apply =
-            Duration::from_millis(pick(dice, &[(1, 20), (1, 200), (1, 1500)]));
+            Duration::from_millis(pick(rng, &[(1, 20), (1, 200), (1, 1500)]));
     }
 }
 
-fn choose_snapshots(environment: &mut Environment, part: Part, dice: &mut Rng) {
+fn choose_snapshots(environment: &mut Environment, part: Part, rng: &mut Rng) {
     let servers = 0..environment.servers;
-    let interval =
-        |dice: &mut Rng| pick(dice, &[(4, 1), (2, 2), (2, 3), (2, 5), (2, 10), (1, 100)]);
-    let intervals = servers.clone().map(|_| interval(dice)).collect();
+    let interval = |rng: &mut Rng| pick(rng, &[(4, 1), (2, 2), (2, 3), (2, 5), (2, 10), (1, 100)]);
+    let intervals = servers.clone().map(|_| interval(rng)).collect();
     environment.snapshots = (part == Part::Snapshots).then_some(intervals);
-    if part == Part::Snapshots && dice.random_bool(0.3) {
-        environment.snapshot_lags = servers.map(|_| dice.random_range(0..5)).collect();
+    if part == Part::Snapshots && rng.random_bool(0.3) {
+        environment.snapshot_lags = servers.map(|_| rng.random_range(0..5)).collect();
     }
-    let limit = pick(dice, &[(3, 200), (3, 500), (3, 1000), (1, 4000)]);
+    let limit = pick(rng, &[(3, 200), (3, 500), (3, 1000), (1, 4000)]);
     environment.max_raft_state = (part == Part::CompactService).then_some(limit);
 }
 
 /// Removes the faults that would interfere with interruptions.
-fn suit_interruptions(environment: &mut Environment, kind: Kind, dice: &mut Rng) {
+fn suit_interruptions(environment: &mut Environment, kind: Kind, rng: &mut Rng) {
     // An exchange whose messages are lost seldom gets far enough to be interrupted.
     if matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::StoppedTasks)) {
         environment.conditions = Conditions::reliable();
@@ -418,7 +412,7 @@ fn suit_interruptions(environment: &mut Environment, kind: Kind, dice: &mut Rng)
     // With a snapshot after every entry, the scene can control where each log begins by stalling services.
     if holds_messages
         && let Some(intervals) = &mut environment.snapshots
-        && dice.random_bool(0.8)
+        && rng.random_bool(0.8)
     {
         intervals.fill(1);
         environment.snapshot_lags.clear();

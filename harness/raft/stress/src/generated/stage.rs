@@ -23,20 +23,20 @@ pub(super) const TIMEOUT: Duration = Duration::from_millis(1300);
 /// The workload of a run: commands in Lab 3, client operations in Lab 4.
 pub trait Load {
     /// Submits `count` commands to a server without waiting for them.
-    fn give(&mut self, server: ServerId, count: u64, dice: &mut Rng);
+    fn give(&mut self, server: ServerId, count: u64, rng: &mut Rng);
 
     /// Waits up to `patience` for the most recently submitted work to complete.
     fn wait(&mut self, patience: Duration);
 
     /// Makes a server execute a write whose reply is lost, and blocks the retries until [`release`](Self::release).
-    fn lose_reply(&mut self, _server: ServerId, _dice: &mut Rng) {}
+    fn lose_reply(&mut self, _server: ServerId, _rng: &mut Rng) {}
 
     /// Reconnects all waiting clients to all servers.
     fn release(&mut self) {}
 
     /// Submits a command to the leader and waits briefly for it. In Lab 4, also reads every key.
-    fn ask(&mut self, leader: ServerId, dice: &mut Rng) {
-        self.give(leader, 1, dice);
+    fn ask(&mut self, leader: ServerId, rng: &mut Rng) {
+        self.give(leader, 1, rng);
         self.wait(TIMEOUT);
     }
 
@@ -44,7 +44,7 @@ pub trait Load {
     fn end_faults(&mut self) {}
 
     /// Checks that these servers complete new work. They must be a majority that is no longer subject to faults.
-    fn expect_progress(&mut self, servers: &[ServerId], dice: &mut Rng);
+    fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng);
 }
 
 pub(super) struct Stage {
@@ -138,8 +138,8 @@ impl Stage {
     }
 
     /// Crashes and restarts a server with this probability, if the part has crashes. Returns whether it did.
-    pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, dice: &mut Rng) -> bool {
-        let restarts = dice.random_bool(probability) && self.setting.part.has_crashes();
+    pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, rng: &mut Rng) -> bool {
+        let restarts = rng.random_bool(probability) && self.setting.part.has_crashes();
         if restarts {
             self.cluster.reboot(server);
         }
@@ -163,24 +163,24 @@ impl Stage {
     }
 
     /// Has the leader among these servers commit `count` commands, if one is elected in time.
-    pub(super) fn write(&mut self, among: &[ServerId], count: u64, dice: &mut Rng) {
+    pub(super) fn write(&mut self, among: &[ServerId], count: u64, rng: &mut Rng) {
         if count == 0 || among.len() < self.majority() {
             return;
         }
         let Some(leader) = self.elect(among) else { return };
-        self.load.give(leader, count, dice);
+        self.load.give(leader, count, rng);
         self.load.wait(TIMEOUT / 2 + 4 * self.round_trip() * u32::try_from(count).unwrap_or(0));
     }
 }
 
 impl Requests for Stage {
-    fn give(&mut self, leader: ServerId, dice: &mut Rng) {
-        self.load.give(leader, 1, dice);
+    fn give(&mut self, leader: ServerId, rng: &mut Rng) {
+        self.load.give(leader, 1, rng);
     }
 
-    fn visit(&mut self, server: ServerId, dice: &mut Rng) {
-        if dice.random_bool(0.4) {
-            self.load.give(server, 1, dice);
+    fn visit(&mut self, server: ServerId, rng: &mut Rng) {
+        if rng.random_bool(0.4) {
+            self.load.give(server, 1, rng);
         }
     }
 
@@ -202,12 +202,12 @@ impl Majorities for Stage {
         false
     }
 
-    fn command(&mut self, leader: ServerId, dice: &mut Rng) {
-        self.load.give(leader, 1, dice);
+    fn command(&mut self, leader: ServerId, rng: &mut Rng) {
+        self.load.give(leader, 1, rng);
     }
 
-    fn request(&mut self, leader: ServerId, _: &[ServerId], dice: &mut Rng) {
-        self.command(leader, dice);
+    fn request(&mut self, leader: ServerId, _: &[ServerId], rng: &mut Rng) {
+        self.command(leader, rng);
     }
 
     fn expect_commit(&mut self, majority: &[ServerId]) {

@@ -75,32 +75,32 @@ pub struct Schedule(pub Vec<(u64, Step)>);
 impl Schedule {
     /// Generates a schedule that lasts `length` milliseconds. `servers` must be at least three.
     pub fn draw(seed: u64, servers: usize, length: u64) -> Schedule {
-        let mut dice = Stream::new(seed, "real").fixed_rng();
+        let mut rng = Stream::new(seed, "real").fixed_rng();
         let (mut steps, mut kinds) = (Vec::new(), Vec::new());
         let mut at = 1200;
         while at < length {
             if kinds.is_empty() {
                 kinds.extend(Kind::ALL);
-                kinds.shuffle(&mut dice);
+                kinds.shuffle(&mut rng);
             }
-            let (faults, duration) = fault(kinds.remove(0), servers, &mut dice);
+            let (faults, duration) = fault(kinds.remove(0), servers, &mut rng);
             steps.push((at, Step::FindLeader));
             steps.extend(faults.into_iter().map(|fault| (at, fault)));
-            at += dice.random_range(duration * 2 / 3..duration * 4 / 3);
+            at += rng.random_range(duration * 2 / 3..duration * 4 / 3);
             steps.push((at.min(length), Step::Heal));
-            at += dice.random_range(50..900);
+            at += rng.random_range(50..900);
         }
         for at in (0..length).step_by(15) {
             let (key, value) =
-                (KEYS[dice.random_range(0..KEYS.len())].to_owned(), format!("({at})"));
+                (KEYS[rng.random_range(0..KEYS.len())].to_owned(), format!("({at})"));
             // One client is read-only, so that a server whose writes hang still gets requests.
-            let client = dice.random_range(0..CLIENTS);
+            let client = rng.random_range(0..CLIENTS);
             let op = match client {
                 0 => Op::Get(key),
-                _ if dice.random_bool(0.05) => Op::Put(key, value),
+                _ if rng.random_bool(0.05) => Op::Put(key, value),
                 _ => Op::Append(key, value),
             };
-            steps.push((at, Step::Command(dice.random_range(0..servers), client, op)));
+            steps.push((at, Step::Command(rng.random_range(0..servers), client, op)));
         }
         steps.sort_by_key(|(at, _)| *at);
         Schedule(steps)
@@ -135,14 +135,14 @@ impl Kind {
 }
 
 /// Returns the steps that begin a fault, and its average duration.
-fn fault(kind: Kind, servers: usize, dice: &mut impl RngExt) -> (Vec<Step>, u64) {
+fn fault(kind: Kind, servers: usize, rng: &mut impl RngExt) -> (Vec<Step>, u64) {
     let all: Vec<Rank> = (0..servers).collect();
     let (minority, majority) =
-        all.split_at(dice.random_range(1..=servers - labtester::Quorum::of_all(servers).needed()));
+        all.split_at(rng.random_range(1..=servers - labtester::Quorum::of_all(servers).needed()));
     let links = |from: &[Rank], to: &[Rank], link| Step::Links(from.to_vec(), to.to_vec(), link);
-    let dead = if dice.random() { Link::Cut } else { Link::HalfOpen };
-    let follower = dice.random_range(1..servers);
-    let victim = if dice.random() { 0 } else { follower };
+    let dead = if rng.random() { Link::Cut } else { Link::HalfOpen };
+    let follower = rng.random_range(1..servers);
+    let victim = if rng.random() { 0 } else { follower };
     match kind {
         Kind::Partition => {
             (vec![links(minority, majority, dead), links(majority, minority, dead)], 2000)

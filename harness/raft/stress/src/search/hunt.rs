@@ -19,13 +19,13 @@ use crate::torture::injector::leaders;
 
 /// Lets the seed choose the size of the cluster, the speed of its network, and whether the service takes snapshots.
 pub fn setup(mut setup: Setup, seed: u64) -> Setup {
-    let mut dice = Stream::new(seed, "hunt/setup").fixed_rng();
-    setup.servers = [3, 3, 3, 3, 3, 3, 4, 5][dice.random_range(0..8)];
-    if dice.random_bool(0.25) {
+    let mut rng = Stream::new(seed, "hunt/setup").fixed_rng();
+    setup.servers = [3, 3, 3, 3, 3, 3, 4, 5][rng.random_range(0..8)];
+    if rng.random_bool(0.25) {
         setup.conditions = Conditions { delay: DelayRange::millis(1, 30), ..setup.conditions };
     }
     if let ServiceKind::Kv { max_raft_state } = &mut setup.service {
-        *max_raft_state = dice.random_bool(0.5).then_some(1000);
+        *max_raft_state = rng.random_bool(0.5).then_some(1000);
     }
     setup
 }
@@ -49,8 +49,8 @@ struct Load {
 
 impl Load {
     fn begin(cluster: &Cluster, clients: u64) -> (Load, Explorer) {
-        let (mut dice, (ask, asked)) = (cluster.dice("hunt/load"), channel::unbounded());
-        let longest_pause = Duration::from_millis(clients * dice.random_range(200..1000));
+        let (mut rng, (ask, asked)) = (cluster.rng("hunt/load"), channel::unbounded());
+        let longest_pause = Duration::from_millis(clients * rng.random_range(200..1000));
         let explorer = Explorer::begin(cluster, Scope::Hunt(ask));
         (Load { explorer: explorer.clone(), longest_pause, asked }, explorer)
     }
@@ -62,10 +62,10 @@ impl Load {
     }
 
     /// Waits until commands are due, and returns their number, or `None` at the end.
-    fn next(&self, dice: &mut Rng) -> Option<u32> {
+    fn next(&self, rng: &mut Rng) -> Option<u32> {
         let left = self.left()?;
-        let _asked = self.asked.recv_timeout(self.longest_pause.mul_f64(dice.random()).min(left));
-        Some([1, 1, 2, 3][dice.random_range(0..4)])
+        let _asked = self.asked.recv_timeout(self.longest_pause.mul_f64(rng.random()).min(left));
+        Some([1, 1, 2, 3][rng.random_range(0..4)])
     }
 }
 
@@ -95,12 +95,12 @@ pub fn with_requests(cluster: &Cluster, request: impl Fn(ServerId, &mut Rng)) {
 
 fn make_requests(cluster: &Cluster, request: &dyn Fn(ServerId, &mut Rng)) -> Explorer {
     let (load, explorer) = Load::begin(cluster, 1);
-    let mut dice = cluster.dice("hunt/commands");
-    while let Some(requests) = load.next(&mut dice) {
+    let mut rng = cluster.rng("hunt/commands");
+    while let Some(requests) = load.next(&mut rng) {
         for (_, leader) in leaders(cluster) {
-            (0..requests).for_each(|_| request(leader, &mut dice));
+            (0..requests).for_each(|_| request(leader, &mut rng));
         }
-        if dice.random_bool(0.25) {
+        if rng.random_bool(0.25) {
             explorer.bring_back(cluster);
         }
     }
@@ -115,15 +115,15 @@ pub fn kv(kv: &KvCluster) {
     kv.disturb();
     kv.allow_long_logs(); // a service may be stalled while any number of commands arrive
     let begin = |n| {
-        let (load, mut dice) = (load.clone(), kv.dice(&format!("hunt/client {n}")));
+        let (load, mut rng) = (load.clone(), kv.rng(&format!("hunt/client {n}")));
         kv.client().begin(move |client| {
             let mut written = 0;
-            while let Some(operations) = load.next(&mut dice) {
+            while let Some(operations) = load.next(&mut rng) {
                 for _ in 0..operations {
                     written += 1;
                     // Long enough that a few writes lead to a snapshot.
                     let value = format!("{:.<80}", format!("{}.{written} ", client.name()));
-                    match dice.random_range(0..10) {
+                    match rng.random_range(0..10) {
                         0 => client.put(KEY, &value),
                         1..5 => client.append(KEY, &value),
                         _ => drop(client.get(KEY)),
@@ -133,12 +133,12 @@ pub fn kv(kv: &KvCluster) {
         })
     };
     let mut clients: Vec<_> = (0..CLIENTS).map(begin).collect();
-    let (mut dice, mut visitor) = (kv.dice("hunt/restarts"), None);
+    let (mut rng, mut visitor) = (kv.rng("hunt/restarts"), None);
     while load.left().is_some() {
         kv.sleep(Duration::from_millis(100));
         clients.extend(visitor.take_if(|visitor| Begun::has_ended(visitor)));
         visitor = visitor.or_else(|| visit_rivals(kv));
-        if dice.random_bool(0.05) {
+        if rng.random_bool(0.05) {
             explorer.bring_back(kv);
         }
     }

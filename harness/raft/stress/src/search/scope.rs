@@ -135,9 +135,9 @@ fn check_election_soon(cluster: &Cluster, leader: ServerId, term: Term) {
 ///
 /// Like the other parameters, it does not depend on the point's number, so it is stable under shrinking.
 pub(super) fn lag(what: Trigger) -> Duration {
-    let mut dice = stream("hunt/lag").at(hash_of(&what.unnumbered()));
-    let least: u64 = 1 << dice.random_range(2..12);
-    Duration::from_millis(dice.random_range(least..2 * least))
+    let mut rng = stream("hunt/lag").at(hash_of(&what.unnumbered()));
+    let least: u64 = 1 << rng.random_range(2..12);
+    Duration::from_millis(rng.random_range(least..2 * least))
 }
 
 pub(super) fn outage(what: Trigger) -> Duration {
@@ -148,9 +148,9 @@ pub(super) fn outage(what: Trigger) -> Duration {
 
 /// Sometimes delays a service while it executes a command, so that in some runs services often lag behind Raft.
 pub(super) fn execute(server: ServerId, index: LogIndex) {
-    let mut dice = stream("hunt/service").at(hash_of(&(server, index)));
-    if stream("hunt/slow services").at(0).random_bool(0.4) && dice.random_bool(0.3) {
-        time::sleep(Duration::from_millis(dice.random_range(0..300)));
+    let mut rng = stream("hunt/service").at(hash_of(&(server, index)));
+    if stream("hunt/slow services").at(0).random_bool(0.4) && rng.random_bool(0.3) {
+        time::sleep(Duration::from_millis(rng.random_range(0..300)));
     }
 }
 

@@ -41,13 +41,13 @@ pub(crate) fn try_disks(
     server: ServerId,
     id: EntryId,
     command: &Bytes,
-    dice: Stream,
+    rng: Stream,
 ) {
-    let mut dice = dice.at(u64::MAX / 2 - id.index.0);
+    let mut rng = rng.at(u64::MAX / 2 - id.index.0);
     let mut candidates = cluster.all_but(&[server]);
-    candidates.shuffle(&mut dice);
+    candidates.shuffle(&mut rng);
     let entry = AppliedEntry { id, command: command.clone(), by: server, when: sim::elapsed() };
-    try_majority(cluster, coverage, &entry, &candidates, dice.random());
+    try_majority(cluster, coverage, &entry, &candidates, rng.random());
 }
 
 /// Checks that a majority that includes `suspect` still has the last entry that was applied. The others are those that

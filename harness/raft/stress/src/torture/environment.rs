@@ -88,44 +88,44 @@ impl Environment {
     /// separate stream, as `slow_applies` has. The graded generated runs inherit every choice that they do not
     /// override.
     pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
-        let dice = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
+        let rng = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
         let mut drawn = Environment {
-            servers: [3, 3, 5, 5, 7][dice.random_range(0..5)],
-            conditions: network(dice),
+            servers: [3, 3, 5, 5, 7][rng.random_range(0..5)],
+            conditions: network(rng),
             tried_on_disks: 0.12,
             ..Environment::default()
         };
-        drawn.recurs(dice, Situation::CrashesAnyTime, 0.6, 200..2000, 1..1500);
-        drawn.crash_leader = dice.random_range(0.0..0.8);
-        drawn.occurs(dice, Situation::CrashesAtSave, 0.5, 0.01..0.1);
-        drawn.occurs(dice, Situation::CrashesAtSend, 0.5, 0.002..0.02);
-        drawn.occurs(dice, Situation::CrashesAtReply, 0.5, 0.002..0.03);
-        drawn.occurs(dice, Situation::CrashesAtApply, 0.5, 0.005..0.05);
-        drawn.occurs(dice, Situation::CrashesAtInstall, 0.5, 0.05..0.5);
-        drawn.occurs(dice, Situation::CrashesAtFirstApply, 0.5, 0.02..0.2);
-        drawn.recurs(dice, Situation::Partitions, 0.5, 300..2000, 100..2500);
-        drawn.isolate_leader = dice.random_range(0.0..0.8);
-        drawn.recurs(dice, Situation::OneWay, 0.35, 300..2000, 100..1500);
-        drawn.recurs(dice, Situation::Flaps, 0.3, 20..400, 10..300);
-        drawn.recurs(dice, Situation::Pauses, 0.35, 300..2000, 5..1200);
-        drawn.recurs(dice, Situation::Stalls, 0.25, 300..2000, 10..1000);
-        if dice.random_bool(0.25) {
-            drawn.chances.insert(Situation::SlowSaves, dice.random_range(0.02..0.3));
+        drawn.recurs(rng, Situation::CrashesAnyTime, 0.6, 200..2000, 1..1500);
+        drawn.crash_leader = rng.random_range(0.0..0.8);
+        drawn.occurs(rng, Situation::CrashesAtSave, 0.5, 0.01..0.1);
+        drawn.occurs(rng, Situation::CrashesAtSend, 0.5, 0.002..0.02);
+        drawn.occurs(rng, Situation::CrashesAtReply, 0.5, 0.002..0.03);
+        drawn.occurs(rng, Situation::CrashesAtApply, 0.5, 0.005..0.05);
+        drawn.occurs(rng, Situation::CrashesAtInstall, 0.5, 0.05..0.5);
+        drawn.occurs(rng, Situation::CrashesAtFirstApply, 0.5, 0.02..0.2);
+        drawn.recurs(rng, Situation::Partitions, 0.5, 300..2000, 100..2500);
+        drawn.isolate_leader = rng.random_range(0.0..0.8);
+        drawn.recurs(rng, Situation::OneWay, 0.35, 300..2000, 100..1500);
+        drawn.recurs(rng, Situation::Flaps, 0.3, 20..400, 10..300);
+        drawn.recurs(rng, Situation::Pauses, 0.35, 300..2000, 5..1200);
+        drawn.recurs(rng, Situation::Stalls, 0.25, 300..2000, 10..1000);
+        if rng.random_bool(0.25) {
+            drawn.chances.insert(Situation::SlowSaves, rng.random_range(0.02..0.3));
         }
-        let drifts = dice.random_bool(0.35);
-        let mut clock = |_| if drifts { dice.random_range(0.6..1.5) } else { 1.0 };
+        let drifts = rng.random_bool(0.35);
+        let mut clock = |_| if drifts { rng.random_range(0.6..1.5) } else { 1.0 };
         drawn.clocks = (0..drawn.servers).map(&mut clock).collect();
-        drawn.snapshots = dice.random_bool(0.7).then(|| {
-            let mut interval = || match dice.random_range(0..4) {
+        drawn.snapshots = rng.random_bool(0.7).then(|| {
+            let mut interval = || match rng.random_range(0..4) {
                 0 => 1,
-                1 => dice.random_range(2..6),
-                2 => dice.random_range(6..30),
+                1 => rng.random_range(2..6),
+                2 => rng.random_range(6..30),
                 _ => 10,
             };
             (0..drawn.servers).map(|_| interval()).collect()
         });
-        drawn.max_raft_state = [None, Some(1000), Some(1000), Some(4000)][dice.random_range(0..4)];
-        drawn.command_bytes = [0, 0, 40, 400, 4000][dice.random_range(0..5)];
+        drawn.max_raft_state = [None, Some(1000), Some(1000), Some(4000)][rng.random_range(0..4)];
+        drawn.command_bytes = [0, 0, 40, 400, 4000][rng.random_range(0..5)];
         let is_kv = campaign == KV;
         if is_kv {
             // The service decides what is in a command and when to take a snapshot, and the tester cannot stall it.
@@ -136,26 +136,26 @@ impl Environment {
             drawn.max_raft_state = None;
         }
         drawn.commands = if drawn.command_bytes > 1000 { 100 } else { 400 };
-        drawn.burst = [1, 1, 3, 10, 30][dice.random_range(0..5)];
-        drawn.between_bursts = Duration::from_millis(dice.random_range(5..400));
-        drawn.clients = dice.random_range(1..5);
-        drawn.all_leaders = dice.random_bool(0.7);
-        drawn.length = Duration::from_millis(dice.random_range(3000..9000));
-        drawn.occurs(dice, Situation::SlowDisk, 0.25, 0.02..0.3);
-        drawn.occurs(dice, Situation::CrashesInSave, 0.5, 0.05..0.3);
-        drawn.occurs(dice, Situation::LeadersCrashAtInstall, 0.5, 0.05..0.5);
-        drawn.occurs(dice, Situation::LeadersCutOffAtApply, 0.35, 0.01..0.1);
-        drawn.occurs(dice, Situation::CallsBack, 0.3, 0.05..0.5);
-        drawn.occurs(dice, Situation::CrashesAtVote, 0.4, 0.05..0.5);
-        let slow_links = [0, 10, 50, 100][dice.random_range(0..4)];
-        if dice.random_bool(0.4) {
+        drawn.burst = [1, 1, 3, 10, 30][rng.random_range(0..5)];
+        drawn.between_bursts = Duration::from_millis(rng.random_range(5..400));
+        drawn.clients = rng.random_range(1..5);
+        drawn.all_leaders = rng.random_bool(0.7);
+        drawn.length = Duration::from_millis(rng.random_range(3000..9000));
+        drawn.occurs(rng, Situation::SlowDisk, 0.25, 0.02..0.3);
+        drawn.occurs(rng, Situation::CrashesInSave, 0.5, 0.05..0.3);
+        drawn.occurs(rng, Situation::LeadersCrashAtInstall, 0.5, 0.05..0.5);
+        drawn.occurs(rng, Situation::LeadersCutOffAtApply, 0.35, 0.01..0.1);
+        drawn.occurs(rng, Situation::CallsBack, 0.3, 0.05..0.5);
+        drawn.occurs(rng, Situation::CrashesAtVote, 0.4, 0.05..0.5);
+        let slow_links = [0, 10, 50, 100][rng.random_range(0..4)];
+        if rng.random_bool(0.4) {
             drawn.conditions.per_kilobyte = Duration::from_micros(slow_links);
         }
         if !drawn.chances.contains_key(&Situation::SlowDisk) {
             drawn.chances.remove(&Situation::CrashesInSave);
         }
         if is_kv {
-            drawn.suit_clients(dice);
+            drawn.suit_clients(rng);
         }
         // The Raft stress test stalls services instead, which causes longer delays.
         let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).fixed_rng();
@@ -166,21 +166,21 @@ impl Environment {
     /// Enables a recurring fault with this probability, and draws its interval and length from ranges in milliseconds.
     fn recurs(
         &mut self,
-        dice: &mut Rng,
+        rng: &mut Rng,
         what: Situation,
         probability: f64,
         interval: Range<u64>,
         length: Range<u64>,
     ) {
-        let interval = Duration::from_millis(dice.random_range(interval));
-        let length = Duration::from_millis(dice.random_range(length));
-        if dice.random_bool(probability) {
+        let interval = Duration::from_millis(rng.random_range(interval));
+        let length = Duration::from_millis(rng.random_range(length));
+        if rng.random_bool(probability) {
             self.recurring.insert(what, Every { interval, length });
         }
     }
 
-    fn occurs(&mut self, dice: &mut Rng, what: Situation, probability: f64, range: Range<f64>) {
-        let chance = sometimes(dice, probability, range);
+    fn occurs(&mut self, rng: &mut Rng, what: Situation, probability: f64, range: Range<f64>) {
+        let chance = sometimes(rng, probability, range);
         if chance > 0.0 {
             self.chances.insert(what, chance);
         }
@@ -192,22 +192,22 @@ impl Environment {
 
     /// Softens the faults for key/value clients. A clerk makes one call at a time and waits for it indefinitely, so few
     /// operations would complete under the faults of the Raft stress test.
-    fn suit_clients(&mut self, dice: &mut Rng) {
+    fn suit_clients(&mut self, rng: &mut Rng) {
         self.chances.remove(&Situation::CallsBack);
         self.conditions.late_reply /= 10.0;
-        self.conditions.late_reply_delay = DelayRange::millis(100, dice.random_range(300..2000));
-        if dice.random_bool(0.6) {
+        self.conditions.late_reply_delay = DelayRange::millis(100, rng.random_range(300..2000));
+        if rng.random_bool(0.6) {
             self.recurring.retain(|_, every| {
                 every.interval *= 3;
-                dice.random_bool(0.4)
+                rng.random_bool(0.4)
             });
         }
         // With so many clients, an isolated leader has ten or more entries that no other server has.
-        if dice.random_bool(0.25) {
-            self.clients = dice.random_range(12..20);
+        if rng.random_bool(0.25) {
+            self.clients = rng.random_range(12..20);
         }
         let bytes = [0, 0, 40, if self.max_raft_state == Some(1000) { 80 } else { 400 }];
-        self.command_bytes = bytes[dice.random_range(0..bytes.len())];
+        self.command_bytes = bytes[rng.random_range(0..bytes.len())];
     }
 
     pub(super) fn clocks_are_right(&self) -> bool {
@@ -224,37 +224,37 @@ pub(crate) fn setup(system: System, seed: u64, campaign: &str) -> Setup {
     Setup { system, servers, conditions: Conditions::reliable(), service }
 }
 
-fn network(dice: &mut Rng) -> Conditions {
-    let delay = match dice.random_range(0..5) {
+fn network(rng: &mut Rng) -> Conditions {
+    let delay = match rng.random_range(0..5) {
         0 | 1 => DelayRange::micros(100, 500),
         // The delays are so similar that candidates that start together split the vote.
         2 => {
-            let least = dice.random_range(5..60);
+            let least = rng.random_range(5..60);
             DelayRange::millis(least, least + 2)
         }
-        3 => DelayRange::millis(1, dice.random_range(5..50)),
-        _ => DelayRange::millis(0, dice.random_range(50..200)),
+        3 => DelayRange::millis(1, rng.random_range(5..50)),
+        _ => DelayRange::millis(0, rng.random_range(50..200)),
     };
-    let loss = |dice: &mut Rng| sometimes(dice, 0.5, 0.02..0.3);
-    let far = |dice: &mut Rng, from| DelayRange::millis(from, from + dice.random_range(300..6000));
+    let loss = |rng: &mut Rng| sometimes(rng, 0.5, 0.02..0.3);
+    let far = |rng: &mut Rng, from| DelayRange::millis(from, from + rng.random_range(300..6000));
     Conditions {
         delay,
-        extra_request_delay: DelayRange::millis(0, [0, 0, 26, 100][dice.random_range(0..4)]),
-        request_loss: loss(dice),
-        duplicate: sometimes(dice, 0.5, 0.02..0.3),
-        duplicate_delay: far(dice, 0),
-        late_request: sometimes(dice, 0.5, 0.02..0.2),
-        late_request_delay: far(dice, 100),
-        reply_loss: loss(dice),
-        late_reply: sometimes(dice, 0.5, 0.05..0.6),
-        late_reply_delay: far(dice, 100),
+        extra_request_delay: DelayRange::millis(0, [0, 0, 26, 100][rng.random_range(0..4)]),
+        request_loss: loss(rng),
+        duplicate: sometimes(rng, 0.5, 0.02..0.3),
+        duplicate_delay: far(rng, 0),
+        late_request: sometimes(rng, 0.5, 0.02..0.2),
+        late_request_delay: far(rng, 100),
+        reply_loss: loss(rng),
+        late_reply: sometimes(rng, 0.5, 0.05..0.6),
+        late_reply_delay: far(rng, 100),
         ..Conditions::reliable()
     }
 }
 
-fn sometimes(dice: &mut Rng, probability: f64, range: Range<f64>) -> f64 {
-    let value = dice.random_range(range);
-    if dice.random_bool(probability) { value } else { 0.0 }
+fn sometimes(rng: &mut Rng, probability: f64, range: Range<f64>) -> f64 {
+    let value = rng.random_range(range);
+    if rng.random_bool(probability) { value } else { 0.0 }
 }
 
 impl fmt::Display for Environment {

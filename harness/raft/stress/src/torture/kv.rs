@@ -58,25 +58,25 @@ pub fn kv(kv: &KvCluster) {
 fn begin_client(kv: &KvCluster, injector: &FaultInjector, n: u64) -> Begun<()> {
     let (kv, injector) = (kv.clone(), injector.clone());
     let client = kv.client();
-    let mut dice = kv.dice(&format!("torture/client {n}"));
+    let mut rng = kv.rng(&format!("torture/client {n}"));
     client.begin(move |client| {
         let Environment { commands, burst, between_bursts, clients, command_bytes, .. } =
             injector.shared.environment;
         let mut left = commands / clients;
-        while left > 0 && injector.sleep(between_bursts.mul_f64(dice.random_range(0.0..2.0))) {
+        while left > 0 && injector.sleep(between_bursts.mul_f64(rng.random_range(0.0..2.0))) {
             for _ in 0..burst.min(left) {
                 left -= 1;
-                let key = dice.random_range(0..KEYS).to_string();
+                let key = rng.random_range(0..KEYS).to_string();
                 let mut value = format!("{}.{left} ", client.name());
                 while value.len() < command_bytes {
                     value.push('.');
                 }
-                match dice.random_range(0..100) {
+                match rng.random_range(0..100) {
                     0..45 => client.append(&key, &value),
                     45..55 => client.put(&key, &value),
                     _ => drop(client.get(&key)),
                 }
-                if dice.random_bool(0.02) {
+                if rng.random_bool(0.02) {
                     client.take_new_clerk();
                 }
                 if injector.shared.is_over() {
@@ -88,11 +88,11 @@ fn begin_client(kv: &KvCluster, injector: &FaultInjector, n: u64) -> Begun<()> {
 }
 
 fn a_majority_serves(kv: &KvCluster) {
-    let mut dice = kv.dice("torture/majority");
-    let servers = kv.shuffled(&mut dice);
+    let mut rng = kv.rng("torture/majority");
+    let servers = kv.shuffled(&mut rng);
     let (majority, others) = servers.split_at(kv.quorum().needed());
     for server in others {
-        if dice.random_bool(0.5) {
+        if rng.random_bool(0.5) {
             kv.crash(*server);
         } else {
             kv.disconnect(*server);

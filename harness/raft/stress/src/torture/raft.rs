@@ -51,23 +51,23 @@ pub(super) fn announce(cluster: &Cluster, environment: &Environment) {
 }
 
 /// Submits bursts of commands to the servers that believe they are the leader.
-fn client(injector: &FaultInjector, dice: &mut Rng) {
+fn client(injector: &FaultInjector, rng: &mut Rng) {
     let FaultInjector { cluster, shared, .. } = injector;
     let Environment {
         commands, burst, between_bursts, command_bytes, all_leaders, clients, ..
     } = shared.environment;
     let mut left = commands / clients;
-    while left > 0 && injector.sleep(between_bursts.mul_f64(dice.random_range(0.0..2.0))) {
+    while left > 0 && injector.sleep(between_bursts.mul_f64(rng.random_range(0.0..2.0))) {
         for _ in 0..burst.min(left) {
             left -= 1;
             let command = if command_bytes == 0 {
                 cluster.command()
             } else {
-                cluster.command_of(dice.random_range(1..=command_bytes))
+                cluster.command_of(rng.random_range(1..=command_bytes))
             };
             let mut takers = leaders(cluster);
             if takers.is_empty() {
-                let anybody = ServerId(dice.random_range(0..cluster.len()));
+                let anybody = ServerId(rng.random_range(0..cluster.len()));
                 takers.push((raftapi::Term(0), anybody));
             } else if !all_leaders {
                 takers = takers.into_iter().max().into_iter().collect();
@@ -83,10 +83,10 @@ fn client(injector: &FaultInjector, dice: &mut Rng) {
 }
 
 fn a_majority_makes_progress(cluster: &Cluster) {
-    let mut dice = cluster.dice("torture/the others");
-    cluster.set_conditions(if dice.random_bool(0.5) { UNRELIABLE } else { Conditions::reliable() });
+    let mut rng = cluster.rng("torture/the others");
+    cluster.set_conditions(if rng.random_bool(0.5) { UNRELIABLE } else { Conditions::reliable() });
     for server in cluster.servers() {
-        match dice.random_range(0..3) {
+        match rng.random_range(0..3) {
             0 => cluster.crash(server),
             1 => cluster.disconnect(server),
             _ => {}

@@ -33,7 +33,7 @@ forward! {
     fn network() -> &Network;
     fn sleep(length: Duration);
     fn time_is_free() -> bool;
-    fn dice(name: &str) -> Rng;
+    fn rng(name: &str) -> Rng;
     fn set_conditions(conditions: Conditions);
     fn all_faults_applied() -> bool;
     fn fail_given_the_faults(failure: Failure);

@@ -145,7 +145,7 @@ impl Cluster {
     ///
     /// Afterwards the previous network conditions are restored, and the majority stays up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {
-        let servers = self.shuffled(&mut self.dice(name));
+        let servers = self.shuffled(&mut self.rng(name));
         let majority = &self.first_majority(&servers).expect("all servers are a majority");
         tracing::info!(target: topic::TEST, "{} must make progress", list(majority));
         for server in majority {

@@ -108,8 +108,8 @@ impl Campaign {
         for round in 0..self.rounds {
             let stop = Arc::new(AtomicBool::new(false));
             let start = |n| {
-                let dice = kv.dice(&format!("client {n} in round {round}"));
-                workload.start(kv, n, Arc::clone(&stop), dice)
+                let rng = kv.rng(&format!("client {n} in round {round}"));
+                workload.start(kv, n, Arc::clone(&stop), rng)
             };
             let workers = (0..self.clients).map(start).collect();
 
@@ -160,7 +160,7 @@ pub trait Workload {
         kv: &KvCluster,
         number: u64,
         stop: Arc<AtomicBool>,
-        dice: Rng,
+        rng: Rng,
     ) -> Self::Worker;
 
     /// Waits for a round's clients to finish, and checks their results. The faults have ended when this is called.
@@ -183,16 +183,16 @@ impl Workload for Appends {
         kv: &KvCluster,
         number: u64,
         stop: Arc<AtomicBool>,
-        mut dice: Rng,
+        mut rng: Rng,
     ) -> Begun<String> {
         let campaign = self.campaign;
         // These tests do not require a minimum number of operations, so fewer bursts are enough.
         let longest_pause = if kv.world().has_deadlines_of_go() { 2 * PAUSE } else { PAUSE };
         kv.client().begin(move |client| {
             if campaign.own_keys {
-                work_on_own_key(client, &number.to_string(), &stop, &mut dice)
+                work_on_own_key(client, &number.to_string(), &stop, &mut rng)
             } else {
-                work_on_shared_keys(client, campaign.keys(), longest_pause, &stop, &mut dice)
+                work_on_shared_keys(client, campaign.keys(), longest_pause, &stop, &mut rng)
             }
         })
     }
@@ -226,18 +226,18 @@ impl Workload for Appends {
 }
 
 /// Writes and reads a key that no other client writes, checking each result. Returns the final value.
-fn work_on_own_key(client: &mut Client, key: &str, stop: &AtomicBool, dice: &mut Rng) -> String {
+fn work_on_own_key(client: &mut Client, key: &str, stop: &AtomicBool, rng: &mut Rng) -> String {
     let mut last = String::new();
     client.put(key, "");
     for j in (0..).take_while(|_| !stop.load(Ordering::Relaxed)) {
-        if dice.random_bool(0.5) {
+        if rng.random_bool(0.5) {
             let value = format!("{}.{j} ", client.name());
             client.append(key, &value);
             last.push_str(&value);
         } else {
             client.expect(key, &last);
         }
-        pause(dice, 0.25, PAUSE);
+        pause(rng, 0.25, PAUSE);
     }
     last
 }
@@ -248,28 +248,28 @@ fn work_on_shared_keys(
     keys: u64,
     longest_pause: Duration,
     stop: &AtomicBool,
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) -> String {
     for j in (0..).take_while(|_| !stop.load(Ordering::Relaxed)) {
-        let key = dice.random_range(0..keys).to_string();
+        let key = rng.random_range(0..keys).to_string();
         let value = format!("{}.{j} ", client.name());
-        match dice.random_range(0..100) {
+        match rng.random_range(0..100) {
             0..45 => client.append(&key, &value),
             45..50 => client.put(&key, &value),
             _ => drop(client.get(&key)),
         }
-        if dice.random_bool(0.01) {
+        if rng.random_bool(0.01) {
             client.take_new_clerk();
         }
-        pause(dice, if keys > 2 { 0.6 } else { 0.35 }, longest_pause);
+        pause(rng, if keys > 2 { 0.6 } else { 0.35 }, longest_pause);
     }
     String::new()
 }
 
 /// Sleeps briefly with the given probability, so that operations come in bursts. With many clients and a healthy
 /// cluster, this gives a few hundred operations a second.
-fn pause(dice: &mut Rng, probability: f64, longest: Duration) {
-    if dice.random_bool(probability) {
-        time::sleep(dice.random_range(Duration::ZERO..longest));
+fn pause(rng: &mut Rng, probability: f64, longest: Duration) {
+    if rng.random_bool(probability) {
+        time::sleep(rng.random_range(Duration::ZERO..longest));
     }
 }

@@ -36,7 +36,7 @@ impl KvCluster {
     /// clerks must not rely on their order.
     pub fn client(&self) -> Client {
         let n = self.world().clients();
-        let servers = self.shuffled(&mut self.dice(&format!("ends of client {n}")));
+        let servers = self.shuffled(&mut self.rng(&format!("ends of client {n}")));
         self.client_with(&servers)
     }
 
@@ -63,9 +63,9 @@ impl KvCluster {
     }
 
     /// Returns the node of a random client among the `among` newest.
-    pub(crate) fn recent_client(&self, among: u64, dice: &mut Rng) -> Node {
+    pub(crate) fn recent_client(&self, among: u64, rng: &mut Rng) -> Node {
         let last = self.world().clients() - 1;
-        let back = usize::try_from(dice.random_range(0..among)).unwrap_or(usize::MAX);
+        let back = usize::try_from(rng.random_range(0..among)).unwrap_or(usize::MAX);
         self.world().client_node(last - back.min(last))
     }
 

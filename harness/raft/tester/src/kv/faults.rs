@@ -44,8 +44,8 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
             driver: driver.clone(),
             clients: campaign.clients,
         };
-        let mut dice = kv.dice(&format!("{name} in round {round}"));
-        phase.start(name, move || run(&task, &mut dice));
+        let mut rng = kv.rng(&format!("{name} in round {round}"));
+        phase.start(name, move || run(&task, &mut rng));
     };
     if !campaign.as_in_go {
         start("sleeping client", Round::put_a_client_to_sleep);
@@ -71,31 +71,30 @@ pub(super) fn inject(kv: &KvCluster, campaign: Campaign, round: u64, length: Dur
     kv.settle();
 }
 
-fn millis(dice: &mut Rng, from: u64, to: u64) -> Duration {
-    Duration::from_millis(dice.random_range(from..to))
+fn millis(rng: &mut Rng, from: u64, to: u64) -> Duration {
+    Duration::from_millis(rng.random_range(from..to))
 }
 
 impl Round {
-    fn partition_servers(&self, dice: &mut Rng) {
-        self.driver.partitions(PARTITIONS, 1.0 / 3.0, dice);
+    fn partition_servers(&self, rng: &mut Rng) {
+        self.driver.partitions(PARTITIONS, 1.0 / 3.0, rng);
     }
 
-    fn put_a_client_to_sleep(&self, dice: &mut Rng) {
-        self.phase.sleep(millis(dice, 0, 2000));
-        let sleeper = self.kv.recent_client(self.clients, dice);
+    fn put_a_client_to_sleep(&self, rng: &mut Rng) {
+        self.phase.sleep(millis(rng, 0, 2000));
+        let sleeper = self.kv.recent_client(self.clients, rng);
         self.kv.world().pause_client(&sleeper);
-        self.phase.sleep(millis(dice, 500, 2000));
+        self.phase.sleep(millis(rng, 500, 2000));
         sleeper.resume();
     }
 
-    fn crash_one_at_a_time(&self, dice: &mut Rng) {
-        self.driver.crashes(CRASHES, 0.5, dice);
+    fn crash_one_at_a_time(&self, rng: &mut Rng) {
+        self.driver.crashes(CRASHES, 0.5, rng);
     }
 
-    fn crash_after_answers(&self, dice: &mut Rng) {
+    fn crash_after_answers(&self, rng: &mut Rng) {
         let (victims, next) = channel::unbounded::<ServerId>();
-        let fate =
-            labrt::rand::stream(&format!("test/crash after answer {}", dice.random::<u64>()));
+        let fate = labrt::rand::stream(&format!("test/crash after answer {}", rng.random::<u64>()));
         let phase = self.phase.clone();
         self.kv.strike_after_replies(victims, fate, CRASH_AFTER_ANSWER, move |reply| {
             !phase.is_over() && is_client(reply.from)

@@ -125,7 +125,7 @@ fn voters_respect_the_lease() {
 #[test]
 fn a_restarted_voter_respects_the_lease() {
     lab("6C", "a lease and a restart").worth(1, PREMISES).leases(RATIO).run(|cluster| {
-        let mut dice = cluster.dice("restarts");
+        let mut rng = cluster.rng("restarts");
         for _ in 0..6 {
             let old_leader = cluster.expect_reading_leader();
             let [voter, rival] = [1, 2].map(|steps| cluster.after(old_leader, steps));
@@ -134,7 +134,7 @@ fn a_restarted_voter_respects_the_lease() {
             // `rival` stops hearing from the leader and starts asking for pre-votes, while `voter`
             // keeps renewing the lease.
             let _cut = cluster.cut_between(&[(old_leader, rival)]);
-            cluster.sleep(TIMEOUT.mul_f64(dice.random_range(0.5..1.0)));
+            cluster.sleep(TIMEOUT.mul_f64(rng.random_range(0.5..1.0)));
 
             // Cut the leader off and restart `voter`, which forgets the last heartbeat. It must not
             // help `rival` win while the lease may still be valid.

@@ -21,7 +21,7 @@ fn learners_follow_but_do_not_count() {
         cluster.reboot(first);
 
         // A leader that reaches only the learners must commit nothing, and must step down.
-        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut cluster.dice("majorities"));
+        cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut cluster.rng("majorities"));
 
         // Cut a leader with a slow clock off with both learners, while the other voters replace it.
         // The learners' replies must not confirm a read or renew its lease.

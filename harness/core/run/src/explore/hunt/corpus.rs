@@ -86,15 +86,15 @@ impl Corpus {
     }
 
     /// Returns an input that continues from a rare state, or `None` if the corpus is empty.
-    pub(super) fn child(&self, mix: Mix, dice: &mut Rng) -> Option<Input> {
+    pub(super) fn child(&self, mix: Mix, rng: &mut Rng) -> Option<Input> {
         // Reaching a new shape requires leader changes, which the harsh mix provides.
         let states = match mix {
-            Mix::Harsh if dice.random_bool(0.75) => &self.shapes,
-            _ => self.outlines.values().choose(dice)?,
+            Mix::Harsh if rng.random_bool(0.75) => &self.shapes,
+            _ => self.outlines.values().choose(rng)?,
         };
-        let some = (0..TOURNAMENT).filter_map(|_| states.all.choose(dice));
+        let some = (0..TOURNAMENT).filter_map(|_| states.all.choose(rng));
         let rare = some.min_by_key(|state| state.visits * u64::from(state.point + OVERHEAD))?;
-        Some(rare.input.child(rare.point, rare.offered, mix, dice))
+        Some(rare.input.child(rare.point, rare.offered, mix, rng))
     }
 
     /// Reads a corpus file, which has one input per line. A missing file is treated as empty.

@@ -22,7 +22,7 @@ const CONTINUED: f64 = 0.8;
 const WARM_UP: u64 = 100;
 
 pub(super) struct Hunter {
-    dice: Rng,
+    rng: Rng,
     guide: Guide,
     mixes: &'static [Mix],
     pub(super) corpus: Corpus,
@@ -33,8 +33,8 @@ pub(super) struct Hunter {
 
 impl Hunter {
     pub(super) fn new(seed: Seed, guide: Guide, mixes: &'static [Mix], corpus: Corpus) -> Hunter {
-        let dice = Stream::new(seed.0, "hunt").rng();
-        Hunter { dice, guide, mixes, corpus, runs: 0, novel: None }
+        let rng = Stream::new(seed.0, "hunt").rng();
+        Hunter { rng, guide, mixes, corpus, runs: 0, novel: None }
     }
 
     /// Runs one batch. Returns the first input that fails, with its failure signature.
@@ -59,18 +59,18 @@ impl Hunter {
     /// Chooses the next input: one from an earlier hunt, a continuation from a rare state, or a fresh seed.
     fn choose(&mut self) -> Input {
         let inherited = &mut self.corpus.inherited;
-        if !inherited.is_empty() && self.dice.random_bool(INHERITED) {
-            return inherited.swap_remove(self.dice.random_range(0..inherited.len()));
+        if !inherited.is_empty() && self.rng.random_bool(INHERITED) {
+            return inherited.swap_remove(self.rng.random_range(0..inherited.len()));
         }
-        let mix = self.mixes[self.dice.random_range(0..self.mixes.len())];
+        let mix = self.mixes[self.rng.random_range(0..self.mixes.len())];
         if let Guide::Both | Guide::Coverage = self.guide
-            && self.dice.random_range(0..self.runs + WARM_UP) >= WARM_UP
-            && self.dice.random_bool(CONTINUED)
-            && let Some(input) = self.corpus.child(mix, &mut self.dice)
+            && self.rng.random_range(0..self.runs + WARM_UP) >= WARM_UP
+            && self.rng.random_bool(CONTINUED)
+            && let Some(input) = self.corpus.child(mix, &mut self.rng)
         {
             return input;
         }
-        Input::random(mix, &mut self.dice)
+        Input::random(mix, &mut self.rng)
     }
 
     /// Adds a run to the corpus, or returns it if it failed.

@@ -35,46 +35,46 @@ impl Input {
         Input { seed, forced: chosen.collect() }
     }
 
-    pub(super) fn random(mix: Mix, dice: &mut Rng) -> Input {
-        let mut input = Input { seed: Seed(dice.random::<u32>().into()), forced: Forced::new() };
-        input.redraw_after(0, mix, dice);
+    pub(super) fn random(mix: Mix, rng: &mut Rng) -> Input {
+        let mut input = Input { seed: Seed(rng.random::<u32>().into()), forced: Forced::new() };
+        input.redraw_after(0, mix, rng);
         input
     }
 
     /// Returns an input that takes the same path to `point` and then continues differently. Occasionally it mutates an
     /// earlier choice too. `offered` holds the choices available at `point`.
-    pub(super) fn child(&self, point: u32, offered: &[Choice], mix: Mix, dice: &mut Rng) -> Input {
+    pub(super) fn child(&self, point: u32, offered: &[Choice], mix: Mix, rng: &mut Rng) -> Input {
         let mut child = self.clone();
-        child.redraw_after(point, mix, dice);
-        if dice.random_bool(0.2) {
-            child.mutate_before(point, dice);
-        } else if dice.random_bool(0.7) {
-            child.forced.extend(offered.choose(dice).map(|choice| (point, *choice)));
+        child.redraw_after(point, mix, rng);
+        if rng.random_bool(0.2) {
+            child.mutate_before(point, rng);
+        } else if rng.random_bool(0.7) {
+            child.forced.extend(offered.choose(rng).map(|choice| (point, *choice)));
         }
         child
     }
 
     /// Replaces all choices after a point.
-    fn redraw_after(&mut self, point: u32, mix: Mix, dice: &mut Rng) {
-        let (kinds, spacing) = mix.draw(dice);
+    fn redraw_after(&mut self, point: u32, mix: Mix, rng: &mut Rng) {
+        let (kinds, spacing) = mix.draw(rng);
         self.forced.split_off(&(point + 1));
         let mut next = point;
         while next < point + HORIZON {
-            next += dice.random_range(1..=spacing);
-            self.forced.extend(kinds.choose(dice).map(|choice| (next, *choice)));
+            next += rng.random_range(1..=spacing);
+            self.forced.extend(kinds.choose(rng).map(|choice| (next, *choice)));
         }
     }
 
     /// Picks one of the last few choices before `point`, and drops it, moves it, or swaps it with its predecessor.
-    fn mutate_before(&mut self, point: u32, dice: &mut Rng) {
-        let Some((&at, &choice)) = self.forced.range(..point).rev().take(3).choose(dice) else {
+    fn mutate_before(&mut self, point: u32, rng: &mut Rng) {
+        let Some((&at, &choice)) = self.forced.range(..point).rev().take(3).choose(rng) else {
             return;
         };
         self.forced.remove(&at);
-        match (dice.random_range(0..3), self.forced.range(..at).next_back()) {
+        match (rng.random_range(0..3), self.forced.range(..at).next_back()) {
             (0, _) => {}
             (1, Some((&earlier, &other))) => self.forced.extend([(earlier, choice), (at, other)]),
-            _ => _ = self.forced.insert(dice.random_range(at.saturating_sub(4)..=at + 4), choice),
+            _ => _ = self.forced.insert(rng.random_range(at.saturating_sub(4)..=at + 4), choice),
         }
     }
 

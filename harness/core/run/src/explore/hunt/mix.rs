@@ -23,24 +23,24 @@ impl Mix {
     pub(super) const SERVICE: &[Mix] = &[Mix::Harsh, Mix::Mild, Mix::Rivalry, Mix::Rivalry];
 
     /// Returns the kinds of choices to use, and the maximum number of points between two forced choices.
-    pub(super) fn draw(self, dice: &mut Rng) -> (Vec<Choice>, u32) {
+    pub(super) fn draw(self, rng: &mut Rng) -> (Vec<Choice>, u32) {
         use Choice::{Cut, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose, Rejoin, Stall};
         match self {
             Mix::Harsh => {
-                let kinds = Choice::ALL.into_iter().filter(|_| dice.random_bool(0.5)).collect();
-                (kinds, 1 << dice.random_range(1..5))
+                let kinds = Choice::ALL.into_iter().filter(|_| rng.random_bool(0.5)).collect();
+                (kinds, 1 << rng.random_range(1..5))
             }
             Mix::Mild => {
                 let others = [Lose, Cut, Stall, Propose, Preempt].into_iter();
-                let mut kinds: Vec<_> = others.filter(|_| dice.random_bool(0.25)).collect();
-                kinds.extend([Delay, Lag].choose(dice));
-                (kinds, 1 << dice.random_range(1..4))
+                let mut kinds: Vec<_> = others.filter(|_| rng.random_bool(0.25)).collect();
+                kinds.extend([Delay, Lag].choose(rng));
+                (kinds, 1 << rng.random_range(1..4))
             }
             Mix::Rivalry => {
                 let others = [Lag, Stall, Propose].into_iter();
-                let mut kinds: Vec<_> = others.filter(|_| dice.random_bool(0.3)).collect();
-                kinds.extend(if dice.random() { &[Hold][..] } else { &[Isolate, Rejoin] });
-                (kinds, 1 << dice.random_range(3..6))
+                let mut kinds: Vec<_> = others.filter(|_| rng.random_bool(0.3)).collect();
+                kinds.extend(if rng.random() { &[Hold][..] } else { &[Isolate, Rejoin] });
+                (kinds, 1 << rng.random_range(3..6))
             }
         }
     }

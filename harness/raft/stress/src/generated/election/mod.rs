@@ -63,9 +63,9 @@ impl Scenario {
         }
     }
 
-    pub(super) fn run(self, cluster: &Cluster, dice: &mut Rng) {
+    pub(super) fn run(self, cluster: &Cluster, rng: &mut Rng) {
         let network = SteppedNetwork::new(cluster);
-        let servers = cluster.shuffled(dice);
+        let servers = cluster.shuffled(rng);
         match self {
             Scenario::Race { activity, interference, .. } => {
                 race::enumerate(&network, &servers, activity, interference);

@@ -42,10 +42,10 @@ pub trait Majorities: Requests {
     fn protects_leaders(&self) -> bool;
 
     /// Gives a leader a command.
-    fn command(&mut self, leader: ServerId, dice: &mut Rng);
+    fn command(&mut self, leader: ServerId, rng: &mut Rng);
 
     /// Sends a leader the kind of request that the part tests, chosen so that this majority can complete it.
-    fn request(&mut self, leader: ServerId, majority: &[ServerId], dice: &mut Rng);
+    fn request(&mut self, leader: ServerId, majority: &[ServerId], rng: &mut Rng);
 
     /// Checks that this majority commits a command on its own, unless the run has other faults that may hinder it.
     fn expect_commit(&mut self, majority: &[ServerId]);
@@ -61,7 +61,7 @@ pub struct Interruption<'a> {
     cluster: Cluster,
     means: Means,
     lab: &'a mut dyn Majorities,
-    dice: &'a mut Rng,
+    rng: &'a mut Rng,
     subject: ServerId,
     /// All other servers. The near majority takes them from the front, and the far one from the back.
     others: Vec<ServerId>,
@@ -79,10 +79,10 @@ impl Interruption<'_> {
         cluster: &Cluster,
         means: Means,
         lab: &mut dyn Majorities,
-        dice: &mut Rng,
+        rng: &mut Rng,
     ) -> Option<ServerId> {
-        let plan = Plan::draw(lab.traps().is_some(), means.restarts, dice);
-        let mut others = cluster.shuffled(dice);
+        let plan = Plan::draw(lab.traps().is_some(), means.restarts, rng);
+        let mut others = cluster.shuffled(rng);
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
@@ -101,8 +101,7 @@ impl Interruption<'_> {
             }
         };
         let (cluster, cuts, stalls) = (cluster.clone(), Vec::new(), Vec::new());
-        Interruption { cluster, means, lab, dice, subject, others, cuts, stalls }
-            .run(&plan, leader);
+        Interruption { cluster, means, lab, rng, subject, others, cuts, stalls }.run(&plan, leader);
         Some(subject)
     }
 
@@ -121,7 +120,7 @@ impl Interruption<'_> {
         self.release(stopped);
 
         // If the near side has just committed something, the far side goes first: the entry must survive there.
-        if self.highest_applied() > applied || self.dice.random_bool(weights::FAR_MAJORITY_FIRST) {
+        if self.highest_applied() > applied || self.rng.random_bool(weights::FAR_MAJORITY_FIRST) {
             self.commit_with(self.far());
             self.commit_with(self.near());
         } else {
@@ -138,7 +137,7 @@ impl Interruption<'_> {
         let commands = self.some_commands();
         self.write(leader, commands);
         match exchange {
-            Exchange::Follows if self.dice.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
+            Exchange::Follows if self.rng.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
                 self.elect_the_partner_again(true);
             }
             // The leader is the rival. After a restart, it can campaign in the same term as the partner.
@@ -152,7 +151,7 @@ impl Interruption<'_> {
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
         // If only the near majority commits, the far side has neither log and depends on what the subject keeps.
-        let is_bare = self.dice.random_bool(if self.has_snapshots() {
+        let is_bare = self.rng.random_bool(if self.has_snapshots() {
             weights::BARE_COMMIT_WITH_SNAPSHOTS
         } else {
             weights::BARE_COMMIT
@@ -168,14 +167,14 @@ impl Interruption<'_> {
         }
 
         self.link(&[subject], Traffic::Free);
-        let commands = self.dice.random_range(0..4);
+        let commands = self.rng.random_range(0..4);
         self.submit(subject, commands);
-        self.lab.request(subject, &self.near(), self.dice);
+        self.lab.request(subject, &self.near(), self.rng);
         self.elect_the_partner(!is_bare);
-        if self.dice.random_bool(weights::NEW_TERM_WHEN_DIVERGED) {
+        if self.rng.random_bool(weights::NEW_TERM_WHEN_DIVERGED) {
             self.elect_the_partner_again(!is_bare);
         }
-        if self.dice.random_bool(weights::RESTART_WHEN_DIVERGED) && self.means.restarts {
+        if self.rng.random_bool(weights::RESTART_WHEN_DIVERGED) && self.means.restarts {
             self.cluster.reboot(subject);
         }
     }
@@ -212,7 +211,7 @@ impl Interruption<'_> {
         if !leads && self.lab.protects_leaders() {
             self.fall_silent(&near);
         }
-        let trap = self.lab.traps().map(|traps| traps.set(subject, self.dice));
+        let trap = self.lab.traps().map(|traps| traps.set(subject, self.rng));
         match held {
             Held::Messages { .. } => self.link(&near, Traffic::Held),
             Held::Copies => self.link(&near, Traffic::Copied),
@@ -221,7 +220,7 @@ impl Interruption<'_> {
         if let Held::Messages { hops } = held {
             self.expire_timer(caller);
             if leads {
-                self.lab.request(caller, &near, self.dice);
+                self.lab.request(caller, &near, self.rng);
                 self.send_heartbeats(caller, 1);
             }
             for hop in 1..=hops {
@@ -235,7 +234,7 @@ impl Interruption<'_> {
             if !leads {
                 self.expire_timer(caller);
             }
-            let commands = self.dice.random_range(1..5);
+            let commands = self.rng.random_range(1..5);
             self.submit(caller, commands);
             self.catch_up();
         }
@@ -264,15 +263,15 @@ impl Interruption<'_> {
                     self.submit(leader, commands);
                     // Catch up first, because a lagging learner is not promoted.
                     self.catch_up();
-                    self.lab.request(leader, &self.near(), self.dice);
+                    self.lab.request(leader, &self.near(), self.rng);
                     self.cluster.sleep(2 * MOMENT);
                 }
             }
             Change::Silence => self.fall_silent(&self.near()),
             Change::Restart => self.cluster.reboot(subject),
         }
-        if self.dice.random_bool(weights::REQUEST_AFTER_CHANGE) {
-            self.lab.visit(subject, self.dice);
+        if self.rng.random_bool(weights::REQUEST_AFTER_CHANGE) {
+            self.lab.visit(subject, self.rng);
         }
     }
 
@@ -280,11 +279,11 @@ impl Interruption<'_> {
     fn commit_without_subject(&mut self, commands: u32) {
         let others: Vec<_> = self.others.iter().rev().copied().collect();
         self.link(&others, Traffic::Free);
-        self.lab.command(self.subject, self.dice);
+        self.lab.command(self.subject, self.rng);
         let Some(leader) = self.elect(&others) else { return };
         self.write(leader, commands);
         if !self.cluster.leads(self.subject)
-            || self.dice.random_bool(weights::DEPOSED_LEADER_CATCHES_UP)
+            || self.rng.random_bool(weights::DEPOSED_LEADER_CATCHES_UP)
         {
             self.cuts.clear();
             self.catch_up();
@@ -308,7 +307,7 @@ impl Interruption<'_> {
     /// Lets a majority elect a leader and commit.
     fn commit_with(&mut self, mut majority: Vec<ServerId>) {
         tracing::info!(target: topic::TEST, "scene: only {} work together", list(&majority));
-        if self.dice.random_bool(weights::SUBJECT_CAMPAIGNS_FIRST) {
+        if self.rng.random_bool(weights::SUBJECT_CAMPAIGNS_FIRST) {
             majority.sort_by_key(|server| *server != self.subject);
         }
         let leader = self.elect(&majority);
@@ -357,6 +356,6 @@ impl Interruption<'_> {
     }
 
     fn some_commands(&mut self) -> u32 {
-        pick(self.dice, weights::COMMANDS)
+        pick(self.rng, weights::COMMANDS)
     }
 }

@@ -66,20 +66,20 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn draw(stops_tasks: bool, has_restarts: bool, dice: &mut Rng) -> Plan {
+    pub(super) fn draw(stops_tasks: bool, has_restarts: bool, rng: &mut Rng) -> Plan {
         use Exchange::{Campaigns, Follows, Leads, Votes};
-        let hops = pick(dice, weights::HOPS);
+        let hops = pick(rng, weights::HOPS);
         let (exchange, held) = if stops_tasks {
-            (pick(dice, weights::EXCHANGE_WITH_PAUSED_TASKS), Held::Tasks)
+            (pick(rng, weights::EXCHANGE_WITH_PAUSED_TASKS), Held::Tasks)
         } else {
-            let exchange = pick(dice, weights::EXCHANGE_WITH_LATE_MESSAGES);
-            (exchange, pick(dice, &weights::late_or_duplicated(exchange, hops)))
+            let exchange = pick(rng, weights::EXCHANGE_WITH_LATE_MESSAGES);
+            (exchange, pick(rng, &weights::late_or_duplicated(exchange, hops)))
         };
         let initial_log = match (exchange, held) {
-            (Follows, Held::Messages { .. }) => pick(dice, weights::LOG_FOR_LATE_REPAIR),
-            (Follows, Held::Copies) => pick(dice, weights::LOG_FOR_DUPLICATES),
-            (Votes, _) if has_restarts => pick(dice, weights::LOG_FOR_VOTE_WITH_RESTARTS),
-            (Follows | Votes, _) => pick(dice, weights::LOG_BY_DEFAULT),
+            (Follows, Held::Messages { .. }) => pick(rng, weights::LOG_FOR_LATE_REPAIR),
+            (Follows, Held::Copies) => pick(rng, weights::LOG_FOR_DUPLICATES),
+            (Votes, _) if has_restarts => pick(rng, weights::LOG_FOR_VOTE_WITH_RESTARTS),
+            (Follows | Votes, _) => pick(rng, weights::LOG_BY_DEFAULT),
             (Leads | Campaigns, _) => InitialLog::UpToDate,
         };
 
@@ -92,8 +92,8 @@ impl Plan {
         }
         .to_vec();
         options.retain(|(_, change)| has_restarts || *change != Change::Restart);
-        let count = if dice.random_bool(weights::SECOND_CHANGE) { 2 } else { 1 };
-        let changes = (0..count).map(|_| pick(dice, &options)).collect();
+        let count = if rng.random_bool(weights::SECOND_CHANGE) { 2 } else { 1 };
+        let changes = (0..count).map(|_| pick(rng, &options)).collect();
         Plan { initial_log, exchange, held, changes }
     }
 }

@@ -46,7 +46,7 @@ impl Interruption<'_> {
     /// Delivers the held-back messages within a group, partly out of order. Returns whether there were any.
     pub(super) fn deliver(&mut self, group: &[ServerId]) -> bool {
         // Use a separate RNG, so that the rest of the plan does not depend on the number of messages.
-        let mut order = Rng::seed_from_u64(self.dice.random());
+        let mut order = Rng::seed_from_u64(self.rng.random());
         let is_within = |from, to| group.contains(&from) && group.contains(&to);
         let first = hasten(&self.cluster, |_, from, to| is_within(from, to) && order.random());
         let rest = hasten(&self.cluster, |_, from, to| is_within(from, to));
@@ -73,7 +73,7 @@ impl Interruption<'_> {
 
     pub(super) fn submit(&mut self, leader: ServerId, commands: u32) {
         for _ in 0..commands {
-            self.lab.command(leader, self.dice);
+            self.lab.command(leader, self.rng);
         }
     }
 

@@ -28,22 +28,22 @@ pub(in crate::generated) fn comeback(
     stage: &mut Stage,
     server: ServerId,
     extra: Duration,
-    dice: &mut Rng,
+    rng: &mut Rng,
 ) {
     let (all, others) = (stage.all(), stage.cluster.all_but(&[server]));
     stage.heal();
     stage.load.release();
-    stage.write(&all, dice.random_range(0..4), dice);
+    stage.write(&all, rng.random_range(0..4), rng);
     // Sometimes let it lead first, so that it has stale leader state when it is elected again.
-    if dice.random_bool(0.5) && stage.crown(server) {
-        stage.load.ask(server, dice);
+    if rng.random_bool(0.5) && stage.crown(server) {
+        stage.load.ask(server, rng);
     }
     if let Some(leader) = stage.wait_for_leader(&all, TIMEOUT) {
-        stage.load.lose_reply(leader, dice);
+        stage.load.lose_reply(leader, rng);
     }
 
-    if !stage.setting.part.is_service() && dice.random_bool(0.3) {
-        fall_silent(stage, server, dice);
+    if !stage.setting.part.is_service() && rng.random_bool(0.3) {
+        fall_silent(stage, server, rng);
     }
 
     let down = if stage.setting.part.has_crashes() { 4 } else { 0 };
@@ -53,64 +53,64 @@ pub(in crate::generated) fn comeback(
         (1, Absence::Slow),
         (2, Absence::SlowAndIsolated),
     ];
-    let absence = pick(dice, &absences);
+    let absence = pick(rng, &absences);
     let is_slow = matches!(absence, Absence::Slow | Absence::SlowAndIsolated);
     let held = is_slow.then(|| stage.injector.hold_service(server));
     if is_slow {
-        stage.write(&all, pick(dice, &[(1, 0), (3, 1), (2, 3)]), dice);
+        stage.write(&all, pick(rng, &[(1, 0), (3, 1), (2, 3)]), rng);
     }
     if absence != Absence::Slow {
         stage.split_off(&[server]);
-        stage.load.give(server, pick(dice, &[(3, 0), (2, 1), (1, 3), (1, 15)]), dice);
+        stage.load.give(server, pick(rng, &[(3, 0), (2, 1), (1, 3), (1, 15)]), rng);
     }
     if absence == Absence::Down {
         stage.cluster.sleep(stage.round_trip());
         stage.cluster.crash(server);
     }
-    go_on_without_it(stage, &others, extra, dice);
+    go_on_without_it(stage, &others, extra, rng);
     // Sometimes cut it off again before it has finished catching up.
-    if dice.random_bool(if is_slow { 0.5 } else { 0.15 }) {
+    if rng.random_bool(if is_slow { 0.5 } else { 0.15 }) {
         stage.heal();
-        stage.cluster.sleep(pick(dice, &[(1, 2 * stage.round_trip()), (2, TIMEOUT / 2)]));
+        stage.cluster.sleep(pick(rng, &[(1, 2 * stage.round_trip()), (2, TIMEOUT / 2)]));
         stage.split_off(&[server]);
-        stage.write(&others, dice.random_range(1..12), dice);
+        stage.write(&others, rng.random_range(1..12), rng);
     }
 
     stage.heal();
     if held.is_some() {
-        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..1500)));
+        stage.cluster.sleep(Duration::from_millis(rng.random_range(0..1500)));
     }
     // Sometimes it leads before its service has caught up.
-    let held = held.filter(|_| dice.random_bool(0.3));
+    let held = held.filter(|_| rng.random_bool(0.3));
     if stage.injector.shared.is_over() && held.is_none() {
         stage.cluster.expect_quiet_recovery();
     } else {
-        stage.cluster.sleep(Duration::from_millis(dice.random_range(0..600)));
+        stage.cluster.sleep(Duration::from_millis(rng.random_range(0..600)));
     }
-    if stage.maybe_restart(server, 0.3, dice) {
+    if stage.maybe_restart(server, 0.3, rng) {
         stage.injector.shared.coverage.met(Situation::CrashesComingBack);
     }
     if stage.crown(server) {
         stage.load.release();
-        stage.load.give(server, u64::from(held.is_some()), dice);
+        stage.load.give(server, u64::from(held.is_some()), rng);
         stage.cluster.sleep(2 * stage.round_trip());
         drop(held);
-        stage.load.ask(server, dice);
+        stage.load.ask(server, rng);
     }
 }
 
 /// Drops a follower's replies, so that it gets further than its leader knows and may take a snapshot that the leader
 /// has not taken yet. By the time its replies get through again, it has also missed an entry.
-fn fall_silent(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
+fn fall_silent(stage: &mut Stage, server: ServerId, rng: &mut Rng) {
     let others = stage.cluster.all_but(&[server]);
     let Some(leader) = stage.wait_for_leader(&others, Duration::ZERO) else { return };
     let heartbeats = Duration::from_millis(250);
     let held = stage.injector.hold_service(leader);
     stage.cut_links_with(Cuts::Lossy, |from, _| from == server);
-    stage.load.give(leader, pick(dice, &[(1, 2), (1, 10)]), dice);
+    stage.load.give(leader, pick(rng, &[(1, 2), (1, 10)]), rng);
     stage.cluster.sleep(heartbeats);
     stage.split_off(&[server]);
-    stage.load.give(leader, 1, dice);
+    stage.load.give(leader, 1, rng);
     stage.cluster.sleep(Duration::from_millis(15));
     stage.heal();
     stage.cluster.sleep(heartbeats);
@@ -120,22 +120,22 @@ fn fall_silent(stage: &mut Stage, server: ServerId, dice: &mut Rng) {
     }
 }
 
-fn go_on_without_it(stage: &mut Stage, others: &[ServerId], extra: Duration, dice: &mut Rng) {
+fn go_on_without_it(stage: &mut Stage, others: &[ServerId], extra: Duration, rng: &mut Rng) {
     let missed = match stage.setting.payload {
         Payload::Many(count) if !stage.injector.shared.is_over() => count,
-        _ => pick(dice, &[(1, 0), (2, 1), (2, 2), (3, 5), (3, 12), (1, 25)]),
+        _ => pick(rng, &[(1, 0), (2, 1), (2, 2), (3, 5), (3, 12), (1, 25)]),
     };
-    stage.write(others, missed, dice);
+    stage.write(others, missed, rng);
     // Restart the others, so that the next leader does not know which entries the absent server lacks.
-    if dice.random_bool(0.25) {
+    if rng.random_bool(0.25) {
         for &other in others {
-            stage.maybe_restart(other, 1.0, dice);
+            stage.maybe_restart(other, 1.0, rng);
         }
-        stage.write(others, dice.random_range(0..3), dice);
+        stage.write(others, rng.random_range(0..3), rng);
     }
     if !extra.is_zero() {
         stage.wait_without_load(extra);
-        stage.write(others, dice.random_range(0..3), dice);
+        stage.write(others, rng.random_range(0..3), rng);
     }
-    stage.cluster.sleep(pick(dice, &[(2, Duration::from_millis(20)), (1, TIMEOUT)]));
+    stage.cluster.sleep(pick(rng, &[(2, Duration::from_millis(20)), (1, TIMEOUT)]));
 }

@@ -42,57 +42,57 @@ pub(super) enum Scene {
 }
 
 impl Scene {
-    pub(super) fn play(self, stage: &mut Stage, dice: &mut Rng) {
-        let minutes = Duration::from_secs(dice.random_range(65..190));
-        let anybody = stage.cluster.shuffled(dice)[0];
+    pub(super) fn play(self, stage: &mut Stage, rng: &mut Rng) {
+        let minutes = Duration::from_secs(rng.random_range(65..190));
+        let anybody = stage.cluster.shuffled(rng)[0];
         let means = Means {
             clock_jumps: stage.setting.kind.is_hurried(),
             restarts: stage.setting.part.has_crashes(),
         };
         match self {
-            Scene::RandomFaults => random_faults(stage, dice),
-            Scene::Reign => reign::reign(stage, dice),
-            Scene::Comeback => comeback(stage, anybody, Duration::ZERO, dice),
+            Scene::RandomFaults => random_faults(stage, rng),
+            Scene::Reign => reign::reign(stage, rng),
+            Scene::Comeback => comeback(stage, anybody, Duration::ZERO, rng),
             Scene::Interruption => {
                 stage.heal();
                 stage.load.release();
-                Interruption::play(&stage.cluster.clone(), means, stage, dice);
+                Interruption::play(&stage.cluster.clone(), means, stage, rng);
             }
-            Scene::Outage => comeback(stage, anybody, minutes, dice),
-            Scene::Election(scenario) => scenario.run(&stage.cluster, dice),
-            Scene::ShortReigns => stepped::play(stage, dice, short_reigns),
-            Scene::Rules(case) => stepped::play(stage, dice, |director| case.play(director)),
-            Scene::Idle => idle(stage, minutes, dice),
-            Scene::Chain => Chain::play(&stage.cluster.clone(), means, stage, dice),
+            Scene::Outage => comeback(stage, anybody, minutes, rng),
+            Scene::Election(scenario) => scenario.run(&stage.cluster, rng),
+            Scene::ShortReigns => stepped::play(stage, rng, short_reigns),
+            Scene::Rules(case) => stepped::play(stage, rng, |director| case.play(director)),
+            Scene::Idle => idle(stage, minutes, rng),
+            Scene::Chain => Chain::play(&stage.cluster.clone(), means, stage, rng),
         }
     }
 }
 
-fn random_faults(stage: &mut Stage, dice: &mut Rng) {
+fn random_faults(stage: &mut Stage, rng: &mut Rng) {
     let environment = &stage.setting.environment;
     let (end, burst) = (sim::elapsed() + environment.length, environment.burst.min(5));
     let longest_pause = environment
         .between_bursts
         .max(Duration::from_millis(40) * u32::try_from(burst).unwrap_or(1));
     while sim::elapsed() < end {
-        stage.cluster.sleep(longest_pause.mul_f64(dice.random()));
+        stage.cluster.sleep(longest_pause.mul_f64(rng.random()));
         stage.load.release();
         for leader in stage.leaders() {
-            stage.load.give(leader, burst, dice);
+            stage.load.give(leader, burst, rng);
         }
     }
 }
 
-fn idle(stage: &mut Stage, length: Duration, dice: &mut Rng) {
+fn idle(stage: &mut Stage, length: Duration, rng: &mut Rng) {
     let all = stage.all();
     stage.heal();
     stage.load.release();
-    stage.write(&all, 2, dice);
+    stage.write(&all, 2, rng);
     for leader in stage.leaders() {
-        stage.load.lose_reply(leader, dice);
+        stage.load.lose_reply(leader, rng);
     }
     stage.wait_without_load(length);
-    stage.write(&all, 2, dice);
+    stage.write(&all, 2, rng);
 }
 
 impl fmt::Display for Scene {

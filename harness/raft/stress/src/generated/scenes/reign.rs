@@ -8,41 +8,40 @@ use rand::RngExt as _;
 use crate::generated::setting::pick;
 use crate::generated::stage::{Stage, TIMEOUT};
 
-pub(super) fn reign(stage: &mut Stage, dice: &mut Rng) {
-    let (leaders, voters) = (stage.leaders(), &choose_voters(stage, dice));
+pub(super) fn reign(stage: &mut Stage, rng: &mut Rng) {
+    let (leaders, voters) = (stage.leaders(), &choose_voters(stage, rng));
     stage.bring_up(voters);
-    if let Some(old) = leaders.first().filter(|old| !voters.contains(old) && dice.random_bool(0.3))
-    {
-        usurp(stage, *old, voters, dice);
+    if let Some(old) = leaders.first().filter(|old| !voters.contains(old) && rng.random_bool(0.3)) {
+        usurp(stage, *old, voters, rng);
     }
     stage.split_off(voters);
     let Some(leader) = stage.elect(voters) else { return };
     stage.reigns.push(leader);
     stage.informed.clear();
 
-    if dice.random_bool(0.3) {
+    if rng.random_bool(0.3) {
         stage.load.release();
     }
-    for _ in 0..dice.random_range(1..4) {
-        step(stage, leader, voters, dice);
+    for _ in 0..rng.random_range(1..4) {
+        step(stage, leader, voters, rng);
     }
     for server in stage.all() {
-        stage.maybe_restart(server, 0.15, dice);
+        stage.maybe_restart(server, 0.15, rng);
     }
-    if stage.setting.part.has_crashes() && dice.random_bool(0.15) {
+    if stage.setting.part.has_crashes() && rng.random_bool(0.15) {
         stage.cluster.crash(leader);
     }
 }
 
 /// Returns the servers that elect the next leader, in the order in which they may campaign.
-fn choose_voters(stage: &Stage, dice: &mut Rng) -> Vec<ServerId> {
-    let mut servers = stage.cluster.shuffled(dice);
+fn choose_voters(stage: &Stage, rng: &mut Rng) -> Vec<ServerId> {
+    let mut servers = stage.cluster.shuffled(rng);
     // Prefer servers that the last leader did not reach: its committed entries must survive even in that majority.
-    if dice.random_bool(0.6) {
+    if rng.random_bool(0.6) {
         servers.sort_by_key(|server| stage.informed.contains(server));
     }
     // Prefer the leader before last, which may have unreplicated entries and replies still in flight.
-    if dice.random_bool(0.6)
+    if rng.random_bool(0.6)
         && let Some(earlier) = stage.reigns.iter().nth_back(1)
     {
         servers.sort_by_key(|server| server != earlier);
@@ -50,13 +49,13 @@ fn choose_voters(stage: &Stage, dice: &mut Rng) -> Vec<ServerId> {
     // Put current leaders last, so that the majority usually has to hold an election.
     let leaders = stage.leaders();
     servers.sort_by_key(|server| leaders.contains(server));
-    servers.truncate(pick(dice, &[(4, stage.majority()), (1, servers.len())]));
+    servers.truncate(pick(rng, &[(4, stage.majority()), (1, servers.len())]));
     servers
 }
 
 /// Lets a server campaign while the old leader still reaches the other voters. The leader may or may not hear of it.
-fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) {
-    let (rival, is_heard) = (voters[0], dice.random_bool(0.5));
+fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], rng: &mut Rng) {
+    let (rival, is_heard) = (voters[0], rng.random_bool(0.5));
     let takes_part = |server| server == old || voters.contains(&server);
     stage.cut_links(|from, to| {
         let is_between = (from, to) == (old, rival) || (!is_heard && (from, to) == (rival, old));
@@ -66,21 +65,21 @@ fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], dice: &mut Rng) 
 }
 
 /// Briefly connects the leader to some of the servers, and may give it new commands.
-fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng) {
-    let mut others = stage.cluster.shuffled(dice);
+fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng) {
+    let mut others = stage.cluster.shuffled(rng);
     others.retain(|server| *server != leader);
     let quorum = stage.majority() - 1;
-    let reached = match dice.random_range(0..10) {
+    let reached = match rng.random_range(0..10) {
         0..3 => &others[..quorum - 1],
         3..6 => voters,
         6..8 => &others[..quorum],
-        _ => &others[..dice.random_range(0..=others.len())],
+        _ => &others[..rng.random_range(0..=others.len())],
     };
     let group = [reached, &[leader]].concat();
     stage.informed.extend(&group);
-    if dice.random_bool(0.35) {
+    if rng.random_bool(0.35) {
         // Cut some links one way: those followers receive everything, but the leader hears their replies late or never.
-        let listeners = &others[..pick(dice, &[(1, 1), (1, others.len())])];
+        let listeners = &others[..pick(rng, &[(1, 1), (1, others.len())])];
         let is_mute = |server| !group.contains(&server) || listeners == [server];
         stage.cut_links(|from, to| {
             is_mute(from) || !(group.contains(&to) || listeners.contains(&to))
@@ -90,21 +89,21 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
     }
 
     let round_trip = stage.round_trip();
-    for _ in 0..pick(dice, &[(3, 0), (3, 1), (3, 2), (2, 4)]) {
-        stage.load.give(leader, pick(dice, &[(6, 1), (2, 2), (1, 6)]), dice);
-        stage.cluster.sleep(round_trip.mul_f64(dice.random_range(0.0..1.5)));
+    for _ in 0..pick(rng, &[(3, 0), (3, 1), (3, 2), (2, 4)]) {
+        stage.load.give(leader, pick(rng, &[(6, 1), (2, 2), (1, 6)]), rng);
+        stage.cluster.sleep(round_trip.mul_f64(rng.random_range(0.0..1.5)));
     }
     // Deliver old messages now that there are new entries.
-    if dice.random_bool(0.3) {
-        stage.hasten(|from, to| (from == leader || to == leader) && dice.random_bool(0.7));
+    if rng.random_bool(0.3) {
+        stage.hasten(|from, to| (from == leader || to == leader) && rng.random_bool(0.7));
     }
-    if dice.random_bool(0.1) {
-        stage.load.lose_reply(leader, dice);
+    if rng.random_bool(0.1) {
+        stage.load.lose_reply(leader, rng);
     }
     // A deposed leader must not make progress either.
     for old in stage.leaders().into_iter().filter(|old| *old != leader) {
-        if dice.random_bool(0.4) {
-            stage.load.give(old, 1, dice);
+        if rng.random_bool(0.4) {
+            stage.load.give(old, 1, rng);
         }
     }
     // Wait long enough for one request, a log repair, a batch of commands, or a heartbeat or two.
@@ -114,5 +113,5 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], dice: &mut Rng
         (2, Duration::from_millis(30)),
         (3, Duration::from_millis(250)),
     ];
-    stage.cluster.sleep(pick(dice, &pauses).mul_f64(dice.random_range(0.3..1.3)));
+    stage.cluster.sleep(pick(rng, &pauses).mul_f64(rng.random_range(0.3..1.3)));
 }

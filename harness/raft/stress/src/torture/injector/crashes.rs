@@ -89,16 +89,16 @@ impl FaultInjector {
         let fate = stream(&format!("torture/the disk of {server}"));
         let saves = AtomicU64::new(0);
         self.cluster.persister(server).before_save(move |_| {
-            let mut dice = fate.at(saves.fetch_add(1, Ordering::Relaxed));
+            let mut rng = fate.at(saves.fetch_add(1, Ordering::Relaxed));
             if !shared.is_over()
                 && !Fault::SlowDisk.is_dead()
-                && dice.random_bool(slow_disk)
+                && rng.random_bool(slow_disk)
                 && choices.fault(Verb::Pause, || format!("a task of {server}, at a save"))
             {
-                time::sleep(SLOW_SAVE.mul_f64(dice.random()));
+                time::sleep(SLOW_SAVE.mul_f64(rng.random()));
                 shared.coverage.met(Situation::SlowDisk);
                 if !shared.is_over()
-                    && dice.random_bool(in_save)
+                    && rng.random_bool(in_save)
                     && choices.fault(Verb::Strike, || format!("{server}, in a save"))
                 {
                     shared.crash_here(server, Situation::CrashesInSave);
@@ -141,8 +141,8 @@ impl FaultInjector {
             if shared.is_over() {
                 return;
             }
-            let mut dice = fate.at(disk.saves());
-            let (crashes, is_slow) = (dice.random_bool(crash), dice.random_bool(slow));
+            let mut rng = fate.at(disk.saves());
+            let (crashes, is_slow) = (rng.random_bool(crash), rng.random_bool(slow));
             if crashes && choices.fault(Verb::Strike, || format!("{server}, at a save")) {
                 shared.crash_here(server, Situation::CrashesAtSave);
             } else if is_slow && choices.fault(Verb::Pause, || format!("{server}, at a save")) {
@@ -151,7 +151,7 @@ impl FaultInjector {
                     shared.coverage.met(Situation::SlowSaves);
                     node.pause();
                 }
-                event::after(SLOW_SAVE.mul_f64(dice.random()), move || node.resume());
+                event::after(SLOW_SAVE.mul_f64(rng.random()), move || node.resume());
             }
         });
     }
@@ -172,9 +172,9 @@ impl FaultInjector {
             }
             // Make the crash less likely each time, because some designs save twice in most steps.
             let n = seconds.fetch_add(1, Ordering::Relaxed);
-            let mut dice = fate.at(n);
-            if dice.random_range(0..n + 6) < 6
-                && dice.random_bool(probability)
+            let mut rng = fate.at(n);
+            if rng.random_range(0..n + 6) < 6
+                && rng.random_bool(probability)
                 && choices.fault(Verb::Strike, || format!("{server}, between two saves"))
             {
                 if shared.environment.tried_on_disks > 0.0 {

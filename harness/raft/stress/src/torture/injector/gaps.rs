@@ -53,7 +53,7 @@ pub(super) struct OpenTrap {
     server: ServerId,
     wakeups: f64,
     passed: Vec<Opening>,
-    dice: Rng,
+    rng: Rng,
     release: Receiver<()>,
 }
 
@@ -67,11 +67,11 @@ impl Trap {
 }
 
 impl Traps {
-    pub(crate) fn set(self, server: ServerId, dice: &mut Rng) -> Trap {
+    pub(crate) fn set(self, server: ServerId, rng: &mut Rng) -> Trap {
         let Traps { shared, wakeups } = self;
         let (sender, release) = channel::bounded(0);
-        let dice = stream("torture/traps").at(dice.random());
-        *shared.trap.lock() = Some(OpenTrap { server, wakeups, passed: Vec::new(), dice, release });
+        let rng = stream("torture/traps").at(rng.random());
+        *shared.trap.lock() = Some(OpenTrap { server, wakeups, passed: Vec::new(), rng, release });
         Trap { shared, release: sender }
     }
 }
@@ -127,9 +127,9 @@ impl Stops {
         {
             return;
         }
-        let Some(mut dice) = self.sites.draw_stop(opening) else { return };
+        let Some(mut rng) = self.sites.draw_stop(opening) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
-        self.pause(server, point, |deadline| self.wait_for_changes(server, deadline, &mut dice));
+        self.pause(server, point, |deadline| self.wait_for_changes(server, deadline, &mut rng));
     }
 
     /// Calls `wait` with the deadline of the pause. Returns `false` if the task may not be paused.
@@ -144,16 +144,16 @@ impl Stops {
     }
 
     /// Waits until the server has handled a few messages.
-    fn wait_for_changes(&self, server: ServerId, deadline: Duration, dice: &mut Rng) {
+    fn wait_for_changes(&self, server: ServerId, deadline: Duration, rng: &mut Rng) {
         let limited = |length: Duration| length.min(time_until(deadline));
-        if dice.random_bool(0.3) {
+        if rng.random_bool(0.3) {
             // Isolate the server for long enough that the others can elect a leader, commit and take snapshots.
-            let length = limited(Duration::from_millis(dice.random_range(200..1200)));
+            let length = limited(Duration::from_millis(rng.random_range(200..1200)));
             let _ = self.shared.orders.send(Order::CutOff(server, length));
             time::sleep(length);
         }
-        for _ in 0..dice.random_range(1..4) {
-            if self.shared.environment.commands > 0 && dice.random_bool(0.4) {
+        for _ in 0..rng.random_range(1..4) {
+            if self.shared.environment.commands > 0 && rng.random_bool(0.4) {
                 let _ = self.shared.orders.send(Order::Propose);
             }
             self.wait_for_a_message(server, limited(NEXT_MESSAGE));
@@ -170,7 +170,7 @@ impl Stops {
         }
         trap.passed.push(opening);
         let probability = if opening.is_wakeup { trap.wakeups } else { 0.5 };
-        trap.dice.random_bool(probability).then(|| (trap.server, trap.release.clone()))
+        trap.rng.random_bool(probability).then(|| (trap.server, trap.release.clone()))
     }
 
     fn wait_for_a_message(&self, server: ServerId, timeout: Duration) {

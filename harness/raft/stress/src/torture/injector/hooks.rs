@@ -84,9 +84,9 @@ impl Hooks for ApplyFaults {
         let Some(cluster) = self.cluster.upgrade() else { return };
         if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
             self.shared.suspects.on_first_apply(&cluster, server, id, command);
-            let dice = stream("torture/disks");
-            if dice.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
-                try_disks(&cluster, &self.shared.coverage, server, id, command, dice);
+            let rng = stream("torture/disks");
+            if rng.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
+                try_disks(&cluster, &self.shared.coverage, server, id, command, rng);
             }
             self.maybe_isolate(server, id.index);
             self.maybe_crash(server, id.index, Situation::CrashesAtFirstApply);
@@ -138,25 +138,24 @@ impl ApplyFaults {
             ApplyMsg::Command { index, .. } => (index, 0.15),
             ApplyMsg::Snapshot { index, .. } => (index, 0.7),
         };
-        let mut dice =
-            stream("torture/slow services").at(index.0.wrapping_mul(8) + server.0 as u64);
-        if dice.random_bool(probability)
+        let mut rng = stream("torture/slow services").at(index.0.wrapping_mul(8) + server.0 as u64);
+        if rng.random_bool(probability)
             && let Some(cluster) = self.cluster.upgrade()
             && cluster
                 .choices()
                 .fault(Verb::Stall, || format!("the service of {server}, at {index}"))
         {
             drop(cluster);
-            time::sleep(longest.mul_f64(dice.random()));
+            time::sleep(longest.mul_f64(rng.random()));
         }
     }
 
     /// Decides whether this fault occurs when this server applies this index. If so, returns an RNG for its parameters.
     fn draws(&self, server: ServerId, index: LogIndex, what: Situation) -> Option<Rng> {
         let choices = stream("torture/what else follows an apply");
-        let mut dice =
+        let mut rng =
             choices.at(index.0.wrapping_mul(512).wrapping_add(server.0 as u64 * 64 + what as u64));
-        dice.random_bool(self.shared.environment.chance(what)).then_some(dice)
+        rng.random_bool(self.shared.environment.chance(what)).then_some(rng)
     }
 
     fn maybe_crash_leader(&self, server: ServerId, index: LogIndex) {
@@ -174,9 +173,9 @@ impl ApplyFaults {
     /// Sometimes isolates a server that was the first to apply something, before it can tell others.
     fn maybe_isolate(&self, server: ServerId, index: LogIndex) {
         if !self.shared.is_over()
-            && let Some(mut dice) = self.draws(server, index, Situation::LeadersCutOffAtApply)
+            && let Some(mut rng) = self.draws(server, index, Situation::LeadersCutOffAtApply)
         {
-            let length = CUT_OFF.mul_f64(dice.random());
+            let length = CUT_OFF.mul_f64(rng.random());
             let _ = self.shared.orders.send(Order::CutOff(server, length));
         }
     }

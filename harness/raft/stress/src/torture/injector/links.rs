@@ -19,12 +19,12 @@ fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
 }
 
 impl FaultInjector {
-    pub(super) fn part(&self, every: Every, dice: &mut Rng) {
+    pub(super) fn part(&self, every: Every, rng: &mut Rng) {
         let effects = &self.shared.effects;
         let half = self.cluster.len().div_ceil(2);
-        self.driver.repeat(every, dice, |dice| {
+        self.driver.repeat(every, rng, |rng| {
             let Split { sides, cut_off } =
-                self.driver.split(self.shared.environment.isolate_leader, half, dice);
+                self.driver.split(self.shared.environment.isolate_leader, half, rng);
             let aimed_at = effects.last_event();
             self.cluster.partition(|server| sides[server.0]);
             let since = effects.last_event();
@@ -40,12 +40,12 @@ impl FaultInjector {
         });
     }
 
-    pub(super) fn one_way(&self, every: Every, dice: &mut Rng) {
-        self.driver.repeat(every, dice, |dice| {
-            let victim = self.driver.victim(self.shared.environment.isolate_leader, dice);
-            let other = self.cluster.after(victim, dice.random_range(1..self.cluster.len()));
+    pub(super) fn one_way(&self, every: Every, rng: &mut Rng) {
+        self.driver.repeat(every, rng, |rng| {
+            let victim = self.driver.victim(self.shared.environment.isolate_leader, rng);
+            let other = self.cluster.after(victim, rng.random_range(1..self.cluster.len()));
             let others = self.cluster.servers().filter(|other| *other != victim);
-            let (what, links): (_, Vec<_>) = match dice.random_range(0..3) {
+            let (what, links): (_, Vec<_>) = match rng.random_range(0..3) {
                 0 => ("receives nothing", others.map(|other| (other, victim)).collect()),
                 1 => ("cannot send", others.map(|other| (victim, other)).collect()),
                 _ => ("cannot send to one server", vec![(victim, other)]),
@@ -78,11 +78,11 @@ impl FaultInjector {
         }
     }
 
-    pub(super) fn flap(&self, every: Every, dice: &mut Rng) {
-        let mut usual = self.driver.victim(0.5, dice);
-        self.driver.repeat(every, dice, |dice| {
-            if dice.random_bool(0.1) {
-                usual = self.driver.victim(0.5, dice);
+    pub(super) fn flap(&self, every: Every, rng: &mut Rng) {
+        let mut usual = self.driver.victim(0.5, rng);
+        self.driver.repeat(every, rng, |rng| {
+            if rng.random_bool(0.1) {
+                usual = self.driver.victim(0.5, rng);
             }
             let victim = Some(usual).filter(|victim| self.cluster.is_up(*victim))?;
             let since = self.shared.effects.last_event();

@@ -203,7 +203,7 @@ impl FaultInjector {
         self.slow_the_snapshots();
         let start = |name: &str, what: Situation, inject: Inject| {
             if let Some(every) = recurring.get(&what).copied() {
-                self.start(name, move |injector, dice| inject(injector, every, dice));
+                self.start(name, move |injector, rng| inject(injector, every, rng));
             }
         };
         for n in 0..self.cluster.quorum().needed() - 1 {
@@ -222,8 +222,8 @@ impl FaultInjector {
         name: &str,
         run: impl FnOnce(&FaultInjector, &mut Rng) + Send + 'static,
     ) {
-        let (injector, mut dice) = (self.clone(), self.cluster.dice(&format!("torture/{name}")));
-        let task = move || run(&injector, &mut dice);
+        let (injector, mut rng) = (self.clone(), self.cluster.rng(&format!("torture/{name}")));
+        let task = move || run(&injector, &mut rng);
         self.shared.phase.start(&format!("torture: {name}"), task);
     }
 

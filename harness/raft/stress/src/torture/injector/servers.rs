@@ -25,9 +25,9 @@ impl FaultInjector {
         }
     }
 
-    pub(super) fn crash(&self, every: Every, dice: &mut Rng) {
-        self.driver.repeat(every, dice, |dice| {
-            let victim = self.driver.victim(self.shared.environment.crash_leader, dice);
+    pub(super) fn crash(&self, every: Every, rng: &mut Rng) {
+        self.driver.repeat(every, rng, |rng| {
+            let victim = self.driver.victim(self.shared.environment.crash_leader, rng);
             {
                 let _turn = self.shared.turn.lock();
                 if !self.cluster.is_up(victim) {
@@ -46,9 +46,9 @@ impl FaultInjector {
         });
     }
 
-    pub(super) fn pause(&self, every: Every, dice: &mut Rng) {
-        self.driver.repeat(every, dice, |dice| {
-            let victim = self.driver.victim(0.5, dice);
+    pub(super) fn pause(&self, every: Every, rng: &mut Rng) {
+        self.driver.repeat(every, rng, |rng| {
+            let victim = self.driver.victim(0.5, rng);
             if !self.cluster.choices().fault(Verb::Pause, || victim.to_string()) {
                 return None;
             }
@@ -102,9 +102,9 @@ impl FaultInjector {
         Some(self.shared.holds[server.0].hold())
     }
 
-    pub(super) fn stall(&self, every: Every, dice: &mut Rng) {
-        self.driver.repeat(every, dice, |dice| {
-            let victim = self.driver.victim(0.3, dice);
+    pub(super) fn stall(&self, every: Every, rng: &mut Rng) {
+        self.driver.repeat(every, rng, |rng| {
+            let victim = self.driver.victim(0.3, rng);
             let stall = self.cluster.stall_service(victim);
             Some(move || {
                 self.shared.coverage.record(Situation::Stalls, u64::from(stall.kept_it_waiting()));

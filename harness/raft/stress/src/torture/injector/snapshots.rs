@@ -17,17 +17,17 @@ impl FaultInjector {
             return;
         }
         let (cluster, shared) = (self.cluster.downgrade(), Arc::clone(&self.shared));
-        let dice = Mutex::new(self.cluster.dice("torture/slow snapshots"));
+        let rng = Mutex::new(self.cluster.rng("torture/slow snapshots"));
         self.cluster.network().intercept(move |message| {
             let about = || format!("a snapshot of {} for {}", message.from, message.to);
             if message.kind == MessageKind::Request
                 && !shared.is_over()
                 && let Some(cluster) = cluster.upgrade()
                 && cluster.purpose(message.method) == Purpose::Snapshot
-                && dice.lock().random_bool(shared.environment.slow_snapshots)
+                && rng.lock().random_bool(shared.environment.slow_snapshots)
                 && cluster.choices().fault(Verb::HoldBack, about)
             {
-                return Decision::Late(Duration::from_millis(dice.lock().random_range(0..600)));
+                return Decision::Late(Duration::from_millis(rng.lock().random_range(0..600)));
             }
             Decision::Default
         });

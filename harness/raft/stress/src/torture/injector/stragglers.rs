@@ -27,23 +27,23 @@ impl Lateness {
     pub(crate) const AWAITED: Lateness =
         Lateness { is_awaited: 1.0, ends_at_victory: 0.0, ends_at_change: 0.0 };
 
-    pub(crate) fn draw(dice: &mut impl rand::Rng) -> Lateness {
+    pub(crate) fn draw(rng: &mut impl rand::Rng) -> Lateness {
         Lateness {
-            is_awaited: pick(dice, &[(1, 0.0), (2, 0.5), (1, 1.0)]),
-            ends_at_victory: pick(dice, &[(1, 0.0), (1, 0.5), (2, 1.0)]),
-            ends_at_change: pick(dice, &[(3, 0.0), (2, 0.2), (1, 0.7)]),
+            is_awaited: pick(rng, &[(1, 0.0), (2, 0.5), (1, 1.0)]),
+            ends_at_victory: pick(rng, &[(1, 0.0), (1, 0.5), (2, 1.0)]),
+            ends_at_change: pick(rng, &[(3, 0.0), (2, 0.2), (1, 0.7)]),
         }
     }
 }
 
 pub(super) struct Stragglers {
     lateness: Lateness,
-    dice: Mutex<Rng>,
+    rng: Mutex<Rng>,
 }
 
 impl Stragglers {
     pub(super) fn new(lateness: Lateness) -> Stragglers {
-        Stragglers { lateness, dice: Mutex::new(stream("torture/stragglers").at(0)) }
+        Stragglers { lateness, rng: Mutex::new(stream("torture/stragglers").at(0)) }
     }
 
     pub(super) fn on_change(&self, cluster: &Cluster, server: ServerId, leads: bool) {
@@ -52,12 +52,12 @@ impl Stragglers {
         if probability == 0.0 {
             return;
         }
-        let (name, dice) = (cluster.name_of(server), &mut *self.dice.lock());
+        let (name, rng) = (cluster.name_of(server), &mut *self.rng.lock());
         // Deliver them before, among or after the replies to the requests that the server is about to send.
-        let within = Duration::from_micros(pick(dice, &[(2, 100), (2, 2_000), (1, 20_000)]));
+        let within = Duration::from_micros(pick(rng, &[(2, 100), (2, 2_000), (1, 20_000)]));
         let hastened = labrpc::harness::hasten(cluster.network(), |message| {
             let is_concerned = message.to == name || (leads && message.from == name);
-            (is_concerned && dice.random_bool(probability)).then(|| within.mul_f64(dice.random()))
+            (is_concerned && rng.random_bool(probability)).then(|| within.mul_f64(rng.random()))
         });
         if hastened > 0 {
             cluster.measures().count("late-messages-at-a-change", hastened);

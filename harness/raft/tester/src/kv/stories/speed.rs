@@ -180,14 +180,14 @@ impl KvCluster {
     fn hold_up_on_demand(&self, server: ServerId) -> Arc<AtomicBool> {
         let flag = Arc::new(AtomicBool::new(false));
         let (is_due, name) = (Arc::clone(&flag), server.to_string());
-        let mut dice = self.dice("hold-ups");
+        let mut rng = self.rng("hold-ups");
         let length = move || {
             let is_hit = is_due.load(Ordering::Relaxed)
                 && *Node::current().name() == *name
-                && dice.random_bool(0.3);
+                && rng.random_bool(0.3);
             is_hit.then(|| {
                 is_due.store(false, Ordering::Relaxed);
-                HOLD_UP.mul_f64(dice.random())
+                HOLD_UP.mul_f64(rng.random())
             })
         };
         let tasks = format!("tasks of {server}");
