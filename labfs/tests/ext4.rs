@@ -17,7 +17,7 @@ use labrt::sim::{self, Config};
 
 use Step::{Commit, Rename, Resize, Sync, Write, WriteBack};
 
-/// The kernel's timing decides some states, so each story is tried several times.
+/// The kernel's timing decides some states, so each scenario is tried several times.
 const TRIES: usize = 10;
 const SEEDS: u64 = 100_000;
 
@@ -35,8 +35,8 @@ enum Step {
     WriteBack,
 }
 
-/// Before each story, `f` has 6,000 durable `A`s.
-const STORIES: &[&[Step]] = &[
+/// Before each scenario, `f` has 6,000 durable `A`s.
+const SCENARIOS: &[&[Step]] = &[
     &[Write("f", 6000, 100), Commit],
     &[Write("f", 6000, 5000), Commit],
     &[Write("f", 6000, 100), WriteBack],
@@ -65,16 +65,16 @@ fn labfs_can_leave_whatever_ext4_leaves() -> io::Result<()> {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("ext4-{}", process::id()));
     fs::create_dir_all(folder.join("mounted"))?;
     let mut missed = Vec::new();
-    for story in STORIES {
+    for scenario in SCENARIOS {
         let mut states = BTreeMap::<String, usize>::new();
         for _ in 0..TRIES {
-            *states.entry(on_ext4(story, &folder)?).or_default() += 1;
+            *states.entry(on_ext4(scenario, &folder)?).or_default() += 1;
         }
-        eprintln!("{story:?}: {states:?}");
+        eprintln!("{scenario:?}: {states:?}");
         for state in states.keys() {
             for sector in [1, 512] {
-                if !(0..SEEDS).any(|seed| on_labfs(story, sector, seed) == *state) {
-                    missed.push(format!("{story:?} with sectors of {sector}: {state}"));
+                if !(0..SEEDS).any(|seed| on_labfs(scenario, sector, seed) == *state) {
+                    missed.push(format!("{scenario:?} with sectors of {sector}: {state}"));
                 }
             }
         }
@@ -84,11 +84,11 @@ fn labfs_can_leave_whatever_ext4_leaves() -> io::Result<()> {
     Ok(())
 }
 
-fn on_ext4(story: &[Step], folder: &Path) -> io::Result<String> {
+fn on_ext4(scenario: &[Step], folder: &Path) -> io::Result<String> {
     fs::File::create(folder.join("image"))?.set_len(16 << 20)?;
     run(folder, "mkfs.ext4", &["-qF", "-T", "default", "-b", "4096", "image"]);
     let running = Mount::new(folder, "image");
-    play(story, &folder.join("mounted"))?;
+    play(scenario, &folder.join("mounted"))?;
     // A copy takes time, in which writes may still arrive. It shows one instant only if it is still current afterwards.
     let mut image = fs::read(folder.join("image"))?;
     while let again = fs::read(folder.join("image"))?
@@ -103,10 +103,10 @@ fn on_ext4(story: &[Step], folder: &Path) -> io::Result<String> {
     state_of(&folder.join("mounted/f"))
 }
 
-fn on_labfs(story: &'static [Step], sector: u64, seed: u64) -> String {
+fn on_labfs(scenario: &'static [Step], sector: u64, seed: u64) -> String {
     let outcome = sim::run(Config::with_seed(seed), move || {
         Volume::assume_atomic_sectors(sector);
-        play(story, Path::new("."))?;
+        play(scenario, Path::new("."))?;
         Volume::of("main").lose_power();
         state_of(Path::new("f"))
     });
@@ -114,11 +114,11 @@ fn on_labfs(story: &'static [Step], sector: u64, seed: u64) -> String {
 }
 
 /// Outside a simulation, labfs uses real files. So both sides run this code.
-fn play(story: &[Step], root: &Path) -> io::Result<()> {
+fn play(scenario: &[Step], root: &Path) -> io::Result<()> {
     let open =
         |name| File::options().write(true).create(true).truncate(false).open(root.join(name));
     labfs::write(root.join("f"), [b'A'; 6000])?;
-    for step in [Sync("f"), Sync(".")].iter().chain(story) {
+    for step in [Sync("f"), Sync(".")].iter().chain(scenario) {
         match *step {
             Write(name, at, count) => open(name)?.write_all_at(&vec![b'B'; count], at)?,
             Resize(len) => open("f")?.set_len(len)?,

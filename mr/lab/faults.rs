@@ -8,7 +8,7 @@ use std::time::Duration;
 use labfs::Action;
 use labrpc::harness::hasten;
 use labrt::{sim, time};
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use labworld::{Premise, ServerId};
 
 use crate::calls::{Call, Phase};
@@ -157,7 +157,7 @@ impl Job {
         let is_late = matches!(effect, Effect::Late(_))
             && self
                 .world
-                .injects(StoryFault::HOLD_UP, &format!("a request of {worker} is delayed"));
+                .injects(ScenarioFault::HOLD_UP, &format!("a request of {worker} is delayed"));
         self.world.count(&format!("faults-at-{moment:?}").to_lowercase());
 
         let job = Arc::clone(self);

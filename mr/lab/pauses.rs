@@ -12,7 +12,7 @@ use labrt::place::file_line;
 use labrt::rand::Rng;
 use labrt::sim::{self, Gap, Opening, PausePoint};
 use labrt::time;
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
@@ -119,7 +119,7 @@ impl Job {
             let is_overdue = |began: &Duration| *began + OVERDUE <= now;
             let overdue = job.faults.lock().began.partition_point(is_overdue);
             let Some(pause) = pauses.lock().draw(point, overdue) else { return };
-            if !job.world.injects(StoryFault::HOLD_UP, &describe(opening)) {
+            if !job.world.injects(ScenarioFault::HOLD_UP, &describe(opening)) {
                 return;
             }
             job.faults.lock().has_paused = true;

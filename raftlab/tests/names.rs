@@ -1,4 +1,4 @@
-//! Under plain libtest, a story has the name of its test, wherever its closure stands.
+//! Under plain libtest, a scenario has the name of its test, wherever its closure stands.
 
 use std::env;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! A story in a program with its own `main`, such as an example or a bench, simply runs in that process.
+//! A scenario in a program with its own `main`, such as an example or a bench, simply runs in that process.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

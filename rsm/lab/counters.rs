@@ -80,9 +80,9 @@ impl Counters {
     /// In the ending, minorities are disconnected one after another, and the remaining servers must execute an
     /// operation each time. The disconnected servers get calls too, so an old leader returns with an entry that will be
     /// overwritten. Finally, all servers must catch up.
-    pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Counters)) {
+    pub(crate) fn play(world: &World, shape: Shape, scenario: impl FnOnce(&Counters)) {
         let counters = Counters::start(world, shape);
-        story(&counters);
+        scenario(&counters);
         counters.end(|absent| {
             counters.submit(absent);
             counters.sleep(Duration::from_millis(4));

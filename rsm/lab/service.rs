@@ -47,9 +47,9 @@ impl Service {
     /// Runs a scenario on a new cluster, followed by the checks that end every 4D test.
     ///
     /// All servers restart before those checks, so new clients can read only what is in logs and snapshots.
-    pub(crate) fn play(world: &World, shape: Shape, story: impl FnOnce(&Service)) {
+    pub(crate) fn play(world: &World, shape: Shape, scenario: impl FnOnce(&Service)) {
         let service = Service::start(world, shape);
-        story(&service);
+        scenario(&service);
         let history = service.clients.history();
         let starts = service.starts.lock().clone();
         evidence::witness(&service, history.operations(), &starts);

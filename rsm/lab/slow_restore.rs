@@ -6,7 +6,7 @@ use labrt::time;
 use labtester::Cluster;
 use labtester::service::Hooks;
 use labworld::ServerId;
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use labworld::token::{Hold, Token};
 use raft::ApplyMsg;
 
@@ -16,7 +16,7 @@ pub(crate) fn hold_up_at_a_snapshot(cluster: &Cluster, server: ServerId) -> Opti
     let token = Token::default();
     cluster.set_hooks(Box::new(SlowRestore { server, token: token.clone() }));
     let what = format!("the apply loop of {server} is held up at its next snapshot from Raft");
-    cluster.world().injects(StoryFault::HOLD_UP, &what).then(|| token.hold())
+    cluster.world().injects(ScenarioFault::HOLD_UP, &what).then(|| token.hold())
 }
 
 struct SlowRestore {

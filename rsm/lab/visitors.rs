@@ -6,7 +6,7 @@ use kvapi::KvClerk as _;
 use kvcheck::KvClient;
 use labrt::rand::Rng;
 use labstress::generated::Load;
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use labworld::task::poll;
 use labworld::{Begun, ServerId};
 use rand::RngExt as _;
@@ -91,7 +91,7 @@ impl Load for Visitors {
         let (world, visitor) = (self.service.world(), &mut self.all[self.last]);
         let node = visitor.client.client();
         let what = format!("the replies of {server} to {} are lost", node.name());
-        if world.injects(StoryFault::DEAFEN_CLIENT, &what) {
+        if world.injects(ScenarioFault::DEAFEN_CLIENT, &what) {
             world.network().set_link(self.service.name_of(server), node.name(), false);
         }
         visitor.task = Some(visitor.client.begin(move |client| {

@@ -38,21 +38,21 @@ pub(crate) const INSIDE: &str = "SELFTEST_INSIDE";
 
 const HAS_PASSED: &str = "the story has passed";
 
-/// Runs a story, which must fail, in a separate process with these variables. Returns the output.
+/// Runs a scenario, which must fail, in a separate process with these variables. Returns the output.
 #[expect(clippy::large_types_passed_by_value, reason = "tests write the lab in place")]
 pub(crate) fn fails<S: Fn(&Cluster) + Send + Sync + 'static>(
     lab: Lab,
     variables: &[(&str, &str)],
-    story: S,
+    scenario: S,
 ) -> Output {
-    again::<S>(variables, || lab.run(story))
+    again::<S>(variables, || lab.run(scenario))
 }
 
 /// Runs the calling test again in a separate process, which must fail, and returns the output. In that process, this
-/// function calls `run_story`. `S` is a closure in the test: the name of its type contains the test's path.
-pub(crate) fn again<S>(variables: &[(&str, &str)], run_story: impl FnOnce()) -> Output {
+/// function calls `run_scenario`. `S` is a closure in the test: the name of its type contains the test's path.
+pub(crate) fn again<S>(variables: &[(&str, &str)], run_scenario: impl FnOnce()) -> Output {
     if env::var_os(INSIDE).is_some() {
-        run_story();
+        run_scenario();
         panic!("{HAS_PASSED}");
     }
     let (_crate, path) = type_name::<S>().split_once("::").unwrap();

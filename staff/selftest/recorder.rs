@@ -6,7 +6,7 @@ use labrunner::Record;
 use labsystem::lab;
 use timeline::Run;
 use timeline::model::{EventKind, Fate, Role};
-use timeline::why::Story;
+use timeline::why::Postmortem;
 
 use crate::child::{self, GRADED, root};
 
@@ -72,11 +72,11 @@ fn nothing_is_found_in_a_right_server() {
         "kvraft_4B::snapshot_unreliable_recover",
     ] {
         let (_, _, run) = recorded(test, &[("LAB_TRACE", "always")]);
-        assert_eq!(Story::of(&run.unwrap()).findings, [], "{test}");
+        assert_eq!(Postmortem::of(&run.unwrap()).findings, [], "{test}");
         for view in ["no-log", "no"] {
             let (_, _, run) = recorded(test, &[("LAB_TRACE", "always"), ("LAB_VIEW", view)]);
             let run = run.unwrap();
-            assert_eq!(Story::of(&run).findings, [], "{test}, LAB_VIEW={view}");
+            assert_eq!(Postmortem::of(&run).findings, [], "{test}, LAB_VIEW={view}");
             let hides_log = view == "no" || !test.contains("3A");
             assert_eq!(run.derived.len(), if hides_log { run.servers } else { 0 }, "{test}");
         }
@@ -149,5 +149,5 @@ fn a_failure_is_drawn_and_its_path_printed() {
     assert!(run.calls.iter().any(|call| call.request.fate == Fate::Lost));
     assert!(run.calls.iter().any(|call| call.request.fate == Fate::NoPath));
     assert!(run.calls.iter().all(|call| call.request.content.is_some()));
-    assert_eq!(Story::of(&run).findings, []);
+    assert_eq!(Postmortem::of(&run).findings, []);
 }

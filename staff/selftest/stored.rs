@@ -15,7 +15,7 @@ use linearize::{Budget, CheckResult, check, format};
 use serde_json::{Value, json};
 use testkit::{root, scratch, stored};
 use timeline::model::EventKind;
-use timeline::why::Story;
+use timeline::why::Postmortem;
 
 /// The releases whose recorded runs have version 1, and are all of Labs 3 and 4.
 const FIRST_RELEASES: [&str; 2] = ["c3c1b43", "fc4ec35"];
@@ -143,12 +143,12 @@ fn recorded_runs_keep_every_value_and_are_explained() {
                     "{name}"
                 );
             }
-            let story = Story::of(&run);
+            let postmortem = Postmortem::of(&run);
             // In the runs of the further labs, no rule of Raft is violated.
-            let is_explained = !story.steps.is_empty() || !run.waiting.is_empty();
+            let is_explained = !postmortem.steps.is_empty() || !run.waiting.is_empty();
             assert!(is_explained || !is_first && !name.contains("raft_3"), "{name}");
             assert_eq!(
-                timeline::run_of_page(&timeline::page(&run, &story)).unwrap(),
+                timeline::run_of_page(&timeline::page(&run, &postmortem)).unwrap(),
                 run,
                 "{name}"
             );

@@ -1,4 +1,4 @@
-//! Tests of the reports about buggy services. The service here is correct, so each story makes it look buggy,
+//! Tests of the reports about buggy services. The service here is correct, so each scenario makes it look buggy,
 //! and must fail.
 
 use std::time::Duration;
@@ -15,15 +15,15 @@ use crate::child::{again, report, root};
 
 const LAB: Lab = lab("self", "a service that does wrong").kv(None);
 
-/// Expects a story to fail, and the report to have this title and these phrases. Returns everything that was printed.
+/// Expects a scenario to fail, and the report to have this title and these phrases. Returns everything that was printed.
 #[expect(clippy::large_types_passed_by_value, reason = "tests write the lab in place")]
 fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
     lab: Lab,
     title: &str,
     phrases: &[&str],
-    story: S,
+    scenario: S,
 ) -> String {
-    let output = again::<S>(&[], || lab.run_kv(story));
+    let output = again::<S>(&[], || lab.run_kv(scenario));
     let report = report(&output);
     assert_eq!(report.lines().next(), Some(title), "{report}");
     for phrase in phrases {
@@ -32,7 +32,7 @@ fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// The clerk panics on the story's own task.
+/// The clerk panics on the scenario's own task.
 #[test]
 fn a_panic_of_the_students_is_not_the_testers() {
     expect_report(LAB, "a client panicked", &["kvraft/src/clerk.rs:"], |kv| {

@@ -111,7 +111,7 @@ fn in_an_equal_state_a_choice_is_tried_once() {
     assert_eq!((runs, walk.states()), (1 + 5 + 4, 9));
 }
 
-/// The story expects that the first leader stays, which no rule requires, so the test fails if a choice is forced.
+/// The scenario expects that the first leader stays, which no rule requires, so the test fails if a choice is forced.
 #[test]
 fn a_search_that_fails_prints_its_shortest_list_and_keeps_it() {
     let fail = |variables: &[(&str, &str)]| {

@@ -10,7 +10,7 @@ use timeline::Run;
 
 use crate::scenario::Scenario;
 
-/// Runs a scenario on a seed. Returns the recorded run and the page with its timeline, or `None` if the story fails.
+/// Runs a scenario on a seed. Returns the recorded run and the page with its timeline, or `None` if the run fails.
 pub(crate) fn play(scenario: &Scenario, seed: u64) -> Result<Option<(Run, String)>, String> {
     let folder = Path::new("target/scenarios").join(scenario.name);
     let pages = folder.join("target/lab");

@@ -6,13 +6,13 @@ use timeline::Run;
 use timeline::model::{Call, EventKind, Micros, Role};
 use timeline::replay::{Replay, Server};
 
-/// A story in the language of the graded tests, and its figures.
+/// A scenario in the language of the graded tests, and its figures.
 pub(crate) struct Scenario {
     /// The name of its files: the figures are `NAME-<figure>.svg`, the timeline is `NAME.html`.
     pub(crate) name: &'static str,
     /// A seed with the required outcome. `scenarios seek NAME` finds another one.
     pub(crate) seed: u64,
-    /// Runs the story once, with the settings in the environment.
+    /// Runs the scenario once, with the settings in the environment.
     pub(crate) play: fn(),
     /// Draws the figures of a run, or returns a condition that the run does not meet.
     pub(crate) draw: fn(&Run) -> Drawn,
@@ -21,7 +21,7 @@ pub(crate) struct Scenario {
 /// The figures as SVG, each with the last part of its file name; or a condition that the run does not meet.
 pub(crate) type Drawn = Result<Vec<(&'static str, String)>, String>;
 
-/// Creates a test for a story. It belongs to no part and has no points.
+/// Creates a test for a scenario. It belongs to no part and has no points.
 pub(crate) const fn lab(title: &'static str) -> Lab {
     labsystem::lab("book", title)
 }

@@ -26,12 +26,12 @@ const BAD_DISK: &[(DiskFault, f64)] = &[
 
 #[test]
 fn survives_power_losses() {
-    scenario("redb survives power losses").run(|world| story(world, Syncing::Correct, &[]));
+    scenario("redb survives power losses").run(|world| run_scenario(world, Syncing::Correct, &[]));
 }
 
 #[test]
 fn survives_a_bad_disk() {
-    scenario("redb survives a bad disk").run(|world| story(world, Syncing::Correct, BAD_DISK));
+    scenario("redb survives a bad disk").run(|world| run_scenario(world, Syncing::Correct, BAD_DISK));
 }
 
 #[test]
@@ -39,14 +39,14 @@ fn survives_a_bad_disk() {
 fn an_adapter_without_its_sync() {
     scenario("an adapter without its sync")
         .ignored()
-        .run(|world| story(world, Syncing::Never, &[]));
+        .run(|world| run_scenario(world, Syncing::Never, &[]));
 }
 
 #[test]
 #[ignore = "it fails, to show a report"]
 fn an_adapter_that_repeats_a_failed_sync() {
     let test = scenario("an adapter that repeats a failed sync").ignored().default_runs(100);
-    test.run(|world| story(world, Syncing::AgainAfterAnError, BAD_DISK));
+    test.run(|world| run_scenario(world, Syncing::AgainAfterAnError, BAD_DISK));
 }
 
 /// The specification: each key holds the last value that was put.
@@ -82,7 +82,7 @@ impl Model for Registers {
     }
 }
 
-fn story(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
+fn run_scenario(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
     Volume::require_directory_syncs();
     let server = start(world, 1, move |_, _| embedded_database::start(syncing));
     for &(fault, probability) in faults {

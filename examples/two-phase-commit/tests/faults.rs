@@ -12,13 +12,13 @@ use two_phase_commit::Status;
 
 #[test]
 fn transactions_are_atomic() {
-    scenario("transactions are atomic").run(|world| story(world, true));
+    scenario("transactions are atomic").run(|world| run_scenario(world, true));
 }
 
 #[test]
 #[ignore = "it fails, to show a report"]
 fn a_coordinator_without_a_disk() {
-    scenario("a coordinator without a disk").ignored().run(|world| story(world, false));
+    scenario("a coordinator without a disk").ignored().run(|world| run_scenario(world, false));
 }
 
 /// The specification: a transaction has one outcome, on every server.
@@ -50,7 +50,7 @@ impl Model for OneOutcome {
     }
 }
 
-fn story(world: &World, coordinator_saves: bool) {
+fn run_scenario(world: &World, coordinator_saves: bool) {
     Volume::require_directory_syncs();
     let servers = start(world, 3, move |me, peers| {
         two_phase_commit::start(peers, coordinator_saves || me != 0)

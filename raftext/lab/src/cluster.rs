@@ -189,7 +189,7 @@ impl ExtCluster {
         }
         if plan.snapshots != Snapshots::ByFaults {
             let shared = Arc::clone(&self.shared);
-            self.set_hooks(Box::new(StoryHooks { shared, snapshots: plan.snapshots }));
+            self.set_hooks(Box::new(ScenarioHooks { shared, snapshots: plan.snapshots }));
         }
 
         let shared = Arc::clone(&self.shared);
@@ -393,12 +393,12 @@ fn set_members(cluster: &Cluster, configuration: &Configuration) {
     cluster.set_members(quorum, &Vec::from_iter(configuration.members()));
 }
 
-struct StoryHooks {
+struct ScenarioHooks {
     shared: Arc<Shared>,
     snapshots: Snapshots,
 }
 
-impl Hooks for StoryHooks {
+impl Hooks for ScenarioHooks {
     fn on_change(&self, server: ServerId, state: (Term, bool)) {
         tenure::on_change(&self.shared, server, state);
     }

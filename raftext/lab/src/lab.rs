@@ -30,7 +30,7 @@ pub struct Lab {
 /// What determines the cluster's settings in a run.
 #[derive(Debug, Clone, Copy)]
 enum ChosenBy {
-    Story,
+    Scenario,
     Generator(Part),
     Hunt,
 }
@@ -46,7 +46,7 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
         Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
     // Every part except 6C changes the rules for when a leader steps down.
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
-    Lab { test, plan, chosen_by: ChosenBy::Story, has_premises: false, is_about_leaders }
+    Lab { test, plan, chosen_by: ChosenBy::Scenario, has_premises: false, is_about_leaders }
 }
 
 impl Lab {
@@ -96,14 +96,14 @@ impl Lab {
     /// # Panics
     ///
     /// Panics if a run fails, after printing its report, or if a `LAB_` variable is invalid.
-    pub fn run<F: Fn(&ExtCluster) + Send + Sync + 'static>(self, story: F) {
-        self.run_as(name_of_test::<F>(), Box::new(story));
+    pub fn run<F: Fn(&ExtCluster) + Send + Sync + 'static>(self, scenario: F) {
+        self.run_as(name_of_test::<F>(), Box::new(scenario));
     }
 
-    fn run_as(self, name: String, story: Box<dyn Fn(&ExtCluster) + Send + Sync>) {
+    fn run_as(self, name: String, scenario: Box<dyn Fn(&ExtCluster) + Send + Sync>) {
         self.test.run_as(name, move |world, seed| {
             let plan = match self.chosen_by {
-                ChosenBy::Story => self.plan,
+                ChosenBy::Scenario => self.plan,
                 ChosenBy::Generator(part) => Setting::draw(seed.0, part).plan,
                 ChosenBy::Hunt => plan_of_hunt(seed.0),
             };
@@ -114,9 +114,9 @@ impl Lab {
                 world.insist_on(TENURE);
             }
             let cluster = ExtCluster::start_in(world, plan);
-            story(&cluster);
+            scenario(&cluster);
             // Generated runs have their own ending.
-            if self.has_premises && matches!(self.chosen_by, ChosenBy::Story) {
+            if self.has_premises && matches!(self.chosen_by, ChosenBy::Scenario) {
                 ending::play(&cluster);
             }
             cluster.check_all_leaders();

@@ -160,7 +160,7 @@ where
             entries: Vec::new(),
         });
         run.add_history(drawn.collect(), orders.iter().map(|order| order.iter().map(|id| id.0)));
-        // A story may have several histories.
+        // A scenario may have several histories.
         run.operations.sort_by_key(|operation| operation.from);
     }
 }

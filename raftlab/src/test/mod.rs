@@ -33,7 +33,7 @@ use labfs::Volume;
 use labrecord::model::micros;
 pub use labrpc::{Conditions, Decision, DelayRange, MessageKind, Network, Outgoing};
 pub use labrun::{FailedSeed, Seed, Tally, Test};
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 pub use labworld::{Begun, Client, Env, Failure, Group, Running, ServerId, UNRELIABLE, World};
 pub use linearize::model::Model;
 
@@ -88,7 +88,7 @@ pub fn lose_power(servers: &Group, server: ServerId) {
         let unsynced_since = volume.unsynced_since();
         let losses = volume.lose_power_with(&|path| {
             let what = || format!("the disk of {name} tears a change of the size of {path}");
-            servers.world().choices().story_fault(StoryFault::TORN_SIZE, what)
+            servers.world().choices().scenario_fault(ScenarioFault::TORN_SIZE, what)
         });
         let lost = if losses.is_empty() { "no data".to_owned() } else { losses.join(", ") };
         tracing::info!(target: labworld::topic::FAULT, "the power loss costs {name} {lost}");
@@ -121,16 +121,16 @@ pub fn lose_power(servers: &Group, server: ServerId) {
 pub fn set_disk_fault(servers: &Group, server: ServerId, fault: DiskFault, probability: f64) {
     assert!((0.0..=1.0).contains(&probability), "a probability is from 0 to 1, not {probability}");
     let kind = match fault {
-        DiskFault::Full => StoryFault::FULL_DISK,
-        DiskFault::ReadError => StoryFault::READ_ERROR,
-        DiskFault::WriteError => StoryFault::WRITE_ERROR,
-        DiskFault::FailedSync => StoryFault::FAILED_SYNC,
-        DiskFault::ShortRead => StoryFault::SHORT_READ,
-        DiskFault::ShortWrite => StoryFault::SHORT_WRITE,
-        DiskFault::Garbage => StoryFault::GARBAGE,
+        DiskFault::Full => ScenarioFault::FULL_DISK,
+        DiskFault::ReadError => ScenarioFault::READ_ERROR,
+        DiskFault::WriteError => ScenarioFault::WRITE_ERROR,
+        DiskFault::FailedSync => ScenarioFault::FAILED_SYNC,
+        DiskFault::ShortRead => ScenarioFault::SHORT_READ,
+        DiskFault::ShortWrite => ScenarioFault::SHORT_WRITE,
+        DiskFault::Garbage => ScenarioFault::GARBAGE,
         _ => unreachable!("{fault:?} has no name in replay files"),
     };
     let choices = Arc::clone(servers.world().choices());
-    let happens = move |what: &str| choices.story_fault(kind, || what.to_owned());
+    let happens = move |what: &str| choices.scenario_fault(kind, || what.to_owned());
     Volume::of(servers.name_of(server)).set_fault(fault, probability, happens);
 }

@@ -1,6 +1,6 @@
 //! Classic bugs of crash recovery. Each must fail within 100 seeds, and its repaired form must pass 1,000.
 //!
-//! In every story, a server saves the numbers 1, 2, 3, ..., loses power again and again, and must recover the last number
+//! In every scenario, a server saves the numbers 1, 2, 3, ..., loses power again and again, and must recover the last number
 //! that it has acknowledged. The sources are:
 //!
 //! - Pillai et al., *All File Systems Are Not Created Equal*, OSDI 2014.
@@ -47,13 +47,13 @@ fn expect_bug(
     life: impl Fn(bool, &Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
 ) {
     scenario("with the bug").expect_failure(symptom, move |world| {
-        story(world, fault, move |promise| life(true, promise));
+        run_scenario(world, fault, move |promise| life(true, promise));
     });
 
     let acknowledged = Arc::new(AtomicU64::new(0));
     let sum = Arc::clone(&acknowledged);
     let tally = scenario("repaired").default_runs(1000).count_failures(move |world| {
-        sum.fetch_add(story(world, fault, move |promise| life(false, promise)), Relaxed);
+        sum.fetch_add(run_scenario(world, fault, move |promise| life(false, promise)), Relaxed);
     });
     assert!(tally.failed.is_empty(), "{tally}");
     assert!(
@@ -63,7 +63,7 @@ fn expect_bug(
 }
 
 /// Returns the last number that was acknowledged.
-fn story(
+fn run_scenario(
     world: &World,
     fault: Option<DiskFault>,
     life: impl Fn(&Promise) -> io::Result<()> + Copy + Send + Sync + 'static,

@@ -70,12 +70,12 @@ impl Sharded {
         have_saved()
     }
 
-    /// Runs `story` while one follower in each of `groups` is disconnected.
+    /// Runs `scenario` while one follower in each of `groups` is disconnected.
     ///
     /// The closure must complete all configuration changes. Each follower is then reconnected and
     /// catches up, from a snapshot if snapshots are enabled. Finally, the tester tries to make it
     /// the leader, because only a leader reveals its state.
-    pub fn without_followers(&self, groups: &[GroupId], story: impl FnOnce()) {
+    pub fn without_followers(&self, groups: &[GroupId], scenario: impl FnOnce()) {
         let mut away = Vec::new();
         for &group in groups {
             self.disconnect_follower(group);
@@ -87,7 +87,7 @@ impl Sharded {
                     .map(|server| (group, server)),
             );
         }
-        story();
+        scenario();
         for &group in groups {
             self.force_snapshot(group);
             self.heal(group);

@@ -102,19 +102,20 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     pause_tasks(&service);
     let writers = service.start_writers(SHARDS);
 
-    let mut story = Story { service, rng, fate, old_clerks: Vec::new(), superseded: Vec::new() };
+    let mut scenario =
+        Scenario { service, rng, fate, old_clerks: Vec::new(), superseded: Vec::new() };
     for _ in 0..CHANGES {
-        story.change();
-        story.aftermath();
+        scenario.change();
+        scenario.aftermath();
     }
-    for job in story.superseded {
+    for job in scenario.superseded {
         job.expect_return();
     }
     writers.stop();
-    story.service.expect_moved_data_deleted();
-    story.service.finish();
-    let lives = if story.rng.random_bool(0.3) { Lives::Short } else { Lives::Long };
-    story.service.expect_compaction(Shard(story.rng.random_range(0..SHARDS)), lives);
+    scenario.service.expect_moved_data_deleted();
+    scenario.service.finish();
+    let lives = if scenario.rng.random_bool(0.3) { Lives::Short } else { Lives::Long };
+    scenario.service.expect_compaction(Shard(scenario.rng.random_range(0..SHARDS)), lives);
 }
 
 /// Injects random pauses between lock acquisitions in the tasks of controllers and servers.
@@ -137,7 +138,7 @@ fn pause_tasks(service: &Sharded) {
     service.world.hold_up(tasks, Gaps::BetweenLocks("shardkv/src"), Box::new(length));
 }
 
-struct Story {
+struct Scenario {
     service: Sharded,
     rng: Rng,
     fate: Fate,
@@ -147,7 +148,7 @@ struct Story {
     superseded: Vec<Job>,
 }
 
-impl Story {
+impl Scenario {
     /// Performs one configuration change, and injects faults partway through.
     fn change(&mut self) {
         let old = self.service.query();
@@ -202,7 +203,7 @@ impl Story {
     /// Runs a change until the controller has sent `call` calls. Meanwhile, `victim` may change
     /// leaders, and messages may be delayed.
     fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
-        let Story { service, rng, .. } = self;
+        let Scenario { service, rng, .. } = self;
         service.lose_replies_in_pauses(rng.random_bool(LOST_REPLY));
         Interrupted::at_call_after(service, new, call, |job| {
             if rng.random_bool(LATE_MESSAGES) && !service.setting.loses_messages {

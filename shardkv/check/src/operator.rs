@@ -8,7 +8,7 @@ use kvapi::KvClerk;
 use labrpc::Dialer;
 
 use labrt::{sim, time};
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use labworld::{Client, topic};
 
 use shardapi::{Config, ConfigNum};
@@ -252,7 +252,7 @@ impl Job {
     /// that.
     pub fn kill(self) {
         let about = || format!("controller {}", self.controller());
-        if !self.service.world.choices().story_fault(StoryFault::KILL_CLIENT, about) {
+        if !self.service.world.choices().scenario_fault(ScenarioFault::KILL_CLIENT, about) {
             self.resume();
             self.give_time(TO_FINISH);
         }

@@ -10,7 +10,7 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::sync::Condvar;
 use labrt::time::{Duration, Instant};
-use labworld::choices::{Choices, StoryFault};
+use labworld::choices::{Choices, ScenarioFault};
 use labworld::names;
 use parking_lot::Mutex;
 use shardapi::{ConfigNum, GroupId};
@@ -96,7 +96,7 @@ impl Wire {
     pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
         let is_spared = pause_at.is_some_and(|call| {
             let about = || format!("controller {}, after call {call}", node.name());
-            !self.choices.story_fault(StoryFault::PAUSE_CLIENT, about)
+            !self.choices.scenario_fault(ScenarioFault::PAUSE_CLIENT, about)
         });
         let watched = Watched {
             node: node.clone(),
@@ -202,7 +202,7 @@ impl Wire {
         self.loses_replies.load(Ordering::Relaxed)
             && is_controller()
             && self.has_paused(client)
-            && self.choices.story_fault(StoryFault::DEAFEN_CLIENT, about)
+            && self.choices.scenario_fault(ScenarioFault::DEAFEN_CLIENT, about)
     }
 
     fn count_if_of_controller(&self, request: &Outgoing<'_>, group: Option<GroupId>) {

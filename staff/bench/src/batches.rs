@@ -52,7 +52,7 @@ pub(crate) fn run() -> Vec<File> {
 }
 
 fn measure(size: u64) -> Measured {
-    let story = move || {
+    let scenario = move || {
         let mut cluster = Cluster::new(3, true);
         (0..3).for_each(|server| cluster.start(server));
         let leader = cluster.leader();
@@ -91,7 +91,7 @@ fn measure(size: u64) -> Measured {
             cpu: cpu / u32::try_from(next).expect("a few thousand commands"),
         }
     };
-    sim::run(Config::with_seed(1), story).result.expect("a cluster without faults works")
+    sim::run(Config::with_seed(1), scenario).result.expect("a cluster without faults works")
 }
 
 fn plot(all: &[Measured]) -> String {

@@ -50,10 +50,10 @@ impl Rpc for Append {
     type Reply = (u64, bool);
 }
 
-/// Simulates `story` without preemption, so that every run does the same work.
-pub(crate) fn simulate<T: Send + 'static>(story: impl FnOnce() -> T + Send + 'static) -> T {
+/// Simulates `scenario` without preemption, so that every run does the same work.
+pub(crate) fn simulate<T: Send + 'static>(scenario: impl FnOnce() -> T + Send + 'static) -> T {
     let config = Config { preempt: Preempt::Probability(0.0), ..Config::with_seed(1) };
-    sim::run(config, story).result.expect("the benchmark succeeds")
+    sim::run(config, scenario).result.expect("the benchmark succeeds")
 }
 
 /// Switches between `tasks` tasks that only yield.

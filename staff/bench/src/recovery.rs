@@ -42,7 +42,7 @@ pub(crate) fn run() -> Vec<File> {
 
 fn measure(length: u64, snapshots: bool) -> Measured {
     const BATCH: u64 = 500;
-    let story = move || {
+    let scenario = move || {
         let mut cluster = Cluster::new(3, snapshots);
         cluster.start(0);
         cluster.start(1);
@@ -70,5 +70,5 @@ fn measure(length: u64, snapshots: bool) -> Measured {
         let executed = cluster.progress(2).executed.load(Relaxed);
         Measured { disk, executed, network, cpu }
     };
-    sim::run(Config::with_seed(1), story).result.expect("a cluster without faults works")
+    sim::run(Config::with_seed(1), scenario).result.expect("a cluster without faults works")
 }

@@ -71,7 +71,7 @@ pub(crate) fn downtime(
     let [min, max] = [min, max].map(Duration::from_millis);
     timing::set(min, max);
     let logs = logs.to_vec();
-    let story = move || {
+    let scenario = move || {
         let mut rng = Rng::seed_from_u64(seed);
         let mut cluster = Cluster::start(max + min / 2, broadcast, &logs, &mut rng);
         cluster.keep_leading(3 * max);
@@ -81,7 +81,7 @@ pub(crate) fn downtime(
         cluster.network.remove("S0");
         cluster.time_to_leader()
     };
-    sim::run(Config::with_seed(seed), story).result.expect("a trial ends well")
+    sim::run(Config::with_seed(seed), scenario).result.expect("a trial ends well")
 }
 
 struct Cluster {

@@ -99,7 +99,7 @@ const FAILS_IN_A_BATCH: &str = r#"
 fn batch() {
     let test = lab("7A", "a batch").worth(1, &[ANSWERS_TWICE]).enumerated_cases(1);
     test.run_as("counter_7A::batch".to_owned(), |world, seed| {
-        story(world, false);
+        scenario(world, false);
         if seed.case().is_some() {
             Failure::safety("a later run fails").always().raise();
         }

@@ -9,15 +9,15 @@ const ANSWERS_TWICE: Premise = Premise::new("a client gets two numbers", "that t
 
 #[test]
 fn numbers_grow() {
-    lab("7A", "numbers grow").worth(4, &[ANSWERS_TWICE]).run(|world| story(world, false));
+    lab("7A", "numbers grow").worth(4, &[ANSWERS_TWICE]).run(|world| scenario(world, false));
 }
 
 #[test]
 fn numbers_grow_across_crashes() {
-    lab("7A", "crashes").worth(6, &[ANSWERS_TWICE]).run(|world| story(world, true));
+    lab("7A", "crashes").worth(6, &[ANSWERS_TWICE]).run(|world| scenario(world, true));
 }
 
-fn story(world: &World, crashes: bool) {
+fn scenario(world: &World, crashes: bool) {
     let boot = |env: Env| -> Arc<dyn Running> { Arc::new(counter::start(env.persister)) };
     let (group, server) = (world.start_group("", 1, boot), ServerId(0));
     let client = world.client();

@@ -23,20 +23,20 @@ use labrt::{
 use raft::harness::Disk as _;
 use raft::{Persister, Raft};
 
-/// Runs a story on 50 seeds, or as many as `LAB_RUNS` says.
-pub(crate) fn on_many_seeds(story: fn()) {
-    on_seeds(50, story);
+/// Runs a scenario on 50 seeds, or as many as `LAB_RUNS` says.
+pub(crate) fn on_many_seeds(scenario: fn()) {
+    on_seeds(50, scenario);
 }
 
-/// Runs a story on `count` seeds, or as many as `LAB_RUNS` says.
-pub(crate) fn on_seeds(count: u64, story: fn()) {
+/// Runs a scenario on `count` seeds, or as many as `LAB_RUNS` says.
+pub(crate) fn on_seeds(count: u64, scenario: fn()) {
     let runs = std::env::var("LAB_RUNS").ok().filter(|runs| !runs.is_empty());
     let seeds = runs.map_or(count, |runs| {
         runs.parse::<NonZeroU64>().expect("LAB_RUNS is a number of seeds, 1 or more").get()
     });
     for seed in 0..seeds {
         let config = Config { time_limit: Some(Duration::from_mins(5)), ..Config::with_seed(seed) };
-        if let Err(failure) = sim::run(config, story).result {
+        if let Err(failure) = sim::run(config, scenario).result {
             panic!("seed {seed}: {failure:?}");
         }
     }

@@ -10,13 +10,13 @@ use labrt::thread;
 use labrt::time::{self, Duration};
 use rand::RngExt as _;
 
-/// Returns all that the file `f` can hold after this story. It begins as `old`, and is synced.
-fn outcomes(story: impl Fn() -> io::Result<()> + Copy + Send + 'static) -> Vec<String> {
+/// Returns all that the file `f` can hold after this scenario. It begins as `old`, and is synced.
+fn outcomes(scenario: impl Fn() -> io::Result<()> + Copy + Send + 'static) -> Vec<String> {
     let play = move || {
         labfs::write("f", "old")?;
         sync("f")?;
         sync(".")?;
-        story()?;
+        scenario()?;
         labfs::read_to_string("f")
     };
     let all = (0..400).map(|seed| sim::run(Config::with_seed(seed), play).result.unwrap().unwrap());
@@ -31,8 +31,8 @@ fn append(bytes: &[u8]) -> io::Result<()> {
     File::options().append(true).open("f")?.write_all(bytes)
 }
 
-/// Returns every set of these files that a power loss can leave after this story. `a/x` and `b` are durable before it.
-fn names_after(is_strict: bool, story: fn() -> io::Result<()>) -> Vec<String> {
+/// Returns every set of these files that a power loss can leave after this scenario. `a/x` and `b` are durable before it.
+fn names_after(is_strict: bool, scenario: fn() -> io::Result<()>) -> Vec<String> {
     outcomes(move || {
         if is_strict {
             Volume::require_directory_syncs();
@@ -40,7 +40,7 @@ fn names_after(is_strict: bool, story: fn() -> io::Result<()>) -> Vec<String> {
         ["a", "b"].into_iter().try_for_each(labfs::create_dir)?;
         File::create("a/x")?;
         [".", "a"].into_iter().try_for_each(sync)?;
-        story()?;
+        scenario()?;
         Volume::of("main").lose_power();
         let left =
             ["a/x", "a/y", "b/x", "c/x"].into_iter().filter(|path| labfs::exists(path).unwrap());
@@ -52,15 +52,15 @@ fn set_fault(fault: DiskFault, probability: f64) {
     Volume::of("main").set_fault(fault, probability, |_| true);
 }
 
-fn after_a_power_loss(story: fn() -> io::Result<()>) -> Vec<String> {
-    outcomes(move || story().map(|()| drop(Volume::of("main").lose_power())))
+fn after_a_power_loss(scenario: fn() -> io::Result<()>) -> Vec<String> {
+    outcomes(move || scenario().map(|()| drop(Volume::of("main").lose_power())))
 }
 
-fn after_a_crash(story: fn() -> io::Result<()>) -> Vec<String> {
+fn after_a_crash(scenario: fn() -> io::Result<()>) -> Vec<String> {
     outcomes(move || {
         Volume::of("main").share_with("S0");
         let node = Node::new("S0");
-        node.spawn(story);
+        node.spawn(scenario);
         time::sleep(Duration::from_micros(labrt::rand::rng().random_range(0..400)));
         node.kill();
         Ok(())
@@ -123,12 +123,12 @@ fn a_file_can_grow_to_the_end_of_a_block_without_its_data() {
 
 #[test]
 fn a_torn_truncation_can_be_left_out() {
-    let story = || {
+    let scenario = || {
         File::options().write(true).open("f")?.set_len(1)?;
         Volume::of("main").lose_power_with(&|_| false);
         Ok(())
     };
-    assert_eq!(outcomes(story), ["o", "old"]);
+    assert_eq!(outcomes(scenario), ["o", "old"]);
 }
 
 fn overwrite_sectors_of_two(bytes: &[u8], at: u64) -> io::Result<()> {
@@ -146,13 +146,13 @@ fn writes_tear_only_between_atomic_sectors() {
 
 #[test]
 fn an_atomic_sector_keeps_its_writes_in_order() {
-    let story = || overwrite_sectors_of_two(b"1", 0).and(overwrite_sectors_of_two(b"2", 1));
-    assert_eq!(after_a_power_loss(story), ["12d", "1ld", "old"]);
+    let scenario = || overwrite_sectors_of_two(b"1", 0).and(overwrite_sectors_of_two(b"2", 1));
+    assert_eq!(after_a_power_loss(scenario), ["12d", "1ld", "old"]);
 }
 
 #[test]
 fn a_sync_covers_only_what_came_before_it() {
-    let story = || {
+    let scenario = || {
         append(b"a")?;
         let file = File::open("f")?;
         let syncing = thread::spawn(move || file.sync_all());
@@ -160,7 +160,7 @@ fn a_sync_covers_only_what_came_before_it() {
         append(b"b")?;
         syncing.join().unwrap()
     };
-    assert_eq!(after_a_power_loss(story), ["olda", "olda\0", "oldab"]);
+    assert_eq!(after_a_power_loss(scenario), ["olda", "olda\0", "oldab"]);
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn strictly_a_rename_is_still_atomic() {
 
 #[test]
 fn a_failed_sync_loses_data_that_readers_still_see() {
-    let story = || {
+    let scenario = || {
         let (file, other) = (File::open("f")?, File::open("f")?);
         append(b"a")?;
         set_fault(DiskFault::FailedSync, 1.0);
@@ -206,12 +206,12 @@ fn a_failed_sync_loses_data_that_readers_still_see() {
         assert_eq!(labfs::read("f")?, b"oldab");
         file.sync_all()
     };
-    assert_eq!(after_a_power_loss(story), ["old\0b", "oldab"]);
+    assert_eq!(after_a_power_loss(scenario), ["old\0b", "oldab"]);
 }
 
 #[test]
 fn a_full_disk_takes_a_part_of_an_append_and_all_of_an_overwrite() {
-    let story = || {
+    let scenario = || {
         set_fault(DiskFault::Full, 1.0);
         assert_eq!(append(b"abc").unwrap_err().kind(), ErrorKind::StorageFull);
         assert_eq!(File::create("new").unwrap_err().kind(), ErrorKind::StorageFull);
@@ -219,12 +219,12 @@ fn a_full_disk_takes_a_part_of_an_append_and_all_of_an_overwrite() {
         set_fault(DiskFault::Full, 0.0);
         append(b"!")
     };
-    assert_eq!(outcomes(story), ["OLD!", "OLDa!", "OLDab!"]);
+    assert_eq!(outcomes(scenario), ["OLD!", "OLDa!", "OLDab!"]);
 }
 
 #[test]
 fn short_transfers_are_completed_by_those_who_ask_again() {
-    let story = || {
+    let scenario = || {
         set_fault(DiskFault::ShortWrite, 1.0);
         set_fault(DiskFault::ShortRead, 1.0);
         let (mut file, mut buffer) = (File::options().read(true).write(true).open("f")?, [0; 3]);
@@ -235,12 +235,12 @@ fn short_transfers_are_completed_by_those_who_ask_again() {
         assert_eq!(&buffer, b"new");
         Ok(())
     };
-    assert_eq!(outcomes(story), ["new"]);
+    assert_eq!(outcomes(scenario), ["new"]);
 }
 
 #[test]
 fn an_operation_with_an_error_has_no_effect() {
-    let story = || {
+    let scenario = || {
         set_fault(DiskFault::WriteError, 1.0);
         assert!(append(b"a").is_err() && labfs::write("f", "new").is_err());
         assert!(labfs::rename("f", "g").is_err() && labfs::remove_file("f").is_err());
@@ -249,12 +249,12 @@ fn an_operation_with_an_error_has_no_effect() {
         Volume::of("main").set_fault(DiskFault::ReadError, 1.0, |_| false);
         Ok(())
     };
-    assert_eq!(outcomes(story), ["old"]);
+    assert_eq!(outcomes(scenario), ["old"]);
 }
 
 #[test]
 fn garbage_replaces_only_appended_data() {
-    let story = || {
+    let scenario = || {
         set_fault(DiskFault::Garbage, 1.0);
         append(b"aaaa")?;
         Volume::of("main").lose_power();
@@ -263,12 +263,12 @@ fn garbage_replaces_only_appended_data() {
         let has_garbage = bytes[3..].iter().any(|byte| !b"a\0".contains(byte));
         labfs::write("f", has_garbage.to_string())
     };
-    assert_eq!(outcomes(story), ["false", "true"]);
+    assert_eq!(outcomes(scenario), ["false", "true"]);
 }
 
 #[test]
 fn the_file_of_a_crashed_node_takes_no_more_writes() {
-    let story = || {
+    let scenario = || {
         Volume::of("main").share_with("S0");
         let node = Node::new("S0");
         let mut file = node.run(|| File::options().append(true).open("f")).unwrap()?;
@@ -276,17 +276,17 @@ fn the_file_of_a_crashed_node_takes_no_more_writes() {
         assert!(file.write(b"more").is_err());
         Ok(())
     };
-    assert_eq!(outcomes(story), ["old"]);
+    assert_eq!(outcomes(scenario), ["old"]);
 }
 
 #[test]
 fn a_volume_is_private_and_outlasts_its_node() {
-    let story = || {
+    let scenario = || {
         Node::new("S0").run(|| labfs::write("f", "mine")).unwrap()?;
         assert_eq!(Node::new("S0").run(|| labfs::read("f")).unwrap()?, b"mine");
         Ok(())
     };
-    assert_eq!(outcomes(story), ["old"]);
+    assert_eq!(outcomes(scenario), ["old"]);
 }
 
 #[test]
@@ -302,11 +302,11 @@ fn a_destructor_after_the_run_reaches_no_real_file() {
     std::fs::write(FILE, "real").unwrap();
     let cleanup = Cleanup;
     // The run drops its hooks last.
-    let story = || {
+    let scenario = || {
         Volume::of("main").after_operations(move |_| _ = std::hint::black_box(&cleanup));
         labfs::exists(FILE).unwrap()
     };
-    assert!(!sim::run(Config::default(), story).result.unwrap());
+    assert!(!sim::run(Config::default(), scenario).result.unwrap());
     assert!(std::fs::exists(FILE).unwrap());
 }
 

@@ -82,7 +82,7 @@ fn write_concurrently() -> io::Result<[String; 2]> {
 
 #[test]
 fn a_large_file_takes_no_memory() {
-    let story = || -> io::Result<()> {
+    let scenario = || -> io::Result<()> {
         let file = File::create_new("large")?;
         file.set_len(1 << 40)?;
         file.write_all_at(b"ab", (1 << 39) - 1)?;
@@ -92,7 +92,7 @@ fn a_large_file_takes_no_memory() {
         assert_eq!(file.set_len(1 << 44).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
         Ok(())
     };
-    sim::run(Config::default(), story).result.unwrap().unwrap();
+    sim::run(Config::default(), scenario).result.unwrap().unwrap();
 }
 
 fn play() -> Vec<String> {

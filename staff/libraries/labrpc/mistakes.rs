@@ -39,13 +39,13 @@ impl Rpc for Unknown {
     type Reply = ();
 }
 
-/// Runs the story on each engine, where it must fail, and returns the failures.
+/// Runs the scenario on each engine, where it must fail, and returns the failures.
 #[track_caller]
-fn failures(story: impl Fn() + Clone + Send + 'static) -> [Failure; 2] {
+fn failures(scenario: impl Fn() + Clone + Send + 'static) -> [Failure; 2] {
     [Engine::Simulated, Engine::Real].map(|engine| {
         let time_limit = Some(Duration::from_mins(5));
         let config = Config { engine, time_limit, ..Config::with_seed(1) };
-        let failure = sim::run(config, story.clone()).result.expect_err("the run must fail");
+        let failure = sim::run(config, scenario.clone()).result.expect_err("the run must fail");
         assert_eq!(failure.kind, FailureKind::Panic, "{failure}");
         failure
     })

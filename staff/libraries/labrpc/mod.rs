@@ -1,6 +1,6 @@
-//! Tests of `labrpc`, and their helpers: a few requests, and functions that run a story on both engines.
+//! Tests of `labrpc`, and their helpers: a few requests, and functions that run a scenario on both engines.
 //!
-//! A story that runs on both engines waits for events, instead of sleeping until they should have happened.
+//! A scenario that runs on both engines waits for events, instead of sleeping until they should have happened.
 //! Lower bounds on times hold on both engines. Upper bounds use [`at_most`].
 
 mod by_name;
@@ -164,24 +164,24 @@ pub(crate) fn at_most(limit: Duration) -> Duration {
     if sim::active() { limit } else { limit + Duration::from_mins(1) }
 }
 
-/// Runs the story in the simulation, with several seeds. Every run must succeed.
+/// Runs the scenario in the simulation, with several seeds. Every run must succeed.
 #[track_caller]
-pub(crate) fn on_seeds(seeds: u64, story: impl Fn() + Clone + Send + 'static) {
+pub(crate) fn on_seeds(seeds: u64, scenario: impl Fn() + Clone + Send + 'static) {
     for seed in 0..seeds {
         let config =
             Config { time_limit: Some(Duration::from_hours(1)), ..Config::with_seed(seed) };
-        if let Err(failure) = sim::run(config, story.clone()).result {
+        if let Err(failure) = sim::run(config, scenario.clone()).result {
             panic!("seed {seed}: {failure}");
         }
     }
 }
 
-/// Runs the story once, on OS threads and the wall clock.
+/// Runs the scenario once, on OS threads and the wall clock.
 #[track_caller]
-pub(crate) fn really(story: impl FnOnce() + Send + 'static) {
+pub(crate) fn really(scenario: impl FnOnce() + Send + 'static) {
     let time_limit = Some(Duration::from_mins(5));
     let config = Config { time_limit, engine: Engine::Real, ..Config::with_seed(1) };
-    let outcome = sim::run(config, story);
+    let outcome = sim::run(config, scenario);
     if let Err(failure) = outcome.result {
         panic!("on the real engine: {failure}");
     }
@@ -189,10 +189,10 @@ pub(crate) fn really(story: impl FnOnce() + Send + 'static) {
     assert_eq!(outcome.report.locked_calls, Vec::<String>::new());
 }
 
-/// Runs the story with a new network, in the simulation with several seeds, and once on the real engine.
+/// Runs the scenario with a new network, in the simulation with several seeds, and once on the real engine.
 #[track_caller]
-pub(crate) fn on_both_engines(seeds: u64, story: impl Fn(Pair) + Clone + Send + 'static) {
-    let story = move || story(pair());
-    on_seeds(seeds, story.clone());
-    really(story);
+pub(crate) fn on_both_engines(seeds: u64, scenario: impl Fn(Pair) + Clone + Send + 'static) {
+    let scenario = move || scenario(pair());
+    on_seeds(seeds, scenario.clone());
+    really(scenario);
 }

@@ -20,17 +20,17 @@ impl Server {
     }
 }
 
-fn refusal(story: fn()) -> Option<String> {
+fn refusal(scenario: fn()) -> Option<String> {
     let outcome = sim::run(Config::with_seed(1), move || {
         guard::against(&["solution"]);
-        story();
+        scenario();
     });
     outcome.result.err().map(|failure| failure.message)
 }
 
 #[test]
 fn a_call_with_the_line_of_the_adapter_is_refused() {
-    let stories: [fn(); 3] = [
+    let scenarios: [fn(); 3] = [
         || _ = as_solution(|| [Server::new()]),
         || _ = Guarded::new(|| [Server::new()]),
         || {
@@ -38,8 +38,8 @@ fn a_call_with_the_line_of_the_adapter_is_refused() {
             server.enter().start();
         },
     ];
-    for story in stories {
-        assert_eq!(refusal(story).as_deref(), Some("called `sim::elapsed`"));
+    for scenario in scenarios {
+        assert_eq!(refusal(scenario).as_deref(), Some("called `sim::elapsed`"));
     }
 }
 

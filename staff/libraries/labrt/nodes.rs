@@ -301,7 +301,7 @@ fn a_fast_clock_gains_and_a_slow_one_loses() {
 
 #[test]
 fn a_node_that_skips_a_wait_sees_the_whole_time_pass() {
-    let story = || {
+    let scenario = || {
         let (hurried, other) = (Node::new("S1"), Node::new("S2"));
         let sleepers = [(&hurried, 100), (&hurried, 300), (&other, 200)].map(|(node, millis)| {
             node.spawn(move || {
@@ -315,7 +315,7 @@ fn a_node_that_skips_a_wait_sees_the_whole_time_pass() {
         assert_eq!(hurried.skip_wait(1000 * MS).as_millis(), 88);
         sleepers.map(|sleeper| sleeper.join().unwrap())
     };
-    let times = sim::run(sim::Config::with_seed(1), story).result.unwrap();
+    let times = sim::run(sim::Config::with_seed(1), scenario).result.unwrap();
     assert_eq!(times, [(100, 1), (300, 201), (200, 200)]);
 }
 

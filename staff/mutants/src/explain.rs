@@ -10,7 +10,7 @@ use grade::print::print;
 use labrecord::{Record, Verdict};
 use serde::{Deserialize, Serialize};
 use timeline::model::Micros;
-use timeline::why::Story;
+use timeline::why::Postmortem;
 use timeline::{Diagnosis, Explanation as Cause, Run};
 
 use crate::explained::{self, Explanation, Judgement, Lost, Row};
@@ -182,9 +182,9 @@ fn failing_run(
 /// Compares the violation that the report names, or else its diagnosis, with the step and role in the header
 /// of the patch.
 fn judge(mutant: &Mutant, run: &Run) -> Judgement {
-    let story = Story::of(run);
-    let lost = lost(mutant, run, &story);
-    let cause = Cause::of(run, &story.findings);
+    let postmortem = Postmortem::of(run);
+    let lost = lost(mutant, run, &postmortem);
+    let cause = Cause::of(run, &postmortem.findings);
     let (step, role, text) = match (cause.violation, cause.diagnosis) {
         (Some(first), _) if first.server < run.servers => {
             (word(first.act), word(first.role), first.text)
@@ -202,13 +202,14 @@ fn judge(mutant: &Mutant, run: &Run) -> Judgement {
 }
 
 /// Compares the largest jump of the curve with the violations that are the bug's step, and with the failure.
-fn lost(mutant: &Mutant, run: &Run, story: &Story) -> Lost {
+fn lost(mutant: &Mutant, run: &Run, postmortem: &Postmortem) -> Lost {
     let Some(risk) = &run.risk else { return Lost::Unmeasured };
     let Some(jump) = risk.jumps.first() else { return Lost::NoJump };
     if jump.to - jump.from > NEAR {
         return Lost::Unmeasured;
     }
-    let steps = story.findings.iter().filter(|found| is_one_of(&mutant.step, &word(found.act)));
+    let steps =
+        postmortem.findings.iter().filter(|found| is_one_of(&mutant.step, &word(found.act)));
     let mut times = steps.map(|step| step.at).chain(run.verdict.iter().map(|verdict| verdict.at));
     let is_near = times.any(|at| jump.from <= at + NEAR && at <= jump.to + NEAR);
     if is_near { Lost::AtTheBug } else { Lost::Elsewhere }

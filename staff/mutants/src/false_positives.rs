@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, Result, ensure};
 use grade::print::print;
-use timeline::why::Story;
+use timeline::why::Postmortem;
 
 use crate::mutant::Mutant;
 use crate::runs::Tests;
@@ -67,7 +67,7 @@ fn record(
                 if let Some(refusal) = labspec::check(&run).refusal {
                     found.push(format!("{test} {}, view {view}: {refusal}", record.seed));
                 }
-                for finding in Story::of(&run).findings {
+                for finding in Postmortem::of(&run).findings {
                     found.push(format!("{test} {}, view {view}: {}", record.seed, finding.text));
                 }
             }

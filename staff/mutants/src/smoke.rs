@@ -158,7 +158,7 @@ impl Case<'_> {
     }
 }
 
-/// Tries several seeds, so that the list outlasts most changes of a story.
+/// Tries several seeds, so that the list outlasts most changes of a scenario.
 fn expect_report(tests: &Tests, test: &str, title: &str, options: &Options) -> Result<String> {
     let about = &describe(tests, |name| name == test)?[0];
     let mut instead = BTreeSet::new();

@@ -21,13 +21,13 @@ const CASE: &str = "SELFTEST_CASE";
 /// Returns the report of each case. `run` runs one, on a server's node.
 fn reports<F: Fn(usize) + Copy + Send + Sync + 'static>(cases: usize, run: F) -> Vec<String> {
     let test = Test::new("self", "a panic").solution(&["staff/selftest/solution"]);
-    let story = move |_: &labworld::World| {
+    let scenario = move |_: &labworld::World| {
         let case = env::var(CASE).unwrap().parse().unwrap();
         let _killed = Node::new("S0").run(|| run(case));
     };
     let report_of = |case: usize| {
         let variables = [(CASE, &*case.to_string()), ("LAB_TRACE", "never")];
-        unwrapped(&report(&again::<F>(&variables, || test.run(story))))
+        unwrapped(&report(&again::<F>(&variables, || test.run(scenario))))
     };
     (0..cases).map(report_of).collect()
 }

@@ -114,9 +114,9 @@ fn a_rule_that_panics_hides_no_facts() {
             panic!("unforeseen")
         }
     }
-    fn printed<S: Fn(&labworld::World) + Send + Sync + 'static>(story: S) -> String {
+    fn printed<S: Fn(&labworld::World) + Send + Sync + 'static>(scenario: S) -> String {
         let test = Test::new("3A", "a broken kit").kit(&Broken);
-        on_one_line(again::<S>(&[("LAB_SHRINK", "60")], || test.run(story)))
+        on_one_line(again::<S>(&[("LAB_SHRINK", "60")], || test.run(scenario)))
     }
 
     let printed = printed(|world| {

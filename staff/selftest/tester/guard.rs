@@ -29,13 +29,13 @@ fn refusals<F: Fn(&World, usize) + Copy + Send + Sync + 'static>(
     cases: usize,
     play: F,
 ) -> Vec<String> {
-    let story = move |world: &World| {
+    let scenario = move |world: &World| {
         play(world, env::var(CASE).unwrap().parse().unwrap());
         time::sleep(Duration::from_secs(1));
     };
     let report_of = |case: usize| {
         let variables = [(CASE, &*case.to_string()), ("LAB_TRACE", "never")];
-        let report = unwrapped(&report(&again::<F>(&variables, || TEST.run(story))));
+        let report = unwrapped(&report(&again::<F>(&variables, || TEST.run(scenario))));
         assert!(report.starts_with("the solution called a function of the harness\n"), "{report}");
         report
     };

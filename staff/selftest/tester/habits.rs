@@ -21,13 +21,13 @@ mod slow {
     #[test]
     #[ignore = "another test runs it"]
     fn long() {
-        super::test().run(|world| super::story(world, 20));
+        super::test().run(|world| super::scenario(world, 20));
     }
 
     #[test]
     #[ignore = "another test runs it"]
     fn short() {
-        super::test().run(|world| super::story(world, 15));
+        super::test().run(|world| super::scenario(world, 15));
     }
 }
 
@@ -43,7 +43,7 @@ impl Rpc for Ping {
     type Reply = ();
 }
 
-fn story(world: &World, seconds: u64) {
+fn scenario(world: &World, seconds: u64) {
     let (caller, world) = (Node::new("S0"), world.clone());
     world.network().serve(&Node::new("S1"), Service::new().on(|Ping| ()));
     let server = world.network().client_end(&caller, "S1");

@@ -69,15 +69,15 @@ fn a_search_fails_even_if_its_find_does_not_repeat() {
 }
 
 fn run(system: System, forced: Forced) -> Outcome<Vec<Point>> {
-    run_story(system, forced, hunt::raft)
+    run_scenario(system, forced, hunt::raft)
 }
 
-fn run_story(system: System, forced: Forced, story: fn(&Cluster)) -> Outcome<Vec<Point>> {
+fn run_scenario(system: System, forced: Forced, scenario: fn(&Cluster)) -> Outcome<Vec<Point>> {
     let choices = Arc::new(Choices::new(Subset { forced, ..Subset::EVERYTHING }, false));
     let service = ServiceKind::Tester { snapshots: false };
     let setup = Setup { system, servers: 3, conditions: Conditions::reliable(), service };
     sim::run(Config::with_seed(1), move || {
-        story(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
+        scenario(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
         choices.happened().points
     })
 }
@@ -120,7 +120,7 @@ fn checking_disks_exposes_a_raft_that_saves_nothing() {
 /// This happens to a server that crashes between its restart and its connection.
 #[test]
 fn a_server_that_is_down_but_connected_is_restarted_in_the_end() {
-    let story = |cluster: &Cluster| {
+    let scenario = |cluster: &Cluster| {
         let other = cluster.clone();
         labrt::thread::spawn(move || {
             loop {
@@ -132,7 +132,7 @@ fn a_server_that_is_down_but_connected_is_restarted_in_the_end() {
     };
     for count in 1..20 {
         let crashes = (1..=count).map(|n| (11 * n, Choice::Crash)).collect();
-        run_story(SYSTEM, crashes, story).result.unwrap();
+        run_scenario(SYSTEM, crashes, scenario).result.unwrap();
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests of what happens when a story ends without its premise.
+//! Tests of what happens when a scenario ends without its premise.
 
 use std::fs;
 use std::path::Path;
@@ -18,10 +18,10 @@ const ANSWERED: Premise = Premise::new("a read is answered", "what a read waits 
 
 const TEST: Test = Test::new("self", "premises").worth(1, &[STARTED, ANSWERED]);
 
-/// Runs a story on the seed 1, where it must fail, and returns the report.
-fn report_of<F: Fn(&World) + Send + Sync + 'static>(more: &[(&str, &str)], story: F) -> String {
+/// Runs a scenario on the seed 1, where it must fail, and returns the report.
+fn report_of<F: Fn(&World) + Send + Sync + 'static>(more: &[(&str, &str)], scenario: F) -> String {
     let variables = [&[("LAB_SEED", "1"), ("LAB_TRACE", "never")], more].concat();
-    unwrapped(&report(&again::<F>(&variables, || TEST.run(story))))
+    unwrapped(&report(&again::<F>(&variables, || TEST.run(scenario))))
 }
 
 #[test]

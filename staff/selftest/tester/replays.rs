@@ -39,7 +39,7 @@ fn crashes_at_saves_are_left_out_as_a_whole() {
     assert!(from.parse::<u32>().unwrap() > 5, "{shrunk}");
 }
 
-/// The run is lost when the story tosses a coin, seconds before it fails.
+/// The run is lost when the scenario tosses a coin, seconds before it fails.
 #[test]
 fn the_report_says_when_the_run_was_lost() {
     let output =

@@ -20,7 +20,7 @@ mod many {
             #[test]
             #[ignore = "it fails on purpose"]
             fn $name() {
-                super::test().run(|world| super::story(stringify!($name), world));
+                super::test().run(|world| super::scenario(stringify!($name), world));
             }
         )*};
     }
@@ -36,7 +36,7 @@ fn test() -> Test {
     Test::new("9Z", "one of many").solution(&["staff/selftest/solution"]).ignored()
 }
 
-fn story(name: &str, world: &labworld::World) {
+fn scenario(name: &str, world: &labworld::World) {
     let long = |what: &str| vec![format!("{what} of {name}"); 60].join("\n");
     match env::var(ENDING).unwrap_or_default().as_str() {
         "unwritten" => todo!("Part 9Z: let pigs fly"),

@@ -1,4 +1,4 @@
-//! Tests of shrinking: the same result on any machine, shorter waits, an interrupt, and faults that a story expects.
+//! Tests of shrinking: the same result on any machine, shorter waits, an interrupt, and faults that a scenario expects.
 
 use std::io::Read as _;
 use std::process::Command;

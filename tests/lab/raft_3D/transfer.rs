@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use labrpc::{Conditions, Decision, DelayRange, MessageKind};
 use labrt::sim;
-use labtester::choices::StoryFault;
+use labtester::choices::ScenarioFault;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{ENTRIES_DISCARDED, SNAPSHOT_INSTALLED};
@@ -310,7 +310,7 @@ fn reverse_snapshots(cluster: &Cluster) {
     let leader = cluster.expect_settled_leader();
     let (follower, turn) = (cluster.after(leader, 1).to_string(), sim::elapsed() + 5 * STEP);
     let what = format!("the next snapshots reach {follower} in reverse order");
-    if !cluster.world().injects(StoryFault::REORDER, &what) {
+    if !cluster.world().injects(ScenarioFault::REORDER, &what) {
         return;
     }
     let weak = cluster.downgrade();

@@ -36,9 +36,10 @@ const SCRIPTS: [&str; 17] = [
 
 /// The data embedded in a page.
 #[derive(Serialize)]
-struct Data<'a, Story> {
+struct Data<'a, Analysis> {
     run: &'a Run,
-    story: &'a Story,
+    #[serde(rename = "story")]
+    analysis: &'a Analysis,
     other: Option<&'a Run>,
 }
 
@@ -49,16 +50,16 @@ pub fn page(run: &Run) -> String {
     page_with(run, &json!({ "findings": [], "subject": subject, "steps": steps }), None)
 }
 
-/// Renders a run's page with an analysis, which must have the fields of `timeline::why::Story`.
+/// Renders a run's page with an analysis, which must have the fields of `timeline::why::Postmortem`.
 ///
 /// If `other` is given, the page shows both runs and marks the first event that differs.
 ///
 /// # Panics
 ///
-/// If `story` cannot be serialized as JSON.
-pub fn page_with(run: &Run, story: &impl Serialize, other: Option<&Run>) -> String {
+/// If `analysis` cannot be serialized as JSON.
+pub fn page_with(run: &Run, analysis: &impl Serialize, other: Option<&Run>) -> String {
     // A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
-    let json = serde_json::to_vec(&Data { run, story, other }).expect("plain data");
+    let json = serde_json::to_vec(&Data { run, analysis, other }).expect("plain data");
     let packed = BASE64_STANDARD.encode(compress_to_vec_zlib(&json, 6));
     // Shown until the script has drawn the run.
     let headline = run.verdict.as_ref().map_or(&run.title, |verdict| &verdict.title);

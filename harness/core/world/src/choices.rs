@@ -25,6 +25,9 @@ use serde::de::IntoDeserializer as _;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released code uses this path")]
+pub use crate::compat::StoryFault;
 use crate::forced::{Choice, Forced, Point, Position};
 use crate::report::{Failure, Verdict};
 use crate::world::World;
@@ -105,62 +108,64 @@ impl Verb {
 /// Each kind is numbered separately from the [`Verb`]s, and has its own name in replay files, as in `resend 3`. Its
 /// [`Step`] uses the closest verb, with a number higher than any that the verb itself reaches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StoryFault {
+pub struct ScenarioFault {
     name: &'static str,
     verb: Verb,
 }
 
-impl StoryFault {
+impl ScenarioFault {
     /// A client or a controller is paused.
     #[doc(hidden)]
-    pub const PAUSE_CLIENT: StoryFault = StoryFault { name: "pause-client", verb: Verb::Pause };
+    pub const PAUSE_CLIENT: ScenarioFault =
+        ScenarioFault { name: "pause-client", verb: Verb::Pause };
     /// A controller is killed in the middle of a call.
     #[doc(hidden)]
-    pub const KILL_CLIENT: StoryFault = StoryFault { name: "kill-client", verb: Verb::Crash };
+    pub const KILL_CLIENT: ScenarioFault = ScenarioFault { name: "kill-client", verb: Verb::Crash };
     /// Replies to a client are lost.
     #[doc(hidden)]
-    pub const DEAFEN_CLIENT: StoryFault = StoryFault { name: "deafen-client", verb: Verb::Deafen };
+    pub const DEAFEN_CLIENT: ScenarioFault =
+        ScenarioFault { name: "deafen-client", verb: Verb::Deafen };
     /// A put returns `Maybe`, as if a reply had been lost.
     #[doc(hidden)]
-    pub const DOUBT: StoryFault = StoryFault { name: "doubt", verb: Verb::LoseReplies };
+    pub const DOUBT: ScenarioFault = ScenarioFault { name: "doubt", verb: Verb::LoseReplies };
     /// An old request is delivered again.
     #[doc(hidden)]
-    pub const RESEND: StoryFault = StoryFault { name: "resend", verb: Verb::HoldBack };
+    pub const RESEND: ScenarioFault = ScenarioFault { name: "resend", verb: Verb::HoldBack };
     /// Messages chosen by the scenario are delivered in reverse order.
-    pub const REORDER: StoryFault = StoryFault { name: "reorder", verb: Verb::Conditions };
+    pub const REORDER: ScenarioFault = ScenarioFault { name: "reorder", verb: Verb::Conditions };
     /// A server, or some of its tasks, is suspended at chosen moments.
     #[doc(hidden)]
-    pub const HOLD_UP: StoryFault = StoryFault { name: "hold-up", verb: Verb::Stall };
+    pub const HOLD_UP: ScenarioFault = ScenarioFault { name: "hold-up", verb: Verb::Stall };
 
     /// A disk fills up.
     #[doc(hidden)]
-    pub const FULL_DISK: StoryFault = StoryFault::of_a_disk("full-disk");
+    pub const FULL_DISK: ScenarioFault = ScenarioFault::of_a_disk("full-disk");
     /// A read gets an I/O error.
     #[doc(hidden)]
-    pub const READ_ERROR: StoryFault = StoryFault::of_a_disk("read-error");
+    pub const READ_ERROR: ScenarioFault = ScenarioFault::of_a_disk("read-error");
     /// Modifying a file or a file name fails with an I/O error.
     #[doc(hidden)]
-    pub const WRITE_ERROR: StoryFault = StoryFault::of_a_disk("write-error");
+    pub const WRITE_ERROR: ScenarioFault = ScenarioFault::of_a_disk("write-error");
     /// A sync fails.
     #[doc(hidden)]
-    pub const FAILED_SYNC: StoryFault = StoryFault::of_a_disk("failed-sync");
+    pub const FAILED_SYNC: ScenarioFault = ScenarioFault::of_a_disk("failed-sync");
     /// A read returns fewer bytes than requested.
     #[doc(hidden)]
-    pub const SHORT_READ: StoryFault = StoryFault::of_a_disk("short-read");
+    pub const SHORT_READ: ScenarioFault = ScenarioFault::of_a_disk("short-read");
     /// A write stores fewer bytes than requested.
     #[doc(hidden)]
-    pub const SHORT_WRITE: StoryFault = StoryFault::of_a_disk("short-write");
+    pub const SHORT_WRITE: ScenarioFault = ScenarioFault::of_a_disk("short-write");
     /// A power loss leaves garbage in a file.
     #[doc(hidden)]
-    pub const GARBAGE: StoryFault = StoryFault::of_a_disk("garbage");
+    pub const GARBAGE: ScenarioFault = ScenarioFault::of_a_disk("garbage");
     /// A power loss preserves only part of a size change: the zeros left by a truncation, or some of the growth.
     #[doc(hidden)]
-    pub const TORN_SIZE: StoryFault = StoryFault::of_a_disk("torn-size");
+    pub const TORN_SIZE: ScenarioFault = ScenarioFault::of_a_disk("torn-size");
 
     /// One of the scenario's long waits is cut to a tenth of its length. Unlike the other kinds, this happens only if
     /// it is explicitly listed.
     #[doc(hidden)]
-    pub const SHORT_WAIT: StoryFault = StoryFault { name: "short-wait", verb: Verb::Drift };
+    pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
 
     /// A wildcard in [`Subset::faults`] that keeps every fault of all these kinds. It never occurs as a real step.
     #[doc(hidden)]
@@ -173,27 +178,27 @@ impl StoryFault {
     const SPAN: u64 = 1 << 48;
 
     // Add new kinds at the end: the position in this list determines the numbers of a kind's steps.
-    const KINDS: [StoryFault; 16] = [
-        StoryFault::PAUSE_CLIENT,
-        StoryFault::KILL_CLIENT,
-        StoryFault::DEAFEN_CLIENT,
-        StoryFault::DOUBT,
-        StoryFault::RESEND,
-        StoryFault::REORDER,
-        StoryFault::HOLD_UP,
-        StoryFault::FULL_DISK,
-        StoryFault::READ_ERROR,
-        StoryFault::WRITE_ERROR,
-        StoryFault::FAILED_SYNC,
-        StoryFault::SHORT_READ,
-        StoryFault::SHORT_WRITE,
-        StoryFault::GARBAGE,
-        StoryFault::SHORT_WAIT,
-        StoryFault::TORN_SIZE,
+    const KINDS: [ScenarioFault; 16] = [
+        ScenarioFault::PAUSE_CLIENT,
+        ScenarioFault::KILL_CLIENT,
+        ScenarioFault::DEAFEN_CLIENT,
+        ScenarioFault::DOUBT,
+        ScenarioFault::RESEND,
+        ScenarioFault::REORDER,
+        ScenarioFault::HOLD_UP,
+        ScenarioFault::FULL_DISK,
+        ScenarioFault::READ_ERROR,
+        ScenarioFault::WRITE_ERROR,
+        ScenarioFault::FAILED_SYNC,
+        ScenarioFault::SHORT_READ,
+        ScenarioFault::SHORT_WRITE,
+        ScenarioFault::GARBAGE,
+        ScenarioFault::SHORT_WAIT,
+        ScenarioFault::TORN_SIZE,
     ];
 
-    const fn of_a_disk(name: &'static str) -> StoryFault {
-        StoryFault { name, verb: Verb::Strike }
+    const fn of_a_disk(name: &'static str) -> ScenarioFault {
+        ScenarioFault { name, verb: Verb::Strike }
     }
 
     /// Returns `true` if a step is of this kind.
@@ -203,8 +208,8 @@ impl StoryFault {
     }
 
     fn step(self, n: u64) -> Step {
-        let place = StoryFault::KINDS.iter().take_while(|kind| **kind != self).count() as u64;
-        let n = StoryFault::BASE + place * StoryFault::SPAN + n.min(StoryFault::SPAN - 1);
+        let place = ScenarioFault::KINDS.iter().take_while(|kind| **kind != self).count() as u64;
+        let n = ScenarioFault::BASE + place * ScenarioFault::SPAN + n.min(ScenarioFault::SPAN - 1);
         Step { verb: self.verb, n }
     }
 }
@@ -217,7 +222,7 @@ impl fmt::Display for Verb {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match StoryFault::KINDS.iter().find(|kind| kind.includes(*self)) {
+        match ScenarioFault::KINDS.iter().find(|kind| kind.includes(*self)) {
             Some(kind) => write!(f, "{} {}", kind.name, self.n - kind.step(0).n),
             None => write!(f, "{} {}", self.verb, self.n),
         }
@@ -231,7 +236,7 @@ impl FromStr for Step {
     fn from_str(text: &str) -> Result<Step, ()> {
         let (name, n) = text.split_once(' ').ok_or(())?;
         let n = n.trim().parse().ok().filter(|n| *n > 0).ok_or(())?;
-        if let Some(kind) = StoryFault::KINDS.iter().find(|kind| kind.name == name) {
+        if let Some(kind) = ScenarioFault::KINDS.iter().find(|kind| kind.name == name) {
             return Ok(kind.step(n));
         }
         let name: StrDeserializer<'_, value::Error> = name.into_deserializer();
@@ -287,7 +292,7 @@ pub struct Choices {
 #[derive(Default)]
 struct Progress {
     used: BTreeMap<Verb, u64>,
-    story_faults: BTreeMap<&'static str, u64>,
+    scenario_faults: BTreeMap<&'static str, u64>,
     happened: Happened,
     long_waits: u64,
     full_waits: Vec<Step>,
@@ -321,13 +326,13 @@ impl Choices {
 
     /// Like [`fault`](Self::fault), but for a fault that the scenario injects itself.
     #[doc(hidden)]
-    pub fn story_fault(&self, kind: StoryFault, about: impl FnOnce() -> String) -> bool {
+    pub fn scenario_fault(&self, kind: ScenarioFault, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
-        let n = progress.story_faults.entry(kind.name).or_default();
+        let n = progress.scenario_faults.entry(kind.name).or_default();
         *n += 1;
         let step = kind.step(*n);
         let keeps_it =
-            |kept: &BTreeSet<Step>| kept.contains(&step) || kept.contains(&StoryFault::ALL);
+            |kept: &BTreeSet<Step>| kept.contains(&step) || kept.contains(&ScenarioFault::ALL);
         let happens = self.kept.faults.as_ref().is_none_or(keeps_it);
         if happens && self.record {
             progress.happened.faults.push((step, sim::elapsed(), about()));
@@ -342,7 +347,7 @@ impl Choices {
         };
         let mut progress = self.progress.lock();
         progress.long_waits += 1;
-        let step = StoryFault::SHORT_WAIT.step(progress.long_waits);
+        let step = ScenarioFault::SHORT_WAIT.step(progress.long_waits);
         if listed.contains(&step) {
             // A shorter wait can end a fault before it has had the effect that the scenario expects.
             progress.altered = true;

@@ -3,6 +3,7 @@
 use labrt::rand::Rng;
 
 use crate::World;
+use crate::choices::{Choices, ScenarioFault};
 
 impl World {
     /// Reports a skipped check if `happened` is `false`. `what` describes the event that the check
@@ -20,3 +21,15 @@ impl World {
         self.rng(name)
     }
 }
+
+impl Choices {
+    #[doc(hidden)]
+    #[deprecated = "use `scenario_fault`"]
+    pub fn story_fault(&self, kind: ScenarioFault, about: impl FnOnce() -> String) -> bool {
+        self.scenario_fault(kind, about)
+    }
+}
+
+#[doc(hidden)]
+#[deprecated = "use `ScenarioFault`"]
+pub type StoryFault = ScenarioFault;

@@ -5,7 +5,7 @@ use labrt::{place, sim};
 use parking_lot::Mutex;
 
 use crate::World;
-use crate::choices::StoryFault;
+use crate::choices::ScenarioFault;
 
 /// The points at which tasks are delayed. Each variant holds a path fragment, such as `kvsrv/src`, that selects the
 /// solution's source files.
@@ -34,7 +34,9 @@ impl World {
             Gaps::BetweenLocks(_) => "between two locks",
             Gaps::BeforeSteps(_) => "while they hold no lock",
         };
-        if !self.injects(StoryFault::HOLD_UP, &format!("from now on, {tasks} are held up {when}")) {
+        if !self
+            .injects(ScenarioFault::HOLD_UP, &format!("from now on, {tasks} are held up {when}"))
+        {
             return;
         }
         let length = Mutex::new(length);

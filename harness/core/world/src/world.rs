@@ -111,7 +111,7 @@ impl World {
     }
 
     /// Runs a scenario, followed by the callbacks registered with [`at_end`](Self::at_end).
-    pub fn play(&self, story: impl FnOnce(&World)) {
+    pub fn play(&self, scenario: impl FnOnce(&World)) {
         /// Drops the callbacks even if the scenario fails. They hold references to the world, which would otherwise
         /// leak.
         struct Cleanup<'a>(&'a Shared);
@@ -125,7 +125,7 @@ impl World {
         }
 
         let _cleanup = Cleanup(&self.shared);
-        story(self);
+        scenario(self);
         let endings = std::mem::take(&mut *self.shared.endings.lock());
         for ending in endings {
             ending();

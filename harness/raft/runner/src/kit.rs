@@ -10,7 +10,7 @@ use raftapi::ServerId;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
 use timeline::rules::{Act, Rule, findings};
-use timeline::why::Story;
+use timeline::why::Postmortem;
 use timeline::{Diagnosis, Explanation};
 
 /// The kit for tests whose servers run Raft. It adds Raft's state to the recording of a run, and explains failures in
@@ -23,15 +23,15 @@ pub struct RaftKit;
 
 impl Kit for RaftKit {
     fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
-        let story = Story::of(&recording);
+        let postmortem = Postmortem::of(&recording);
         let (group, explanation) = if !is_same {
             Default::default()
         } else if recording.groups.is_empty() {
-            (String::new(), Explanation::of(&recording, &story.findings))
+            (String::new(), Explanation::of(&recording, &postmortem.findings))
         } else {
             explain_groups(&recording).unwrap_or_default()
         };
-        Box::new(Analysed { recording, story, group, explanation, is_checkable: is_same })
+        Box::new(Analysed { recording, postmortem, group, explanation, is_checkable: is_same })
     }
 
     fn analyse_end(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
@@ -40,10 +40,10 @@ impl Kit for RaftKit {
         }
         let explanation =
             Explanation { diagnosis: Diagnosis::of_end(&recording), ..Explanation::default() };
-        let story = Story::of_quotes(&recording);
+        let postmortem = Postmortem::of_quotes(&recording);
         Box::new(Analysed {
             recording,
-            story,
+            postmortem,
             group: String::new(),
             explanation,
             is_checkable: false,
@@ -150,7 +150,7 @@ fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
 
 struct Analysed {
     recording: Run,
-    story: Story,
+    postmortem: Postmortem,
     /// The name of the group that the explanation is about, if there are several.
     group: String,
     explanation: Explanation,
@@ -199,12 +199,12 @@ impl Analysis for Analysed {
     }
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
-        let Analysed { mut recording, story, explanation, is_checkable, .. } = *self;
-        recording.risk = Risk::of(&recording, &story.findings, samples);
+        let Analysed { mut recording, postmortem, explanation, is_checkable, .. } = *self;
+        recording.risk = Risk::of(&recording, &postmortem.findings, samples);
         record.lost = recording.risk.as_ref().map(ToString::to_string);
         if is_checkable && explanation.violation.is_none() && recording.groups.is_empty() {
             record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());
         }
-        timeline::page(&recording, &story)
+        timeline::page(&recording, &postmortem)
     }
 }

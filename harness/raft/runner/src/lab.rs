@@ -174,21 +174,21 @@ impl Lab {
     /// # Panics
     ///
     /// Panics after printing the report if a run fails, or if a `LAB_` variable has an invalid value.
-    pub fn run<F: Fn(&Cluster) + Send + Sync + 'static>(self, story: F) {
-        self.run_as(name_of_test::<F>(), Box::new(story));
+    pub fn run<F: Fn(&Cluster) + Send + Sync + 'static>(self, scenario: F) {
+        self.run_as(name_of_test::<F>(), Box::new(scenario));
     }
 
     /// Like [`run`](Self::run), for a test of Lab 4. Panics if [`kv`](Self::kv) was not called.
-    pub fn run_kv<F: Fn(&KvCluster) + Send + Sync + 'static>(self, story: F) {
-        let story = move |cluster: &Cluster| {
+    pub fn run_kv<F: Fn(&KvCluster) + Send + Sync + 'static>(self, scenario: F) {
+        let scenario = move |cluster: &Cluster| {
             let kv = KvCluster::of(cluster);
-            story(&kv);
+            scenario(&kv);
             kv.finish();
         };
-        self.run_as(name_of_test::<F>(), Box::new(story));
+        self.run_as(name_of_test::<F>(), Box::new(scenario));
     }
 
-    fn run_as(self, name: String, story: Box<dyn Fn(&Cluster) + Send + Sync>) {
+    fn run_as(self, name: String, scenario: Box<dyn Fn(&Cluster) + Send + Sync>) {
         let (solution, target): (&[&str], _) = match self.setup.service {
             ServiceKind::Tester { .. } => (&["raft"], HuntTarget::Servers),
             ServiceKind::Kv { .. } => (&["raft", "kvraft"], HuntTarget::Service),
@@ -204,7 +204,7 @@ impl Lab {
                 world.tolerate_flaws();
             }
             let cluster = start_cluster(world, "", &setup, Boot::of(&setup));
-            story(&cluster);
+            scenario(&cluster);
             (self.ending)(&cluster);
         });
     }

@@ -29,9 +29,9 @@ const SECOND: Duration = Duration::from_secs(1);
 const OFTEN: Every =
     Every { interval: Duration::from_millis(300), length: Duration::from_millis(500) };
 
-fn play(conditions: Conditions, story: impl Fn(&Cluster) + Clone + Send + 'static) {
+fn play(conditions: Conditions, scenario: impl Fn(&Cluster) + Clone + Send + 'static) {
     for seed in 0..SEEDS {
-        let story = story.clone();
+        let scenario = scenario.clone();
         let setup = Setup {
             system: labsystem::SYSTEM,
             servers: 3,
@@ -41,7 +41,7 @@ fn play(conditions: Conditions, story: impl Fn(&Cluster) + Clone + Send + 'stati
         let outcome = sim::run(Config::with_seed(seed), move || {
             let choices = Arc::new(Choices::new(Subset::EVERYTHING, false));
             let cluster = Cluster::start_up(&setup, Arc::default(), choices, Arc::new(()));
-            story(&cluster);
+            scenario(&cluster);
             cluster.finish();
         });
         if let Err(failure) = outcome.result {

@@ -3,10 +3,13 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-pub use labworld::choices::{Events, LEFT_OUT, Step, StoryFault, Subset, Verb};
+pub use labworld::choices::{Events, LEFT_OUT, ScenarioFault, Step, Subset, Verb};
 use labworld::forced::Position;
 use raftapi::{EntryId, LogIndex, Term};
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released code uses this path")]
+pub use crate::compat::StoryFault;
 use crate::forced::Point;
 
 /// The faults and commands that occurred in a recorded run.

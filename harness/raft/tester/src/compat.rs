@@ -4,6 +4,7 @@
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
+pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
 use crate::views::Seen;

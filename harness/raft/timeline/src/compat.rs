@@ -2,3 +2,7 @@
 
 pub use crate::fields as words;
 pub use crate::fields::Fields as Words;
+
+#[doc(hidden)]
+#[deprecated = "use `Postmortem`"]
+pub type Story = crate::why::Postmortem;

@@ -3,7 +3,7 @@
 //! The results appear in failure reports and on the run's timeline page.
 //!
 //! ```text
-//!   recorder ──▶ Run ──┬─▶ Story (the failure, the first violation, what led to it)
+//!   recorder ──▶ Run ──┬─▶ Postmortem (the failure, the first violation, what led to it)
 //!   (labrunner)        ├─▶ page: one HTML file, drawn by labpage
 //!                      └─▶ JSON of the same data
 //! ```

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use labrecord::labelled_line;
-use timeline::why::Story;
+use timeline::why::Postmortem;
 use timeline::{Explanation, Run};
 
 const USAGE: &str = "\
@@ -57,9 +57,9 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
     for (format, path) in outputs {
         let text = match (format.as_str(), &other) {
             ("html", Some(other)) => Ok(timeline::page_beside(&run, other)),
-            ("html", None) => Ok(timeline::page(&run, &Story::of(&run))),
+            ("html", None) => Ok(timeline::page(&run, &Postmortem::of(&run))),
             ("json", None) => serde_json::to_string(&run),
-            ("story", None) => serde_json::to_string_pretty(&Story::of(&run)),
+            ("story", None) => serde_json::to_string_pretty(&Postmortem::of(&run)),
             ("cause", None) => Ok(cause(&run)),
             _ => return Err(USAGE.to_owned()),
         };
@@ -96,7 +96,7 @@ fn is_in_the_way(path: &Path, format: &str) -> bool {
 fn cause(run: &Run) -> String {
     let Some(verdict) = &run.verdict else { return PASSED.to_owned() };
     let explanation = if run.is_raft() {
-        Explanation::of(run, &Story::of(run).findings)
+        Explanation::of(run, &Postmortem::of(run).findings)
     } else {
         Explanation::default()
     };

@@ -5,13 +5,13 @@ use serde::Serialize;
 use crate::Explanation;
 use crate::model::Run;
 use crate::rules::{Finding, Rule, unchecked};
-use crate::why::Story;
+use crate::why::Postmortem;
 
 /// What the page says about a run, or about one group in it.
 #[derive(Serialize)]
 struct Analysis {
     #[serde(flatten)]
-    story: Story,
+    postmortem: Postmortem,
     /// The violation that could have caused the failure. The page opens at this step.
     mistake: Option<Finding>,
     unchecked: Vec<Rule>,
@@ -20,28 +20,28 @@ struct Analysis {
 }
 
 impl Analysis {
-    fn of(run: &Run, story: Story) -> Analysis {
-        // The whole run's `Story` already quotes the steps of every group, so only violations are added here.
+    fn of(run: &Run, postmortem: Postmortem) -> Analysis {
+        // The whole run's `Postmortem` already quotes the steps of every group, so only violations are added here.
         let of_group =
-            |run: &Run| run.is_raft().then(|| Analysis::of(run, Story::of_violations(run)));
+            |run: &Run| run.is_raft().then(|| Analysis::of(run, Postmortem::of_violations(run)));
         let groups = run.groups.iter().map(|group| of_group(&group.run)).collect();
-        let mistake = if story.findings.is_empty() {
+        let mistake = if postmortem.findings.is_empty() {
             None
         } else {
-            Explanation::of(run, &story.findings).earlier
+            Explanation::of(run, &postmortem.findings).earlier
         };
         // A contradiction between operations is easier to see at the operations themselves.
         let mistake = mistake.filter(|found| found.rule != Rule::Clients);
-        Analysis { story, mistake, unchecked: unchecked(run), groups }
+        Analysis { postmortem, mistake, unchecked: unchecked(run), groups }
     }
 }
 
 /// Returns the page for a run and its analysis. If the run has groups, each is analysed separately.
-pub fn page(run: &Run, story: &Story) -> String {
-    labpage::page_with(run, &Analysis::of(run, story.clone()), None)
+pub fn page(run: &Run, postmortem: &Postmortem) -> String {
+    labpage::page_with(run, &Analysis::of(run, postmortem.clone()), None)
 }
 
 /// Returns a page that shows a run beside another one, and marks the first event that differs.
 pub fn page_beside(run: &Run, other: &Run) -> String {
-    labpage::page_with(run, &Analysis::of(run, Story::of(run)), Some(other))
+    labpage::page_with(run, &Analysis::of(run, Postmortem::of(run)), Some(other))
 }

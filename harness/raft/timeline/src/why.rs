@@ -3,6 +3,9 @@
 pub use labpage::Step;
 use serde::Serialize;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released code uses this path")]
+pub use crate::compat::Story;
 use crate::model::{Run, Subject};
 use crate::quotes::Raft;
 use crate::rules::{Finding, findings};
@@ -12,7 +15,7 @@ const FINDINGS: usize = 4;
 
 /// What led to the verdict on a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Story {
+pub struct Postmortem {
     /// Protocol violations, in chronological order.
     pub findings: Vec<Finding>,
     /// What the verdict is about.
@@ -21,27 +24,29 @@ pub struct Story {
     pub steps: Vec<Step>,
 }
 
-impl Story {
+impl Postmortem {
     /// Analyses a run.
-    pub fn of(run: &Run) -> Story {
-        let mut story = Story::of_violations(run);
-        story.steps.splice(..0, labpage::quoted_steps(run, &Raft));
-        story.steps.sort_by_key(|step| step.at);
-        story
+    pub fn of(run: &Run) -> Postmortem {
+        let mut postmortem = Postmortem::of_violations(run);
+        postmortem.steps.splice(..0, labpage::quoted_steps(run, &Raft));
+        postmortem.steps.sort_by_key(|step| step.at);
+        postmortem
     }
 
     /// Returns only the quoted steps, without checking any rules.
-    pub fn of_quotes(run: &Run) -> Story {
+    pub fn of_quotes(run: &Run) -> Postmortem {
         let subject =
             run.verdict.as_ref().map(|verdict| verdict.subject.clone()).unwrap_or_default();
-        Story { findings: Vec::new(), subject, steps: labpage::quoted_steps(run, &Raft) }
+        Postmortem { findings: Vec::new(), subject, steps: labpage::quoted_steps(run, &Raft) }
     }
 
-    /// Returns a `Story` whose steps are the first violation, and the last few that are about the verdict's index or
+    /// Returns a `Postmortem` whose steps are the first violation, and the last few that are about the verdict's index or
     /// term.
-    pub(crate) fn of_violations(run: &Run) -> Story {
+    pub(crate) fn of_violations(run: &Run) -> Postmortem {
         let findings = if run.is_raft() { findings(run) } else { Vec::new() };
-        let Some(verdict) = &run.verdict else { return Story { findings, ..Story::default() } };
+        let Some(verdict) = &run.verdict else {
+            return Postmortem { findings, ..Postmortem::default() };
+        };
         let subject = verdict.subject.clone();
         let fits = |found: &&Finding| {
             let index = subject.index.is_some() && subject.index == found.index;
@@ -59,6 +64,6 @@ impl Story {
         };
         let mut steps: Vec<Step> = last.chain(findings.first()).map(step).collect();
         steps.reverse();
-        Story { findings, subject, steps }
+        Postmortem { findings, subject, steps }
     }
 }

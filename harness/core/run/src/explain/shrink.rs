@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use labrecord::{Cause, Reduction, RunRecord, Seed, Shrunk};
 use labsupervisor::event::Event;
 use labsupervisor::worker;
-use labworld::choices::{Events, Happened, StoryFault, Subset};
+use labworld::choices::{Events, Happened, ScenarioFault, Subset};
 use labworld::report::Failure;
 
 use crate::output::artefacts;
@@ -159,7 +159,7 @@ impl Search<'_> {
 
     fn leave_out_faults(&mut self) {
         let mut short_waits = self.options.kept.faults.clone().unwrap_or_default();
-        short_waits.retain(|step| StoryFault::SHORT_WAIT.includes(*step));
+        short_waits.retain(|step| ScenarioFault::SHORT_WAIT.includes(*step));
         let faults = names(&self.best.happened.faults);
         self.reduce(faults, |kept, left| kept.faults = Some(&left | &short_waits));
     }

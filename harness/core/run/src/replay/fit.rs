@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use labworld::choices::{FAULT_IS_MISSING, Happened, StoryFault};
+use labworld::choices::{FAULT_IS_MISSING, Happened, ScenarioFault};
 use labworld::report::{Failure, Verdict};
 
 use super::{Line, Replay, choice_notes, holds_at_any_pace, lines, notes};
@@ -39,7 +39,7 @@ impl Replay {
             return true;
         }
         // With shortened waits, whatever the scenario expects may not have had time to happen.
-        if self.lists(StoryFault::SHORT_WAIT) {
+        if self.lists(ScenarioFault::SHORT_WAIT) {
             return !holds_at_any_pace(failure) && !is_same_failure(&self.fails, &failure.title);
         }
         let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();

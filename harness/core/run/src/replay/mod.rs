@@ -33,7 +33,7 @@ use std::str::FromStr;
 use labrecord::{Seed, excerpt};
 use labrpc::{MessageId, MessageKind};
 use labrt::time::Duration;
-use labworld::choices::{Events, Happened, Step, StoryFault, Subset};
+use labworld::choices::{Events, Happened, ScenarioFault, Step, Subset};
 use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
@@ -141,7 +141,7 @@ impl Line<'_> {
                 self.value
                     .parse::<Step>()
                     .ok()
-                    .filter(|step| !StoryFault::SHORT_WAIT.includes(*step))?
+                    .filter(|step| !ScenarioFault::SHORT_WAIT.includes(*step))?
                     .to_string()
             }
             "message" => message(&self.value)?.to_string(),
@@ -197,7 +197,7 @@ impl Replay {
     /// The maximum size of a replay file, in MiB. Most are a few KiB.
     pub(crate) const MAX_MIB: usize = 16;
 
-    fn lists(&self, kind: StoryFault) -> bool {
+    fn lists(&self, kind: ScenarioFault) -> bool {
         self.kept.faults.iter().flatten().any(|step| kind.includes(*step))
     }
 
@@ -206,7 +206,7 @@ impl Replay {
         let Replay { test, seed, fails, kept } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
-            "version" if value == "1" => add(&mut kept.faults, value, Some(StoryFault::ALL))?,
+            "version" if value == "1" => add(&mut kept.faults, value, Some(ScenarioFault::ALL))?,
             "version" if value == "2" || value == "3" => {}
             "test" => crate::compat::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
@@ -284,11 +284,11 @@ impl Display for Replay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Replay { test, seed, fails, kept } = self;
         let mut faults = kept.faults.clone();
-        let has_all_story_faults =
-            faults.as_mut().is_none_or(|faults| faults.remove(&StoryFault::ALL));
-        let version = if has_all_story_faults {
+        let has_all_scenario_faults =
+            faults.as_mut().is_none_or(|faults| faults.remove(&ScenarioFault::ALL));
+        let version = if has_all_scenario_faults {
             1
-        } else if self.lists(StoryFault::SHORT_WAIT) || self.lists(StoryFault::TORN_SIZE) {
+        } else if self.lists(ScenarioFault::SHORT_WAIT) || self.lists(ScenarioFault::TORN_SIZE) {
             3
         } else {
             2
@@ -321,7 +321,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_version_2_leaves_out_the_faults_of_a_story() {
+    fn only_version_2_omits_scenario_faults() {
         for (version, listed, resent) in
             [(1, "hold-back 1", [true, true]), (2, "resend 2", [false, true])]
         {
@@ -332,7 +332,7 @@ mod tests {
 
             let choices = Choices::new(replay.kept, false);
             assert_eq!(
-                [(); 2].map(|()| choices.story_fault(StoryFault::RESEND, String::new)),
+                [(); 2].map(|()| choices.scenario_fault(ScenarioFault::RESEND, String::new)),
                 resent
             );
             assert_eq!(choices.fault(Verb::HoldBack, String::new), version == 1);

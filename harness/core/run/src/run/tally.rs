@@ -60,14 +60,14 @@ impl Test {
     pub fn expect_failure(
         self,
         title: &str,
-        story: impl Fn(&World) + Send + Sync + 'static,
+        scenario: impl Fn(&World) + Send + Sync + 'static,
     ) -> FailedSeed {
         assert!(!title.trim().is_empty(), "state the title of the failure that you expect");
         let is_expected = |failure: &Failure| {
             failure.title == title
                 || failure.verdict == Verdict::Panic && failure.observed.contains(title)
         };
-        let mut tally = self.tally_until(is_expected, story);
+        let mut tally = self.tally_until(is_expected, scenario);
         let Some(found) = tally.failed.pop_if(|last| is_expected(&last.failure)) else {
             panic!("no seed fails with `{title}`: {tally}");
         };
@@ -81,15 +81,15 @@ impl Test {
     /// Panics if a `LAB_` variable is invalid or only works with [`run`](Self::run), such as `LAB_REPLAY`. Also panics
     /// if the test is worth points.
     #[track_caller]
-    pub fn count_failures(self, story: impl Fn(&World) + Send + Sync + 'static) -> Tally {
-        self.tally_until(|_| false, story)
+    pub fn count_failures(self, scenario: impl Fn(&World) + Send + Sync + 'static) -> Tally {
+        self.tally_until(|_| false, scenario)
     }
 
     #[track_caller]
     fn tally_until<F: Fn(&World) + Send + Sync + 'static>(
         self,
         is_last: impl Fn(&Failure) -> bool,
-        story: F,
+        scenario: F,
     ) -> Tally {
         assert!(
             self.method == Method::Seeds && self.points == 0,
@@ -103,7 +103,7 @@ impl Test {
             name: name_of_test::<F>(),
             function: None,
             test: self.default_runs(self.default_runs.unwrap_or(RUNS)),
-            story: Arc::new(move |world: &World, _| story(world)),
+            scenario: Arc::new(move |world: &World, _| scenario(world)),
         };
         let mut settings = case.settings(&values).unwrap_or_else(|error| panic!("{error}"));
         // The caller needs a result, so the test cannot be skipped.

@@ -7,8 +7,8 @@
 //! `raftd` is built only when it is needed, so that the graded tests do not depend on it.
 
 mod graded;
+mod scenario;
 mod schedule;
-mod story;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -23,8 +23,8 @@ use labsupervisor::worker::{filters, ignore_suspensions, skip};
 use serde_json::Value;
 
 pub use graded::verdict_line;
+pub use scenario::follow;
 pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
-pub use story::follow;
 
 /// A test in the module `real`, and the one with the same name in `from_real`.
 #[derive(Debug, Clone, Copy)]

@@ -46,9 +46,9 @@ mod checks;
 mod explorer;
 pub mod hunt;
 mod outages;
+mod scenario;
 mod scope;
 mod shape;
 mod state;
-mod story;
 
-pub use story::{Pace, commands};
+pub use scenario::{Pace, commands};

@@ -9,7 +9,7 @@
 //! - [`Campaign`] runs rounds of client load with faults, and is used by most scenarios. Implement [`Workload`] to use
 //!   it with another service.
 //! - [`premises`] defines the coverage conditions: events that must occur for a pass to count.
-//! - `stories/` contains complete scenarios, and the final checks of the graded tests.
+//! - `scenarios/` contains complete scenarios, and the final checks of the graded tests.
 
 mod campaign;
 mod client;
@@ -17,8 +17,8 @@ mod faults;
 mod linearizability;
 mod pieces;
 pub mod premises;
+mod scenarios;
 mod sizes;
-mod stories;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -41,8 +41,8 @@ pub use crate::compat::before_steps_in;
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;
+pub use scenarios::Lives;
 use sizes::Sizes;
-pub use stories::Lives;
 
 /// A cluster of key/value servers.
 ///
@@ -66,7 +66,7 @@ struct Shared {
     sizes: Arc<Mutex<Sizes>>,
     requests: Arc<AtomicU64>,
     /// `true` once the final checks of a test have started.
-    story_is_over: AtomicBool,
+    scenario_is_over: AtomicBool,
 }
 
 impl KvCluster {
@@ -82,8 +82,8 @@ impl KvCluster {
             }
         });
         let sizes = sizes::watch(cluster);
-        let (history, story_is_over) = (Recorder::default(), AtomicBool::new(false));
-        let shared = Arc::new(Shared { history, sizes, requests, story_is_over });
+        let (history, scenario_is_over) = (Recorder::default(), AtomicBool::new(false));
+        let shared = Arc::new(Shared { history, sizes, requests, scenario_is_over });
         let kv = KvCluster { cluster: cluster.clone(), shared };
         let checked = kv.clone();
         kv.world().before_failing(move || checked.expect_linearizable());
@@ -96,7 +96,7 @@ impl KvCluster {
     pub fn finish(&self) {
         self.expect_sizes();
         self.expect_linearizable();
-        self.witness_story();
+        self.witness_scenario();
     }
 
     /// Fails the run with `failure`, or with a linearizability violation if there is one. A client that times out is

@@ -86,8 +86,8 @@ impl KvCluster {
     ///
     /// Only the first call has an effect, so that the final checks shared by all tests cannot satisfy a test's
     /// conditions.
-    pub(super) fn witness_story(&self) {
-        if self.shared.story_is_over.swap(true, Ordering::Relaxed) {
+    pub(super) fn witness_scenario(&self) {
+        if self.shared.scenario_is_over.swap(true, Ordering::Relaxed) {
             return;
         }
         let leaders = || self.checker().ask(|history| history.elections.leaders());

@@ -1,18 +1,19 @@
 //! The steps that a page shows, and the run that it holds.
 
 use timeline::model::Group;
-use timeline::why::Story;
+use timeline::why::Postmortem;
 use timeline::{Run, page, page_beside, run_of_file, run_of_page};
 
 use crate::violations::run;
 
 #[test]
 fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
-    let story = Story::of(&run("elected; 2000 S1 crashed; 2100 S1 started; 2101 S1 term:1
+    let postmortem =
+        Postmortem::of(&run("elected; 2000 S1 crashed; 2100 S1 started; 2101 S1 term:1
         3000 S2 term:1,vote:2,role:candidate; 3100 S2 S1 Vote term:1 term:1; 3205 S1 term:1,vote:2
         3400 S2 role:leader; 3400 fails safety servers:[0,2],term:1"));
-    assert_eq!(story.findings[0].rule, timeline::rules::Rule::Persistence);
-    let texts: Vec<&str> = story.steps.iter().map(|step| &*step.text).collect();
+    assert_eq!(postmortem.findings[0].rule, timeline::rules::Rule::Persistence);
+    let texts: Vec<&str> = postmortem.steps.iter().map(|step| &*step.text).collect();
     let wanted = [
         "S0 votes for S0 in T1",
         "S1 votes for S0 in T1",
@@ -30,7 +31,7 @@ fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
 fn a_page_holds_its_run() {
     let mut run = run("elected; 9000 fails safety - </script> S0 & <b>");
     run.test = "a </script> test".into();
-    let page = page(&run, &Story::of(&run));
+    let page = page(&run, &Postmortem::of(&run));
     assert!(page.starts_with("<!doctype html>"));
     assert!(!page.contains("{{data}}") && !page.contains("{{script}}"), "a placeholder is left");
     assert_eq!(page.matches("</script>").count(), 2);
@@ -48,7 +49,7 @@ fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
     assert_eq!((run.tracks.len(), group.tracks.len(), group.extensions.len()), (1, 1, 4));
     let json: serde_json::Value = serde_json::from_str(stored).unwrap();
     assert_eq!(serde_json::to_value(&run).unwrap(), json);
-    assert_eq!(run_of_page(&page(&run, &Story::of(&run))).unwrap(), run);
+    assert_eq!(run_of_page(&page(&run, &Postmortem::of(&run))).unwrap(), run);
 
     let later = run_of_file(&stored.replace("\"version\":2", "\"version\":3")).unwrap_err();
     assert_eq!(later.to_string(), "it has version 3, but this program reads 1 to 2");
@@ -58,8 +59,8 @@ fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
 fn a_write_that_comes_back_is_followed_through_the_log() {
     let run = run("written; read; 2450 S0 applied:{index:3,term:1,command:a}
         1500 C0 put b to:3000,entries:[[1,1],[3,1]]; 1600 C1 put c to:3000,entries:[[2,1]],mark:against");
-    let story = Story::of(&run);
-    let texts: Vec<&str> = story.steps.iter().map(|step| &*step.text).collect();
+    let postmortem = Postmortem::of(&run);
+    let texts: Vec<&str> = postmortem.steps.iter().map(|step| &*step.text).collect();
     assert!(
         texts.contains(&"S0 applies T1:i1 a") && texts.contains(&"S0 applies T1:i3 a"),
         "{texts:#?}"
@@ -70,5 +71,5 @@ fn a_write_that_comes_back_is_followed_through_the_log() {
 fn a_copy_is_told_from_one_in_a_snapshot() {
     let run = run("repeated; 2380 S0 installed:{index:1,term:1}");
     let wanted = "S0 applies T1:i2 a; the first copy, at i1, is in its snapshot";
-    assert!(Story::of(&run).steps.iter().any(|step| step.text == wanted));
+    assert!(Postmortem::of(&run).steps.iter().any(|step| step.text == wanted));
 }

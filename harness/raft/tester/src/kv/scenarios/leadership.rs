@@ -9,7 +9,7 @@ use labrpc::{DelayRange, NetEvent, NetEventKind};
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labworld::Premise;
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use labworld::client::PATIENCE;
 use labworld::task::poll;
 use parking_lot::Mutex;
@@ -230,7 +230,7 @@ impl KvCluster {
         self.sleep(kept.saturating_sub(AROUND));
         if node.is_alive()
             && self.world().injects(
-                StoryFault::HOLD_UP,
+                ScenarioFault::HOLD_UP,
                 &format!("{leader} is held up for {}", span(AROUND * 2)),
             )
         {
@@ -320,7 +320,7 @@ impl KvCluster {
         let reader = self.client_at(sleeper);
         let what =
             format!("{sleeper} is held up once it has sent its next entry, until it is replaced");
-        if !self.world().injects(StoryFault::HOLD_UP, &what) {
+        if !self.world().injects(ScenarioFault::HOLD_UP, &what) {
             return;
         }
 

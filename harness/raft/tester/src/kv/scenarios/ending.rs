@@ -26,7 +26,7 @@ impl KvCluster {
     /// Checks, at the end of a scenario, that the service does not depend on any single server. See
     /// [`expect_no_indispensable_server`](crate::Cluster::expect_no_indispensable_server).
     pub fn expect_any_majority_to_serve(&self) {
-        self.witness_story();
+        self.witness_scenario();
         let [mut writer, mut reader] = [(); 2].map(|()| self.client().unshrinkable());
         self.expect_no_indispensable_server(|present, value| {
             writer.reach(present);
@@ -39,7 +39,7 @@ impl KvCluster {
     /// Checks log compaction: logs stay short, snapshots do not retain overwritten values, and servers that restart
     /// from a snapshot still have every key. All servers must be up and connected.
     pub fn expect_snapshots_to_replace_the_log(&self) {
-        self.witness_story();
+        self.witness_scenario();
         self.expect_short_logs_at_rest();
         self.allow_long_logs();
         self.set_patience(PATIENCE);

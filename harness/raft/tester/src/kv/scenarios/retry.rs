@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use labrpc::NetEventKind;
 use labrt::time::{Duration, Instant};
-use labworld::choices::StoryFault;
+use labworld::choices::ScenarioFault;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
@@ -42,12 +42,12 @@ enum Replies {
 }
 
 impl KvCluster {
-    /// Drops the reply to an executed append, and pauses its client while `story` runs. Then checks that the client's
-    /// retry is answered without being executed again. All servers must be up and connected before and after `story`.
-    pub fn hold_a_retry_during(&self, story: impl FnOnce()) {
+    /// Drops the reply to an executed append, and pauses its client while `scenario` runs. Then checks that the client's
+    /// retry is answered without being executed again. All servers must be up and connected before and after `scenario`.
+    pub fn hold_a_retry_during(&self, scenario: impl FnOnce()) {
         let mut reader = self.client();
         let held = (1..=MOST_REQUESTS).find_map(|request| self.hold(request, &mut reader));
-        story();
+        scenario();
         let Some(Held { key, append, replies }) = held else { return };
 
         self.answer(append);
@@ -79,7 +79,7 @@ impl KvCluster {
             "the reply to {}'s next append is lost, and its retry is held back",
             client.name()
         );
-        if !self.world().injects(StoryFault::DEAFEN_CLIENT, &what) {
+        if !self.world().injects(ScenarioFault::DEAFEN_CLIENT, &what) {
             return None;
         }
         let replies = self.lose_replies_from(request, client.name());
