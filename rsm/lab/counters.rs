@@ -12,7 +12,7 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Instant;
 use labtester::KvCluster;
-use labtester::kv::Lives;
+use labtester::kv::Incarnations;
 use labworld::text::{at, span};
 use labworld::{Env, Failure, ServerId, World};
 use parking_lot::Mutex;
@@ -41,10 +41,10 @@ pub(crate) struct Counters {
     cluster: KvCluster,
     ledger: Arc<Mutex<Ledger>>,
     /// The latest incarnation of each server.
-    lives: Arc<Mutex<Vec<Option<Arc<Life>>>>>,
+    incarnations: Arc<Mutex<Vec<Option<Arc<Incarnation>>>>>,
 }
 
-struct Life {
+struct Incarnation {
     node: Node,
     rsm: Guarded<Rsm<Counter>>,
 }
@@ -101,30 +101,30 @@ impl Counters {
 
     pub(crate) fn start(world: &World, shape: Shape) -> Counters {
         let ledger = Arc::new(Mutex::new(Ledger::new(shape)));
-        let lives = Arc::new(Mutex::new(vec![None; shape.servers]));
+        let incarnations = Arc::new(Mutex::new(vec![None; shape.servers]));
         let drawn = Arc::clone(&ledger);
         world.record(move |run| drawn.lock().draw(run));
 
         let shared_ledger = Arc::clone(&ledger);
-        let shared_lives = Arc::clone(&lives);
+        let shared_incarnations = Arc::clone(&incarnations);
         let boot = move |Env { me, node, peers, persister }| {
             let counter =
                 Counter::new(me, persister.snapshot_size() > 0, Arc::clone(&shared_ledger));
             let rsm =
                 Guarded::new(|| Rsm::new(peers, me.0, persister, shape.max_raft_state, counter));
-            let life = Arc::new(Life { node, rsm });
+            let incarnation = Arc::new(Incarnation { node, rsm });
             // Dropping an incarnation runs the student's code, which must not happen under the tester's lock.
-            let earlier = shared_lives.lock()[me.0].replace(Arc::clone(&life));
+            let earlier = shared_incarnations.lock()[me.0].replace(Arc::clone(&incarnation));
             drop(earlier);
 
-            let raft = life.rsm.enter().raft().clone();
+            let raft = incarnation.rsm.enter().raft().clone();
             let served = raft.clone();
             let service = move || as_solution(|| served.service());
-            Server::new(raft, service, move || life.rsm.enter().kill())
+            Server::new(raft, service, move || incarnation.rsm.enter().kill())
         };
         let cluster = servers::start(world, shape, boot);
         ledger.lock().cluster = Some(cluster.downgrade());
-        Counters { cluster, ledger, lives }
+        Counters { cluster, ledger, incarnations }
     }
 
     /// Submits a new operation to a server, and returns immediately.
@@ -133,14 +133,15 @@ impl Counters {
     }
 
     fn submit_with(&self, server: ServerId, ballast: String) -> Submit {
-        let life = self.lives.lock()[server.0].clone().expect("every server has been started");
+        let incarnation =
+            self.incarnations.lock()[server.0].clone().expect("every server has been started");
         let ledger = Arc::clone(&self.ledger);
         let op = ledger.lock().add(server);
         self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
         let was_leader = self.observe_state(server).map(|(_, is_leader)| is_leader);
         let (running, ended) = channel::bounded(0);
-        life.node.clone().spawn(move || {
-            let result = life.rsm.enter().submit(Op { increment: op, ballast });
+        incarnation.node.clone().spawn(move || {
+            let result = incarnation.rsm.enter().submit(Op { increment: op, ballast });
             ledger.lock().returned(op, result);
             drop(running);
         });
@@ -191,8 +192,8 @@ impl Counters {
 
     /// Increments the counter until every server has taken a new snapshot, and checks that no log grows too large
     /// first.
-    pub(crate) fn expect_new_snapshots(&self, lives: Lives) {
-        self.expect_compaction(lives, &mut || {
+    pub(crate) fn expect_new_snapshots(&self, incarnations: Incarnations) {
+        self.expect_compaction(incarnations, &mut || {
             self.increment();
         });
     }
@@ -340,9 +341,9 @@ impl Counters {
             return;
         }
         let looked = sim::elapsed();
-        let lives = self.lives.lock().clone();
-        for life in lives.iter().flatten() {
-            let _ = life.node.run(|| life.rsm.enter().raft().kill());
+        let incarnations = self.incarnations.lock().clone();
+        for incarnation in incarnations.iter().flatten() {
+            let _ = incarnation.node.run(|| incarnation.rsm.enter().raft().kill());
         }
         if self.falls_silent() {
             Failure::liveness("kill does not stop Raft")

@@ -28,7 +28,7 @@ use labrt::{sim, thread};
 use labrun::Test;
 use labstress::generated::OtherService;
 use labtester::KvCluster;
-use labtester::kv::{Lives, Workload};
+use labtester::kv::{Incarnations, Workload};
 use labworld::task::poll;
 use labworld::text::{at, span};
 use labworld::{Begun, Failure, ServerId};
@@ -294,7 +294,7 @@ fn snapshots_resume_after_a_burst() {
 
             // Now all servers restart each time the log grows by about half its limit. They must still take snapshots
             // before it gets too long, and then restart from them.
-            counters.expect_new_snapshots(Lives::Short);
+            counters.expect_new_snapshots(Incarnations::Short);
             restart_all(counters);
         });
     });

@@ -8,7 +8,7 @@ use std::time::Duration;
 use labrt::rand::Rng;
 use labrt::time::Instant;
 use labstress::generated::{Load, OtherService, pick};
-use labtester::kv::Lives;
+use labtester::kv::Incarnations;
 use labworld::{ServerId, World};
 use rand::RngExt as _;
 
@@ -27,7 +27,7 @@ pub(crate) fn play(world: &World, run: OtherService) {
     let shape = Shape { max_raft_state, padding, ..Shape::of(run.servers()) };
     Counters::play(world, shape, |counters| {
         play_with_stops(counters, run);
-        counters.expect_new_snapshots(Lives::Long);
+        counters.expect_new_snapshots(Incarnations::Long);
     });
 }
 

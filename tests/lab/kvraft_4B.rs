@@ -27,7 +27,7 @@ use labtester::kv::premises::{
     SNAPSHOT_RENEWED, SNAPSHOT_RESTORED, TWO_LEADERS_SERVE, WRITE_IS_READ, WRITE_IS_RETRIED,
     WRITE_SURVIVES_RESTART,
 };
-use labtester::kv::{Campaign, Lives};
+use labtester::kv::{Campaign, Incarnations};
 use labtester::premises::{MESSAGE_LOST, Premise, SNAPSHOT_INSTALLED};
 use raftapi::ServerId;
 
@@ -316,14 +316,14 @@ fn sometimes_fill_the_logs(kv: &KvCluster) {
 
     // One run in eight restarts all servers repeatedly during the check, and one in eight checks without restarts. The
     // others check only if a log is over twice its limit.
-    let otherwise = (kv.largest_state().0 > 2 * limit).then_some(Lives::Long);
-    let choices = [(1, Some(Lives::Short)), (1, Some(Lives::Long)), (6, otherwise)];
-    let Some(lives) = generated::pick(&mut kv.rng("lives"), &choices) else { return };
+    let otherwise = (kv.largest_state().0 > 2 * limit).then_some(Incarnations::Long);
+    let choices = [(1, Some(Incarnations::Short)), (1, Some(Incarnations::Long)), (6, otherwise)];
+    let Some(incarnations) = generated::pick(&mut kv.rng("lives"), &choices) else { return };
 
     // Make small writes until every server has saved a new snapshot. The logs must be short by then.
     let mut client = kv.client().unshrinkable().with_promise(Duration::from_secs(30));
     let mut writes = 0;
-    kv.expect_compaction(lives, &mut || {
+    kv.expect_compaction(incarnations, &mut || {
         writes += 1;
         client.put("n", &writes.to_string());
     });

@@ -77,7 +77,7 @@ pub(crate) struct Shared {
     options: Options,
     cluster: OnceLock<WeakCluster>,
     /// The latest incarnation of each server.
-    lives: parking_lot::Mutex<Vec<Option<Life>>>,
+    incarnations: parking_lot::Mutex<Vec<Option<Incarnation>>>,
     /// This lock is never held across a simulation step.
     pub(crate) history: Arc<parking_lot::Mutex<History>>,
     relaxes_deadlines: AtomicBool,
@@ -88,7 +88,7 @@ pub(crate) struct Shared {
 
 /// One incarnation of a server.
 #[derive(Clone)]
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     pub(crate) node: Node,
     pub(crate) raft: Arc<Server>,
 }
@@ -156,7 +156,7 @@ impl ExtCluster {
         let shared = Arc::new(Shared {
             options,
             cluster: OnceLock::new(),
-            lives: parking_lot::Mutex::new(vec![None; plan.servers]),
+            incarnations: parking_lot::Mutex::new(vec![None; plan.servers]),
             history: Arc::new(parking_lot::Mutex::new(history)),
             relaxes_deadlines: AtomicBool::new(false),
             requests: Requests::default(),
@@ -228,9 +228,9 @@ impl ExtCluster {
     }
 
     /// Returns a server's current incarnation, or `None` if it is down.
-    pub(crate) fn life(&self, server: ServerId) -> Option<Life> {
+    pub(crate) fn incarnation(&self, server: ServerId) -> Option<Incarnation> {
         let node = self.node_if_up(server)?;
-        self.shared.latest_life(server).filter(|life| life.node == node)
+        self.shared.latest_incarnation(server).filter(|incarnation| incarnation.node == node)
     }
 
     /// Disables the timing checks, for scenarios that pause servers or change their clocks.
@@ -246,9 +246,9 @@ impl ExtCluster {
         name: &str,
         method: impl FnOnce(&Server) -> T,
     ) -> Option<T> {
-        let life = self.life(server).filter(|_| !self.is_paused(server))?;
+        let incarnation = self.incarnation(server).filter(|_| !self.is_paused(server))?;
         let began = sim::elapsed();
-        let answer = life.node.run(|| method(&life.raft)).ok()?;
+        let answer = incarnation.node.run(|| method(&incarnation.raft)).ok()?;
         let took = sim::elapsed().saturating_sub(began);
         if took > PROMPT && !self.relaxes_deadlines() {
             Failure::liveness(&format!("{name}() blocked"))
@@ -330,13 +330,14 @@ impl Shared {
         };
         let raft =
             Arc::new(Server::start(peers, me.0, persister, apply, self.options.clone(), deliver));
-        let earlier = self.lives.lock()[me.0].replace(Life { node, raft: Arc::clone(&raft) });
+        let earlier =
+            self.incarnations.lock()[me.0].replace(Incarnation { node, raft: Arc::clone(&raft) });
         drop(earlier); // without the lock, since a destructor may be a step of the run
         raft
     }
 
-    pub(crate) fn latest_life(&self, server: ServerId) -> Option<Life> {
-        self.lives.lock()[server.0].clone()
+    pub(crate) fn latest_incarnation(&self, server: ServerId) -> Option<Incarnation> {
+        self.incarnations.lock()[server.0].clone()
     }
 
     pub(crate) fn cluster(&self) -> Option<Cluster> {

@@ -32,8 +32,10 @@ impl Drop for Drift {
         if std::thread::panicking() {
             return;
         }
-        for life in self.servers.iter().filter_map(|server| self.cluster.life(*server)) {
-            life.node.set_clock_rate(1.0);
+        for incarnation in
+            self.servers.iter().filter_map(|server| self.cluster.incarnation(*server))
+        {
+            incarnation.node.set_clock_rate(1.0);
         }
     }
 }
@@ -91,10 +93,10 @@ impl ExtCluster {
         for &(server, rate) in rates {
             let about = || format!("{server} at {rate:.2}");
             if self.choices().fault(Verb::Drift, about)
-                && let Some(life) = self.life(server)
+                && let Some(incarnation) = self.incarnation(server)
             {
                 tracing::info!(target: topic::FAULT, "the clock of {}", about());
-                life.node.set_clock_rate(rate);
+                incarnation.node.set_clock_rate(rate);
                 servers.push(server);
             }
         }

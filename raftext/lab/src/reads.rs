@@ -36,7 +36,7 @@ impl ExtCluster {
     /// down, crashes or refuses.
     pub fn read_index(&self, server: ServerId) -> Option<LogIndex> {
         let step = self.choices().command(Verb::Operation)?;
-        let life = self.life(server)?;
+        let incarnation = self.incarnation(server)?;
         let write = self.last_write();
         let state = self.observe_state(server);
         let (began, received) = (sim::elapsed(), self.traffic(server).received);
@@ -44,10 +44,10 @@ impl ExtCluster {
         self.choices().given(step, || format!("a read at {server}"));
         let recorded = self.record_read(server);
         self.measures().count_direct_call();
-        let answer = life.node.run(|| life.raft.read_index()).ok()?.ok();
+        let answer = incarnation.node.run(|| incarnation.raft.read_index()).ok()?.ok();
         let missed = write.filter(|write| answer.is_some_and(|index| index < write.id.index));
         // Once `kill` has been called, the answer may be anything.
-        if self.life(server).is_none_or(|now| now.node != life.node) {
+        if self.incarnation(server).is_none_or(|now| now.node != incarnation.node) {
             return None;
         }
 

@@ -131,11 +131,11 @@ impl Client {
         let cluster = &self.cluster;
         let (_, leader) = *cluster.leaders().last()?;
         let command = Bytes::from(format!("{key}={value}").into_bytes());
-        let life = cluster.life(leader)?;
+        let incarnation = cluster.incarnation(leader)?;
         let Some(id) = cluster.start(leader, &command) else {
             // A server that crashes in `start` may have accepted the command.
             // Its node is dead immediately, before the cluster has learned of the crash.
-            let has_crashed = !life.node.is_alive() || !cluster.is_running(leader);
+            let has_crashed = !incarnation.node.is_alive() || !cluster.is_running(leader);
             while has_crashed && self.phase.sleep(TIMEOUT) {}
             return None;
         };

@@ -37,11 +37,12 @@ pub(crate) const TENURE: Demand = Demand::new("a leader stays", "6A");
 
 /// Records a change in a server's term or role, and checks any tenure that it ends.
 pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term, bool)) {
-    let (Some(cluster), Some(life)) = (shared.cluster(), shared.latest_life(server)) else {
+    let (Some(cluster), Some(incarnation)) = (shared.cluster(), shared.latest_incarnation(server))
+    else {
         return;
     };
     let ended = shared.history.lock().tenures.remove(&server);
-    if let Some(ended) = ended.filter(|tenure| tenure.node == life.node) {
+    if let Some(ended) = ended.filter(|tenure| tenure.node == incarnation.node) {
         ended.check_end(&cluster, shared, term);
     }
     if leads {
@@ -50,7 +51,7 @@ pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term,
         // The last entry that was delivered may not have taken effect yet.
         let applied = LogIndex(delivered.flatten().unwrap_or_default().0.saturating_sub(1));
         let since = sim::elapsed();
-        let tenure = Tenure { leader: server, node: life.node, term, since, applied };
+        let tenure = Tenure { leader: server, node: incarnation.node, term, since, applied };
         shared.history.lock().tenures.insert(server, tenure);
         shared.round_trips.lock().forget_answers_to(server);
     }

@@ -39,7 +39,8 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
         let Some(sender) = sender else { return };
         // A server has not yet acted on a reply that was just delivered, so a lease renewal only
         // shows at the next message.
-        let view = sim::observe(|| observed.latest_life(sender)?.raft.extended_view()).flatten();
+        let view =
+            sim::observe(|| observed.latest_incarnation(sender)?.raft.extended_view()).flatten();
         sampled.lock().extend(view.map(|view| Sample { server: sender, at: event.at, view }));
     });
 

@@ -25,7 +25,7 @@ use raftlab::{thread, time::Duration};
 const LOST: &str = "an acknowledged number is lost";
 const DAMAGED: &str = "recovery finds damaged data";
 
-/// The highest number that the server has acknowledged, in any of its lives.
+/// The highest number that the server has acknowledged, in any of its incarnations.
 #[derive(Clone, Default)]
 struct Promise(Arc<AtomicU64>);
 
@@ -39,21 +39,24 @@ impl Promise {
     }
 }
 
-/// Checks a server in both of its forms. `life` recovers, and then saves numbers until it gets an error. Its first
+/// Checks a server in both of its forms. `incarnation` recovers, and then saves numbers until it gets an error. Its first
 /// argument is `true` for the form with the bug, which must panic with this `symptom`.
 fn expect_bug(
     symptom: &str,
     fault: Option<DiskFault>,
-    life: impl Fn(bool, &Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
+    incarnation: impl Fn(bool, &Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
 ) {
     scenario("with the bug").expect_failure(symptom, move |world| {
-        run_scenario(world, fault, move |promise| life(true, promise));
+        run_scenario(world, fault, move |promise| incarnation(true, promise));
     });
 
     let acknowledged = Arc::new(AtomicU64::new(0));
     let sum = Arc::clone(&acknowledged);
     let tally = scenario("repaired").default_runs(1000).count_failures(move |world| {
-        sum.fetch_add(run_scenario(world, fault, move |promise| life(false, promise)), Relaxed);
+        sum.fetch_add(
+            run_scenario(world, fault, move |promise| incarnation(false, promise)),
+            Relaxed,
+        );
     });
     assert!(tally.failed.is_empty(), "{tally}");
     assert!(
@@ -66,14 +69,14 @@ fn expect_bug(
 fn run_scenario(
     world: &World,
     fault: Option<DiskFault>,
-    life: impl Fn(&Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
+    incarnation: impl Fn(&Promise) -> io::Result<()> + Copy + Send + Sync + 'static,
 ) -> u64 {
     let promise = Promise::default();
     Volume::require_directory_syncs();
     let shared = promise.clone();
     let server = start(world, 1, move |_, _| {
         let promise = shared.clone();
-        thread::spawn(move || life(&promise));
+        thread::spawn(move || incarnation(&promise));
         Service::new()
     });
     if let Some(fault) = fault {

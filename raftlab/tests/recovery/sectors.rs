@@ -11,12 +11,12 @@ const SECTOR: usize = 512;
 /// A record is its number, repeated. With this size, some records of a log span two sectors.
 const RECORD: usize = 320;
 
-fn expect_need_of_sectors(life: fn(&Promise) -> io::Result<()>) {
+fn expect_need_of_sectors(incarnation: fn(&Promise) -> io::Result<()>) {
     expect_bug(DAMAGED, None, move |tears_anywhere, promise| {
         if !tears_anywhere {
             Volume::assume_atomic_sectors(SECTOR as u64);
         }
-        life(promise)
+        incarnation(promise)
     });
 }
 

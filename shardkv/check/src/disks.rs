@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use labdisk::harness::Disk as _;
 use labrt::sim;
-use labtester::kv::Lives;
+use labtester::kv::Incarnations;
 use labworld::ServerId;
 use labworld::task::poll;
 use shardapi::{GroupId, Shard};
@@ -100,9 +100,9 @@ impl Sharded {
     }
 
     /// Checks that the group that owns `shard` keeps taking snapshots. All faults must be over.
-    pub(crate) fn expect_compaction(&self, shard: Shard, lives: Lives) {
+    pub(crate) fn expect_compaction(&self, shard: Shard, incarnations: Incarnations) {
         let owner = self.journal.lock().current().owner(shard);
-        self.group(owner).expect_compaction(lives, &mut || {
+        self.group(owner).expect_compaction(incarnations, &mut || {
             self.leader_of(owner);
             self.run(move |service, clerk| {
                 service.overwrite(clerk, &service.keys.of(shard).hot, "");

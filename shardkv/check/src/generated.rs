@@ -8,7 +8,7 @@ use std::time::Duration;
 use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::sim;
-use labtester::kv::Lives;
+use labtester::kv::Incarnations;
 use labworld::{Gaps, World};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
@@ -114,8 +114,9 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     writers.stop();
     scenario.service.expect_moved_data_deleted();
     scenario.service.finish();
-    let lives = if scenario.rng.random_bool(0.3) { Lives::Short } else { Lives::Long };
-    scenario.service.expect_compaction(Shard(scenario.rng.random_range(0..SHARDS)), lives);
+    let incarnations =
+        if scenario.rng.random_bool(0.3) { Incarnations::Short } else { Incarnations::Long };
+    scenario.service.expect_compaction(Shard(scenario.rng.random_range(0..SHARDS)), incarnations);
 }
 
 /// Injects random pauses between lock acquisitions in the tasks of controllers and servers.

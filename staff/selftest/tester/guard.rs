@@ -133,7 +133,7 @@ fn no_destructor_of_a_crashed_server_reaches_its_disk() {
             });
             Arc::new(Server(env.persister))
         });
-        // The first life is crashed, and the node of the second is killed before the group knows of it.
+        // The first incarnation is crashed, and the node of the second is killed before the group knows of it.
         for _ in 0..2 {
             group.restart(S0);
             time::sleep(Duration::from_secs(2));

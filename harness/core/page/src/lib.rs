@@ -30,6 +30,7 @@
 //! Add `PICTURES=folder` to save screenshots, or `PAINT=9` to run only the rendering benchmark,
 //! nine times.
 
+mod compat;
 #[doc(hidden)]
 pub mod happened;
 mod page;

@@ -79,7 +79,7 @@ struct Moment {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Life {
+enum Status {
     Down,
     /// The server has started from an unknown disk, and has not been observed yet.
     Unobserved,
@@ -91,7 +91,7 @@ struct Walk<'a> {
     messages: &'a [Message<'a>],
     replay: Replay,
     servers: Vec<Server<'a>>,
-    lives: Vec<Life>,
+    statuses: Vec<Status>,
     /// `false` if nothing is ever saved, as before part 3C.
     saves: bool,
     /// For each message, the receiver's term when it first arrived.
@@ -125,7 +125,7 @@ impl<'a> Walk<'a> {
             messages,
             replay: Replay::new(servers),
             servers: (0..servers).map(server).collect(),
-            lives: vec![Life::Down; servers],
+            statuses: vec![Status::Down; servers],
             saves,
             arrived_in: vec![None; messages.len()],
             matched: vec![None; messages.len()],
@@ -182,7 +182,7 @@ impl<'a> Walk<'a> {
 
     fn take(&mut self, Moment { at, phase, nth, server: i }: Moment) -> Permitted {
         // A message that is sent at the instant of a restart may come from the previous incarnation.
-        let is_up = matches!(self.lives[i], Life::Since(start) if start < at);
+        let is_up = matches!(self.statuses[i], Status::Since(start) if start < at);
         match phase {
             Phase::Event => return self.event(nth, i),
             Phase::RequestArrives => self.request_arrives(nth, is_up),
@@ -197,30 +197,30 @@ impl<'a> Walk<'a> {
     fn event(&mut self, nth: usize, i: usize) -> Permitted {
         let event = &self.run.events[nth];
         self.replay.step(event);
-        let (server, life) = (&mut self.servers[i], &mut self.lives[i]);
+        let (server, status) = (&mut self.servers[i], &mut self.statuses[i]);
         let recorded = &self.replay.servers[i];
-        match (&event.what, *life) {
-            (EventKind::Crashed, _) => *life = Life::Down,
+        match (&event.what, *status) {
+            (EventKind::Crashed, _) => *status = Status::Down,
             (EventKind::Started, _) => {
                 server.crash();
-                *life = Life::Unobserved;
+                *status = Status::Unobserved;
                 if server.disk.is_some() || !self.saves {
-                    *life = Life::Since(event.at);
+                    *status = Status::Since(event.at);
                     self.outcome.steps += 1;
                     return server.restart(&server.disk.clone().unwrap_or_default());
                 }
             }
-            (EventKind::State(_), Life::Unobserved) => {
-                *life = Life::Since(event.at);
+            (EventKind::State(_), Status::Unobserved) => {
+                *status = Status::Since(event.at);
                 self.outcome.steps += 1;
                 return server.restart(&recorded.memory);
             }
-            (EventKind::State(_), Life::Since(_)) => {
+            (EventKind::State(_), Status::Since(_)) => {
                 self.outcome.steps += 1;
                 return server.observe(&recorded.memory);
             }
             // A save by a server that has crashed does not reach its next incarnation.
-            (EventKind::Saved { .. }, Life::Down) => server.disk = None,
+            (EventKind::Saved { .. }, Status::Down) => server.disk = None,
             (EventKind::Saved { .. }, _) if self.saves => {
                 if let Some(disk) = &recorded.disk {
                     server.note_saved_election(disk);

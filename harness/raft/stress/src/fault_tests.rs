@@ -86,7 +86,7 @@ fn all_apply(cluster: &Cluster, leader: ServerId) -> bool {
     cluster.applied_within(index, 3, SECOND)
 }
 
-fn lives(cluster: &Cluster) -> u32 {
+fn restarts(cluster: &Cluster) -> u32 {
     let running = cluster.servers().filter_map(|server| cluster.running(server));
     running.map(|running| running.node.incarnation()).sum()
 }
@@ -175,7 +175,7 @@ fn expect_strikes(begin: fn(&Cluster) -> Nemesis) {
         work(cluster, 2 * SECOND);
         drop(nemesis);
         cluster.sleep(SECOND);
-        assert!(lives(cluster) > 0, "nobody crashes");
+        assert!(restarts(cluster) > 0, "nobody crashes");
     });
 }
 
@@ -185,7 +185,7 @@ fn expect_crashes(what: Situation, chance: f64) {
     with_faults(environment, move |cluster, injector| {
         injector.begin();
         work(cluster, 3 * SECOND);
-        assert!(lives(cluster) > 0, "nobody crashes");
+        assert!(restarts(cluster) > 0, "nobody crashes");
         assert!(injector.shared.coverage.count(what) > 0, "it is not counted");
     });
 }

@@ -7,6 +7,8 @@ use labrt::time::Duration;
 pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
+// A type alias could be deprecated, but would break `use Lives::Short`.
+pub use crate::kv::Incarnations as Lives;
 use crate::views::Seen;
 use crate::{Applied, Cluster, Failure, Following, KvCluster, Views};
 

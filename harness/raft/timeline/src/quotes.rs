@@ -200,7 +200,7 @@ impl Tagger<'_, '_> {
             EventKind::Command { index, term, command } => {
                 let what = format!("accepts {command} as T{term}:i{index}");
                 if Some(*index) == self.index {
-                    self.add(event, Weight::Life, &what);
+                    self.add(event, Weight::History, &what);
                 } else if holds && self.index.is_none() {
                     // The last command before a failed election may be what the candidate lacked.
                     let is_before =
@@ -238,7 +238,7 @@ impl Tagger<'_, '_> {
                 if is_own && self.is_first(Kind::AppliesSubject { index: *index, term: *term }) {
                     self.add(event, Weight::Decisive, &(what + &remark));
                 } else if is_own && (holds || !remark.is_empty()) {
-                    let weight = if remark.is_empty() { Weight::Life } else { Weight::Decisive };
+                    let weight = if remark.is_empty() { Weight::History } else { Weight::Decisive };
                     self.add(event, weight, &(what + &remark));
                 } else if holds
                     && self.group.holders.len() <= 3
@@ -282,11 +282,12 @@ impl Tagger<'_, '_> {
                 let is_covered = self.index.is_some_and(|own| own <= *index)
                     || entries.any(|own| own.0 <= *index);
                 if is_covered && self.is_first(Kind::CoveringSnapshot { server, is_installed }) {
-                    self.add(event, Weight::Life, &what);
+                    self.add(event, Weight::History, &what);
                 } else {
                     // Keep the last snapshot before the subject's first step separately: it is the state that this step
                     // saw.
-                    let is_after_birth = self.steps.iter().any(|step| step.weight <= Weight::Life);
+                    let is_after_birth =
+                        self.steps.iter().any(|step| step.weight <= Weight::History);
                     self.add_latest(
                         event,
                         Kind::OtherSnapshot { server, is_installed, is_after_birth },
@@ -319,11 +320,11 @@ impl Tagger<'_, '_> {
         {
             let is_first = self.is_first(Kind::Votes { server: event.server });
             let (weight, of_cause) = if is_first && Some(vote) == event.server {
-                (Weight::Life, Weight::Life)
+                (Weight::History, Weight::History)
             } else if is_first {
-                (Weight::Life, Weight::Context)
+                (Weight::History, Weight::Context)
             } else {
-                (Weight::Decisive, Weight::Life)
+                (Weight::Decisive, Weight::History)
             };
             self.add_caused(event, weight, &format!("votes for S{vote} in T{term}"), of_cause);
         }
@@ -344,7 +345,7 @@ impl Tagger<'_, '_> {
         let goes_back = new.base.0 < old.base.0 || new.last().0 < old.last().0;
         if holds && new.base != old.base && goes_back {
             let what = format!("had {}, and now has {}", contents(old), contents(new));
-            self.add_caused(event, Weight::Life, &what, Weight::Life);
+            self.add_caused(event, Weight::History, &what, Weight::History);
         }
 
         let Some(index) = self.index else { return };
@@ -369,19 +370,19 @@ impl Tagger<'_, '_> {
                     (Role::Leader, _) if self.was_accepted(index, term) => {
                         return self.commits(event, old, new);
                     }
-                    (Role::Leader, _) => self.add(event, Weight::Life, &what),
+                    (Role::Leader, _) => self.add(event, Weight::History, &what),
                     // The entry appeared on a follower without any leader having accepted it.
                     (_, None) if !self.was_accepted(index, term) => {
                         self.add_caused(event, Weight::Decisive, &what, Weight::Decisive);
                     }
-                    _ => self.add_caused(event, Weight::Life, &what, Weight::Life),
+                    _ => self.add_caused(event, Weight::History, &what, Weight::History),
                 }
                 self.seen.insert(Kind::Holds { term }, self.steps.len() - 1);
             }
             (Some(lost), now) if now != Some(lost) => {
                 let what = format!("no longer holds T{lost}:i{index}, but {}", log(new));
                 let weight =
-                    if self.is_first(Kind::Loses) { Weight::Decisive } else { Weight::Life };
+                    if self.is_first(Kind::Loses) { Weight::Decisive } else { Weight::History };
                 self.add_caused(event, weight, &what, if holds { weight } else { Weight::Holder });
             }
             _ => {}
@@ -403,9 +404,9 @@ impl Tagger<'_, '_> {
         }
         let what = format!("has committed up to i{}", new.commit);
         if self.is_first(Kind::Commits) {
-            self.add_caused(event, Weight::Decisive, &what, Weight::Life);
+            self.add_caused(event, Weight::Decisive, &what, Weight::History);
         } else if self.group.holds(event) {
-            self.add_caused(event, Weight::Life, &what, Weight::Life);
+            self.add_caused(event, Weight::History, &what, Weight::History);
         }
     }
 
@@ -437,7 +438,7 @@ impl Tagger<'_, '_> {
             let weight = match ahead {
                 Some(_) => Weight::Decisive,
                 None if self.subject.is_about_clients() => Weight::Holder,
-                None => Weight::Life,
+                None => Weight::History,
             };
             let mut step = self.group.message(&run.calls[sent.call], arrived, weight);
             if let Some(index) = ahead {
@@ -479,14 +480,14 @@ impl Tagger<'_, '_> {
             let (kind, weight) = match entry {
                 Some(term) if reply.success != Some(false) => (
                     Kind::CarriesEntry { to: call.to, term: *term },
-                    if holds { Weight::Life } else { Weight::Holder },
+                    if holds { Weight::History } else { Weight::Holder },
                 ),
                 _ if holds
                     && self.index.is_some()
                     && request.commit >= self.index
                     && reply.success != Some(false) =>
                 {
-                    (Kind::CarriesCommit { to: call.to }, Weight::Life)
+                    (Kind::CarriesCommit { to: call.to }, Weight::History)
                 }
                 // Only RequestVote has a `last` field.
                 _ if request.last.is_some() && self.term.is_some() && request.term >= self.term => {
@@ -494,9 +495,9 @@ impl Tagger<'_, '_> {
                         self.group.holders.contains(&call.from) && self.leader.is_none();
                     let weight = match reply.granted {
                         _ if request.term != self.term && !meets_leader => continue,
-                        _ if request.term != self.term => Weight::Life,
+                        _ if request.term != self.term => Weight::History,
                         _ if meets_leader => Weight::Decisive,
-                        Some(true) => Weight::Life,
+                        Some(true) => Weight::History,
                         Some(false) if has_failed && !request.pre => Weight::Decisive,
                         _ => Weight::Holder,
                     };
@@ -566,7 +567,7 @@ mod tests {
     }
 
     #[test]
-    fn the_life_of_an_index_has_only_the_steps_that_touch_it() {
+    fn the_history_of_an_index_has_only_the_steps_that_touch_it() {
         let applied = |index| EventKind::Applied { index, term: 3, command: "x".to_owned() };
         let run = failed(vec![
             holds(&[1]),

@@ -44,7 +44,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         && let Some(&server) = subject.verdict.subject.servers.last()
     {
         // A safety check fails right after the step that violates it, so quote the messages that caused that step.
-        steps.extend(group.causes(server, subject.end, Weight::Life));
+        steps.extend(group.causes(server, subject.end, Weight::History));
     }
     match subject.verdict.subject.resource {
         Some(Resource::Bytes) => steps.extend(costliest(recent, Exchange::bytes)),
@@ -91,7 +91,7 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
         let weight = if steps.is_empty() {
             Weight::Decisive
         } else if is_in_doubt && subject.tracks.is_empty() {
-            Weight::Life
+            Weight::History
         } else {
             Weight::Holder
         };
@@ -107,7 +107,7 @@ fn follow_up(subject: &Subject<'_>, operation: &Operation, all: &[Exchange<'_>])
     let next = own.map(|op| op.from).filter(|from| *from > operation.from).min();
     let idle = operation.to?..next.unwrap_or(Micros::MAX);
     let mut meanwhile = all.iter().filter(|exchange| idle.contains(&exchange.sent()));
-    Some(meanwhile.find(|sent| sent.caller() == operation.client)?.quote(Weight::Life))
+    Some(meanwhile.find(|sent| sent.caller() == operation.client)?.quote(Weight::History))
 }
 
 /// Quotes the longest series of identical refusals on a link. Its first and last calls show whether the caller is
@@ -144,7 +144,7 @@ fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -
     // The preceding calls show whether the same data is being sent again.
     let sized = calls[largest.saturating_sub(2)..=largest].iter();
     let mut steps: Vec<Step> = sized
-        .map(|sent| sent.quote(Weight::Life).with(&format!("{} bytes", sent.bytes())))
+        .map(|sent| sent.quote(Weight::History).with(&format!("{} bytes", sent.bytes())))
         .collect();
 
     let repetitions =

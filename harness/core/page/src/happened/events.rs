@@ -62,7 +62,7 @@ fn quote(run: &Run, operation: &Operation, weight: Weight) -> Step {
 fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for track in &subject.tracks {
-        let mut own = entries(track, Weight::Life);
+        let mut own = entries(track, Weight::History);
         // If a wrong answer contradicts an operation, the steps before that operation did no harm. Otherwise, the steps
         // long before the end were probably harmless.
         let older = match subject.operations[..] {
@@ -76,7 +76,7 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     }
     if subject.tracks.is_empty() && whole_tracks(subject.run).count() <= FEW_TRACKS {
         for track in whole_tracks(subject.run) {
-            steps.extend(entries(track, Weight::Life).into_iter().rev().take(4));
+            steps.extend(entries(track, Weight::History).into_iter().rev().take(4));
         }
     }
     let weight = if subject.tracks.is_empty() { Weight::Holder } else { Weight::Context };

@@ -115,7 +115,7 @@ pub(super) fn of_messages(subject: &Subject<'_>) -> Vec<Step> {
 impl Mishap<'_> {
     fn quote(&self) -> Step {
         // A message that arrives at the wrong time is more informative than one that never arrives.
-        let weight = if self.at > self.exchange.sent() { Weight::Life } else { Weight::Holder };
+        let weight = if self.at > self.exchange.sent() { Weight::History } else { Weight::Holder };
         self.exchange.quote_arrival(self.at, weight)
     }
 
@@ -146,5 +146,5 @@ fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
         return None;
     }
     let effect = group.effect(call.to, call, replied - END)?;
-    Some(exchange.quote(Weight::Life).with(&format!("just before that, {effect}")))
+    Some(exchange.quote(Weight::History).with(&format!("just before that, {effect}")))
 }

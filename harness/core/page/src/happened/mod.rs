@@ -90,7 +90,7 @@ pub enum Weight {
     /// A fault in a run that has few faults, such as a shrunk run.
     Fault,
     /// Any other step in the subject's history.
-    Life,
+    History,
     /// A step of a server that holds the subject. Before the subject's first step, it is only context.
     Holder,
     /// A step that is quoted only if rows remain, latest first.
@@ -138,7 +138,7 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     for group in subject.groups.iter().filter(|group| !group.holders.is_empty()) {
         steps.extend(protocol.steps(&subject, group));
     }
-    let own = steps.iter().filter(|step| step.weight <= Weight::Life);
+    let own = steps.iter().filter(|step| step.weight <= Weight::History);
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
 
     let injected = faults::injected(&subject, protocol);

@@ -73,7 +73,7 @@ fn a_restart_comes_before_the_other_steps_of_its_instant() {
 }
 
 #[test]
-fn a_long_life_keeps_its_beginning_and_its_end() {
+fn a_long_history_keeps_its_beginning_and_its_end() {
     let mut run = failed(&["door"]);
     for step in 0..100 {
         run.track("door").mark(step * 1000, format!("step {step}."));
@@ -215,7 +215,7 @@ fn calls_of_two_methods_differ_even_with_equal_contents() {
 }
 
 #[test]
-fn a_call_that_names_a_track_belongs_to_its_life() {
+fn a_call_that_names_a_track_belongs_to_its_history() {
     for (track, is_quoted) in [("a", true), ("key", false)] {
         let mut run = Run { calls: vec![call(2, 2)], ..failed(&[track]) };
         run.track(track).mark(0, "is made");

@@ -2,8 +2,8 @@
 
 mod conditions;
 pub mod driver;
+mod incarnations;
 mod links;
-mod lives;
 mod nemesis;
 mod observers;
 mod pauses;
@@ -21,7 +21,7 @@ use labrt::sync::Mutex;
 use rand::seq::SliceRandom as _;
 
 pub use self::conditions::LinkConditions;
-use self::lives::{Life, Lives};
+use self::incarnations::{Incarnation, Incarnations};
 pub use self::nemesis::{Nemesis, crash_here};
 pub(crate) use self::observers::Observers;
 pub use self::pauses::Pause;
@@ -142,7 +142,7 @@ struct Shared {
     paused: ServerSet,
     /// Servers that the scenario believes are down, but that are still running because shrinking omitted the crash.
     skipped_crashes: ServerSet,
-    lives: Lives,
+    incarnations: Incarnations,
 }
 
 struct Server {
@@ -154,7 +154,7 @@ struct Server {
     /// The server's side of the current partition.
     side: usize,
     persister: Arc<Persister>,
-    life: Option<Life>,
+    incarnation: Option<Incarnation>,
 }
 
 /// # Servers and their names
@@ -186,7 +186,7 @@ impl Group {
             belief: Belief { up: true, connected: false },
             side: 0,
             persister: Arc::new(Persister::new()),
-            life: None,
+            incarnation: None,
         };
         let shared = Shared {
             world: world.clone(),
@@ -198,7 +198,7 @@ impl Group {
             running: ServerSet::default(),
             paused: ServerSet::default(),
             skipped_crashes: ServerSet::default(),
-            lives: Lives::new(servers),
+            incarnations: Incarnations::new(servers),
         };
         Group { shared: Arc::new(shared) }
     }

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_that_is_passed_on_is_recorded_once_in_each_life() {
+    fn a_forwarded_message_is_recorded_once_per_incarnation() {
         let (server, mut deliveries) = (ServerId(0), Deliveries::default());
         let message = ApplyMsg::Command { index: LogIndex(1), term: Term(1), command: vec![7] };
         assert!(deliveries.add(server, &message).is_some());

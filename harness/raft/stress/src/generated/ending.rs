@@ -37,7 +37,7 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
         expect_recovery(stage, &all, rng);
     }
     if stage.setting.keeps_logs_short() && rng.random_bool(0.1) {
-        short_lives(stage, rng);
+        restart_often(stage, rng);
         // Keep snapshots enabled, unlike in `expect_recovery`: skipping one would double the length of a log.
         stage.cluster.expect_quiet_recovery();
         stage.load.expect_progress(&all, rng);
@@ -84,7 +84,7 @@ fn only_a_majority(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
 }
 
 /// Commits more commands than a log may hold, restarting servers so often that each incarnation sees only a few.
-fn short_lives(stage: &Stage, rng: &mut Rng) {
+fn restart_often(stage: &Stage, rng: &mut Rng) {
     let cluster = &stage.cluster;
     for &absent in cluster.shuffled(rng).iter().cycle().take(15) {
         let leader = cluster.expect_quiet_recovery();

@@ -8,7 +8,7 @@ use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, ServerId};
 
 use super::Cluster;
-use super::lives::Incarnation;
+use super::incarnations::Incarnation;
 use crate::choices::{LEFT_OUT, Verb};
 use crate::demands::PROMPT_START;
 use crate::report::Failure;

@@ -3,7 +3,7 @@
 mod commands;
 mod counts;
 mod forwarded;
-mod lives;
+mod incarnations;
 mod looks;
 mod members;
 
@@ -26,8 +26,8 @@ use raftapi::{ServerId, Term};
 
 pub use self::commands::PROMPT;
 use self::counts::Request;
-use self::lives::Owner;
-pub use self::lives::{Boot, BootRaft, BootService, Incarnation};
+use self::incarnations::Owner;
+pub use self::incarnations::{Boot, BootRaft, BootService, Incarnation};
 use self::members::Members;
 use crate::answers::Replies;
 use crate::attempts::Attempts;

@@ -37,11 +37,11 @@ use crate::text::at;
 
 pub use self::linearizability::check_linearizable;
 #[doc(hidden)]
-pub use crate::compat::before_steps_in;
+pub use crate::compat::{Lives, before_steps_in};
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;
-pub use scenarios::Lives;
+pub use scenarios::Incarnations;
 use sizes::Sizes;
 
 /// A cluster of key/value servers.

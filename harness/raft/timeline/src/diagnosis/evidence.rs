@@ -135,11 +135,11 @@ impl<'a> Evidence<'a> {
         let is_recorded =
             !has_service(self.run) || self.events.iter().any(|event| delivered(event).is_some());
         let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
-        let life =
+        let since_start =
             self.events_of(server).rev().take_while(|event| event.what != EventKind::Started);
         // After a restart, the service reads its snapshot itself.
         let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
-        life.filter_map(delivered).max().or(nothing)
+        since_start.filter_map(delivered).max().or(nothing)
     }
 
     /// Returns the last index of the newest snapshot that this server got from its service, or gave to it.

@@ -39,7 +39,7 @@ struct Disk {
 #[derive(Default)]
 struct InferredServer {
     /// The incarnation number: how many times it has been started.
-    life: u32,
+    incarnation: u32,
     /// When it restarted, if it has exchanged no message since.
     silent_since_restart: Option<Micros>,
     announced_term: Announcement,
@@ -73,7 +73,7 @@ struct Announcement {
     term: Term,
     first_sent: Micros,
     /// The incarnation in which it was last sent.
-    life: u32,
+    incarnation: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -81,7 +81,7 @@ struct AnnouncedVote {
     term: Term,
     candidate: ServerId,
     at: Micros,
-    life: u32,
+    incarnation: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -239,8 +239,8 @@ impl WithoutView {
 
 impl InferredServer {
     fn on_start(&mut self, context: &mut Context, disk: Option<&Disk>) {
-        self.life += 1;
-        self.silent_since_restart = (self.life > 1).then_some(context.at);
+        self.incarnation += 1;
+        self.silent_since_restart = (self.incarnation > 1).then_some(context.at);
         self.leadership = None;
         self.short_request = None;
         self.log.forget_unacknowledged();
@@ -273,7 +273,7 @@ impl InferredServer {
     }
 
     fn announce(&mut self, term: Term, now: Micros) {
-        self.announced_term = Announcement { term, first_sent: now, life: self.life };
+        self.announced_term = Announcement { term, first_sent: now, incarnation: self.incarnation };
     }
 
     fn on_save(
@@ -322,8 +322,12 @@ impl InferredServer {
         let server = context.server;
         let earlier = self.announced_vote;
         if earlier.is_none_or(|vote| vote.term <= term) {
-            self.announced_vote =
-                Some(AnnouncedVote { term, candidate, at: context.at, life: self.life });
+            self.announced_vote = Some(AnnouncedVote {
+                term,
+                candidate,
+                at: context.at,
+                incarnation: self.incarnation,
+            });
         }
         let Some(first) = earlier.filter(|vote| vote.term == term && vote.candidate != candidate)
         else {
@@ -339,7 +343,7 @@ impl InferredServer {
             whom(candidate),
             seconds(context.at)
         );
-        let found = if first.life != self.life {
+        let found = if first.incarnation != self.incarnation {
             // Its first vote was announced, but not saved.
             let text = format!("{text}; it was restarted in between");
             context.report(Rule::Persistence, Act::Save, text).cause(Cause::VoteSaved)
@@ -524,11 +528,11 @@ impl InferredServer {
         term: Term,
     ) {
         let Message { server, other, .. } = *message;
-        let Announcement { term: newest, first_sent, life } = self.announced_term;
+        let Announcement { term: newest, first_sent, incarnation } = self.announced_term;
 
         // A request that arrived earlier may have been handled before the server entered its newest term.
         let was_in_newest = first_sent < message.came();
-        if life != self.life && !check_restored_term(context, newest, term) {
+        if incarnation != self.incarnation && !check_restored_term(context, newest, term) {
             self.announce(term, message.at);
         } else if term < newest && was_in_newest {
             let text = format!(
@@ -540,7 +544,7 @@ impl InferredServer {
         } else if term > newest {
             self.announce(term, message.at);
         } else if term == newest {
-            self.announced_term.life = self.life;
+            self.announced_term.incarnation = self.incarnation;
         }
         let agrees = message.reply.granted == Some(true) || message.accepts() == Some(true);
         if agrees && asked < newest && was_in_newest {
@@ -569,7 +573,7 @@ impl InferredServer {
             );
             let finding = context.report(Rule::BetterLog, Act::Vote, text).term(term);
             // A restarted server may have lost that entry and compared the logs correctly, so give no hint.
-            if self.life > 1 {
+            if self.incarnation > 1 {
                 finding.hint = "";
             }
         }

@@ -33,7 +33,7 @@ const LAST_REST: Duration = Duration::from_secs(10);
 
 /// Whether servers restart while [`Cluster::expect_compaction`] fills their logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lives {
+pub enum Incarnations {
     /// No server restarts.
     Long,
     /// All servers crash and restart each time a log has grown by about half of its size limit.
@@ -46,7 +46,7 @@ impl Cluster {
     ///
     /// All servers must be up and connected, and all clients idle. `write` must perform one small operation that
     /// changes the service's state. That operation needs its own timeout, and must be exempt from shrinking.
-    pub fn expect_compaction(&self, lives: Lives, write: &mut dyn FnMut()) {
+    pub fn expect_compaction(&self, incarnations: Incarnations, write: &mut dyn FnMut()) {
         let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
         let _check = self.world().check("every server takes a new snapshot");
         let mut filling = Filling {
@@ -59,7 +59,7 @@ impl Cluster {
             snapshots: self.servers().map(|server| self.persister(server).snapshots()).collect(),
         };
         while !filling.is_over() && filling.writes < MOST_WRITES {
-            if lives == Lives::Short {
+            if incarnations == Incarnations::Short {
                 self.servers().for_each(|server| self.crash(server));
                 self.servers().for_each(|server| self.reboot(server));
             }

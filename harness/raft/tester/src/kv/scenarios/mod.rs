@@ -10,4 +10,4 @@ mod race;
 mod retry;
 mod speed;
 
-pub use compaction::Lives;
+pub use compaction::Incarnations;

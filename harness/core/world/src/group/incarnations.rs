@@ -29,16 +29,16 @@ const KILL_GRACE: Duration = Duration::from_millis(1);
 /// create an incarnation.
 ///
 /// This is not a simulated lock, because acquiring it must not affect scheduling unless it is contended.
-pub(super) struct Lives {
+pub(super) struct Incarnations {
     changing: ServerSet,
     latest: parking_lot::Mutex<Vec<Option<Node>>>,
     begun: AtomicU64,
 }
 
-impl Lives {
-    pub(super) fn new(servers: usize) -> Lives {
+impl Incarnations {
+    pub(super) fn new(servers: usize) -> Incarnations {
         let latest = parking_lot::Mutex::new(vec![None; servers]);
-        Lives { changing: ServerSet::default(), latest, begun: AtomicU64::new(0) }
+        Incarnations { changing: ServerSet::default(), latest, begun: AtomicU64::new(0) }
     }
 
     /// Waits until no other task is crashing or starting this server, and excludes other tasks until the returned guard
@@ -47,7 +47,7 @@ impl Lives {
         while self.changing.set(server, true) {
             time::sleep(TURN);
         }
-        Change { lives: self, server }
+        Change { incarnations: self, server }
     }
 
     /// Records that a new incarnation starts on this node. The previous incarnation must have ended.
@@ -61,26 +61,26 @@ impl Lives {
 
 /// The exclusive right to crash or start a server.
 struct Change<'a> {
-    lives: &'a Lives,
+    incarnations: &'a Incarnations,
     server: ServerId,
 }
 
 impl Drop for Change<'_> {
     fn drop(&mut self) {
-        self.lives.changing.set(self.server, false);
+        self.incarnations.changing.set(self.server, false);
     }
 }
 
 /// One incarnation of a server, from a start to the next crash.
 #[derive(Clone)]
-pub(super) struct Life {
+pub(super) struct Incarnation {
     node: Node,
     running: Arc<dyn Running>,
     /// Keeps the handlers alive, so that their destructors cannot run before the disk is sealed.
     service: Service,
 }
 
-impl Life {
+impl Incarnation {
     fn call_kill(&self) {
         // An error only means that the node is already dead.
         let _ = self.node.run(|| self.running.kill());
@@ -106,7 +106,7 @@ impl Group {
             self.shared.servers.lock()[server.0].belief = Belief { up: false, connected: false };
             return;
         }
-        let _turn = self.shared.lives.change(server);
+        let _turn = self.shared.incarnations.change(server);
         if !Fault::Crash.is_dead() {
             self.end(server);
         }
@@ -128,7 +128,7 @@ impl Group {
             let mut servers = shared.servers.lock();
             let entry = &mut servers[server.0];
             entry.persister = Arc::new(entry.persister.copy());
-            entry.life.take()
+            entry.incarnation.take()
         };
         let Some(mut dying) = dying else { return };
         drop(mem::take(&mut dying.service));
@@ -146,11 +146,11 @@ impl Group {
     ///
     /// Unlike [`crash`](Self::crash), this does not stop the server's tasks, so the server has to stop them itself.
     pub fn kill_by_its_api(&self, server: ServerId) {
-        let life = self.shared.servers.lock()[server.0].life.clone();
-        if let Some(life) = life {
+        let incarnation = self.shared.servers.lock()[server.0].incarnation.clone();
+        if let Some(incarnation) = incarnation {
             tracing::info!(target: topic::TEST, "{} is killed", self.name_of(server));
             self.shared.monitor.killed(server);
-            life.call_kill();
+            incarnation.call_kill();
         }
     }
 
@@ -206,7 +206,7 @@ impl Group {
     /// Returns whether it did. Every incarnation except the first starts here.
     #[doc(hidden)]
     pub fn revive_if(&self, server: ServerId, holds: impl FnOnce() -> bool) -> bool {
-        let turn = self.shared.lives.change(server);
+        let turn = self.shared.incarnations.change(server);
         if !holds() {
             return false;
         }
@@ -228,7 +228,7 @@ impl Group {
 
     /// Returns the total number of restarts in this group.
     pub fn restarts(&self) -> u64 {
-        self.shared.lives.begun.load(Ordering::Relaxed) - self.len() as u64
+        self.shared.incarnations.begun.load(Ordering::Relaxed) - self.len() as u64
     }
 
     /// Starts a server, and returns whether it is still running, since a nemesis may crash it immediately. The caller
@@ -237,7 +237,7 @@ impl Group {
         let shared = &self.shared;
         let network = shared.world.network();
         let node = Node::new(self.name_of(server));
-        shared.lives.begin(server, &node);
+        shared.incarnations.begin(server, &node);
         let peers = shared.names.iter().map(|peer| network.client_end(&node, peer)).collect();
         let persister = self.persister(server);
         shared.world.measures().lives.fetch_add(1, Ordering::Relaxed);
@@ -256,7 +256,7 @@ impl Group {
         network.serve(&node, service.clone());
         {
             let entry = &mut shared.servers.lock()[server.0];
-            entry.life = Some(Life { node, running, service });
+            entry.incarnation = Some(Incarnation { node, running, service });
             entry.belief.up = true;
         }
         shared.running.set(server, true);
@@ -268,7 +268,7 @@ impl Group {
     #[inline]
     pub fn running<T: Running>(&self, server: ServerId) -> Option<Arc<T>> {
         let running: Arc<dyn Any + Send + Sync> =
-            self.shared.servers.lock()[server.0].life.as_ref()?.running.clone();
+            self.shared.servers.lock()[server.0].incarnation.as_ref()?.running.clone();
         Some(
             running
                 .downcast()
@@ -294,6 +294,6 @@ impl Group {
 
     /// Returns the server's node, or `None` if the server is down.
     pub fn node_if_up(&self, server: ServerId) -> Option<Node> {
-        Some(self.shared.servers.lock()[server.0].life.as_ref()?.node.clone())
+        Some(self.shared.servers.lock()[server.0].incarnation.as_ref()?.node.clone())
     }
 }
