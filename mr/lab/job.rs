@@ -14,7 +14,7 @@ use labrt::node::{self, Node};
 use labrt::rand::Rng;
 use labrt::{sim, thread, time};
 use labrun::Test;
-use labworld::{Demand, Env, Group, Running, ServerId, World, names};
+use labworld::{Env, Group, Requirement, Running, ServerId, World, names};
 use mr::Coordinator;
 use mrapi::{App, output_name, partition};
 use parking_lot::Mutex;
@@ -39,10 +39,10 @@ const LINGER: Duration = Duration::from_secs(5);
 const SHORTEST_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// The requirement that a slow task gets 10 s before it is reassigned.
-pub(crate) const LONG_TIMEOUT: Demand = Demand::new("a long timeout", "1A::job_count");
+pub(crate) const LONG_TIMEOUT: Requirement = Requirement::new("a long timeout", "1A::job_count");
 
 /// The requirement that workers exit after the job, and not before.
-pub(crate) const WORKERS_EXIT: Demand = Demand::new("workers exit", "1A::early_exit");
+pub(crate) const WORKERS_EXIT: Requirement = Requirement::new("workers exit", "1A::early_exit");
 
 /// Creates a test of this lab.
 #[track_caller]
@@ -80,7 +80,7 @@ pub(crate) struct Job {
 /// Runs a job to completion, and checks its output and the workers' exits.
 pub(crate) fn run(world: &World, plan: Plan) {
     world.tolerate_flaws();
-    plan.demands.iter().for_each(|demand| world.insist_on(*demand));
+    plan.demands.iter().for_each(|requirement| world.enforce(*requirement));
     for (name, contents) in &plan.inputs {
         labfs::write(name, contents).expect("the volume is new");
     }
@@ -244,7 +244,9 @@ impl Job {
                 if !self.impatient.lock().contains(&call.task) {
                     failure.raise();
                 }
-                self.world.demand(LONG_TIMEOUT, failure).unwrap_or_else(|failure| failure.raise());
+                self.world
+                    .report_violation(LONG_TIMEOUT, failure)
+                    .unwrap_or_else(|failure| failure.raise());
             }
         }
         self.calls.lock().push(call.clone());

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use labrt::rand::Rng;
-use labworld::{Demand, World};
+use labworld::{Requirement, World};
 use mrapi::App;
 use rand::RngExt as _;
 
@@ -27,7 +27,7 @@ pub(crate) struct Plan {
     /// `true` if threads are paused between locks once a faulty worker's task is overdue.
     pub(crate) has_pauses: bool,
     /// The requirements that this test enforces. Violating any other only produces a warning.
-    pub(crate) demands: &'static [Demand],
+    pub(crate) demands: &'static [Requirement],
 }
 
 impl Plan {

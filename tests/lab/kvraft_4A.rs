@@ -42,7 +42,7 @@ use labtester::kv::premises::{
 };
 use labtester::kv::{Begun, Campaign, Client};
 use labtester::premises::{MESSAGE_LOST, Premise};
-use labtester::{KvCluster, demands};
+use labtester::{KvCluster, requirements};
 use raftapi::ServerId;
 
 /// Creates a test of this part, with five servers that take no snapshots.
@@ -99,7 +99,7 @@ fn race(kv: &KvCluster, campaign: Campaign) {
 fn basic() {
     lab_4a("one client").worth(2, &[WRITE_IS_READ]).run_kv(|kv| {
         // `max_raft_state` is `None`, so no server may take a snapshot.
-        kv.insist_on(demands::NO_NEEDLESS_SNAPSHOT);
+        kv.enforce(requirements::NO_NEEDLESS_SNAPSHOT);
 
         // One client appends to its key and reads it for six seconds. Each get must return exactly what it has written.
         run_calm(kv, Campaign::of(1).rounds(1).own_keys());

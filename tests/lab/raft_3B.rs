@@ -33,7 +33,7 @@ use labstress::generated::{self, Part, RULES_TESTED};
 use labsystem::lab;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, TWO_LEADERS_COMMIT};
-use labtester::{Cluster, Resource, demands};
+use labtester::{Cluster, Resource, requirements};
 use raftapi::{EntryId, LogIndex, ServerId};
 
 use crate::endings::strand_a_command;
@@ -490,8 +490,8 @@ fn generated_runs() {
         lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED, RULES_TESTED]);
     generated::setup(lab, Part::Log, 14).run(|cluster| {
         // Each command must be delivered with the term of its entry, and only once.
-        cluster.insist_on(demands::APPLIED_TERM);
-        cluster.insist_on(demands::APPLIED_ONCE);
+        cluster.enforce(requirements::APPLIED_TERM);
+        cluster.enforce(requirements::APPLIED_ONCE);
         generated::raft(cluster, Part::Log);
     });
 }

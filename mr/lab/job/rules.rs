@@ -53,7 +53,9 @@ impl Job {
         if !is_early_exit {
             failure.raise();
         }
-        self.world.demand(WORKERS_EXIT, failure).unwrap_or_else(|failure| failure.raise());
+        self.world
+            .report_violation(WORKERS_EXIT, failure)
+            .unwrap_or_else(|failure| failure.raise());
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
@@ -170,7 +172,7 @@ impl Job {
                     .servers([worker]);
                 return self
                     .world
-                    .demand(WORKERS_EXIT, failure)
+                    .report_violation(WORKERS_EXIT, failure)
                     .unwrap_or_else(|failure| failure.raise());
             } else {
                 return;

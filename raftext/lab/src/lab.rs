@@ -111,7 +111,7 @@ impl Lab {
                 world.tolerate_flaws();
             }
             if self.is_about_leaders {
-                world.insist_on(TENURE);
+                world.enforce(TENURE);
             }
             let cluster = ExtCluster::start_in(world, plan);
             scenario(&cluster);

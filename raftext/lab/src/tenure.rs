@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use labrt::node::Node;
 use labrt::sim;
 use labrt::time::Duration;
-use labtester::demands::Demand;
+use labtester::requirements::Requirement;
 use labtester::text::{at, list};
 use labtester::{Cluster, Failure};
 use raftapi::{LogIndex, ServerId, Term};
@@ -33,7 +33,7 @@ pub(crate) struct Tenure {
 }
 
 /// The requirement that a leader does not step down without a reason.
-pub(crate) const TENURE: Demand = Demand::new("a leader stays", "6A");
+pub(crate) const TENURE: Requirement = Requirement::new("a leader stays", "6A");
 
 /// Records a change in a server's term or role, and checks any tenure that it ends.
 pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term, bool)) {
@@ -105,7 +105,7 @@ impl Tenure {
             ))
             .hint(hint)
             .always();
-        cluster.world().demand(TENURE, failure).unwrap_or_else(|failure| failure.raise());
+        cluster.world().report_violation(TENURE, failure).unwrap_or_else(|failure| failure.raise());
     }
 
     /// Returns the leader, and the servers that have answered all its calls promptly.

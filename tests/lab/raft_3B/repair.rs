@@ -6,7 +6,7 @@ use labrpc::DelayRange;
 use labtester::cluster::LinkConditions;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
-use labtester::{Cluster, demands};
+use labtester::{Cluster, requirements};
 
 use super::lab_3b;
 use super::{disconnect_a_follower, propose_many};
@@ -18,7 +18,7 @@ fn a_follower_that_rejects_entries_still_follows() {
     lab_3b("a follower that has to reject all entries").worth(1, &[COMMAND_APPLIED]).run(
         |cluster| {
             // A follower must not start an election just after it has heard from its leader.
-            cluster.insist_on(demands::ELECTION_TIMER);
+            cluster.enforce(requirements::ELECTION_TIMER);
 
             // A follower misses four commands, and all its replies from now on take 6 to 7 s.
             let follower = disconnect_a_follower(cluster);
@@ -84,7 +84,7 @@ fn only_one_can_win(cluster: &Cluster) {
 fn heartbeats_commit_no_stale_entries() {
     lab_3b("heartbeats after many stale entries").worth(1, &[ENTRY_REPLACED]).run(|cluster| {
         // `start` must return promptly, even on a leader whose calls to its followers hang.
-        cluster.insist_on(demands::PROMPT_START);
+        cluster.enforce(requirements::PROMPT_START);
         cluster.expect_agreement_of(3);
 
         // Cut the leader off, and give it thirty commands. The others commit ten different ones at the same indexes.

@@ -6,7 +6,7 @@ use labstress::generated::{self, Part};
 use labtester::elections::SURELY_SAVED;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
-use labtester::{Cluster, demands};
+use labtester::{Cluster, requirements};
 
 use super::{crash_leaders, expect_recovery, lab_3c, restart};
 use crate::endings::OUTAGE_SURVIVED;
@@ -117,7 +117,7 @@ fn acknowledged_entries_survive_a_crash() {
         .servers(5)
         .run(|cluster| {
             // A restarted server must apply its log again from the first command.
-            cluster.insist_on(demands::APPLIED_AGAIN);
+            cluster.enforce(requirements::APPLIED_AGAIN);
             cluster.expect_agreement_of(5);
 
             // Leaders keep crashing, as in `figure_8`. In addition, one reply to AppendEntries in ten is followed at

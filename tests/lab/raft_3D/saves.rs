@@ -6,7 +6,7 @@ use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{
     ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
 };
-use labtester::{Cluster, demands, takes_snapshot_at};
+use labtester::{Cluster, requirements, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
 fn a_snapshot_is_saved_immediately() {
     lab_3d("a snapshot after the last command").worth(1, &[ENTRIES_DISCARDED]).run(|cluster| {
         // A snapshot must be in the persister within 100 ms after `snapshot` returns.
-        cluster.insist_on(demands::PROMPT_SAVE);
+        cluster.enforce(requirements::PROMPT_SAVE);
 
         // For each server, commit commands until it takes a snapshot, and then stay idle while the tester checks its
         // disk. No later command causes a save that would hide a missing one.
@@ -82,7 +82,7 @@ fn every_save_is_a_state_to_start_from() {
 fn a_snapshot_has_the_term_of_its_last_entry() {
     lab_3d("a snapshot of an older term").worth(1, &[ENTRIES_DISCARDED, LEADER_REPLACED]).run(
         |cluster| {
-            cluster.insist_on(demands::SNAPSHOT_TERM);
+            cluster.enforce(requirements::SNAPSHOT_TERM);
             take_snapshots(cluster);
 
             // Commit commands until the leader's next entry will be the last one in its next snapshot.

@@ -220,7 +220,7 @@ impl Blamer {
         others: &[(usize, Item<'a>)],
         from: usize,
     ) -> usize {
-        let demand = |items: &mut [Item<'a>], first: usize| {
+        let require = |items: &mut [Item<'a>], first: usize| {
             for (n, &(i, item)) in others.iter().enumerate().skip(from) {
                 items[i] = if n < first { item.open() } else { item };
             }
@@ -235,14 +235,14 @@ impl Blamer {
         while high - low > 1 {
             let middle = low.midpoint(high).max(high.saturating_sub(near));
             near = near.saturating_mul(2);
-            demand(items, middle);
+            require(items, middle);
             if matches!(self.check(items, 16), Found::Nothing | Found::Conflict(_)) {
                 low = middle;
             } else {
                 high = middle;
             }
         }
-        demand(items, low);
+        require(items, low);
         low
     }
 

@@ -2,8 +2,8 @@
 
 use labrt::rand::Rng;
 
-use crate::World;
 use crate::choices::{Choices, ScenarioFault};
+use crate::{Failure, Requirement, World};
 
 impl World {
     /// Reports a skipped check if `happened` is `false`. `what` describes the event that the check
@@ -20,6 +20,24 @@ impl World {
     pub fn dice(&self, name: &str) -> Rng {
         self.rng(name)
     }
+
+    #[doc(hidden)]
+    #[deprecated = "use `enforce`"]
+    pub fn insist_on(&self, requirement: Requirement) {
+        self.enforce(requirement);
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `enforces`"]
+    pub fn insists_on(&self, requirement: Requirement) -> bool {
+        self.enforces(requirement)
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `report_violation`"]
+    pub fn demand(&self, requirement: Requirement, failure: Failure) -> Result<(), Failure> {
+        self.report_violation(requirement, failure)
+    }
 }
 
 impl Choices {
@@ -33,3 +51,7 @@ impl Choices {
 #[doc(hidden)]
 #[deprecated = "use `ScenarioFault`"]
 pub type StoryFault = ScenarioFault;
+
+#[doc(hidden)]
+#[deprecated = "use `Requirement`"]
+pub type Demand = Requirement;

@@ -35,7 +35,6 @@
 pub mod choices;
 pub mod client;
 mod compat;
-mod demand;
 #[doc(hidden)]
 pub mod fault;
 #[doc(hidden)]
@@ -51,6 +50,7 @@ mod premise;
 #[doc(hidden)]
 pub mod recording;
 pub mod report;
+mod requirement;
 #[doc(hidden)]
 pub mod retries;
 pub mod task;
@@ -64,7 +64,9 @@ pub mod view;
 mod world;
 
 pub use client::{Begun, Client};
-pub use demand::Demand;
+#[doc(hidden)]
+#[expect(deprecated, reason = "released code uses this path")]
+pub use compat::Demand;
 pub use group::{Env, Group, Monitor, Program, Running};
 #[doc(hidden)]
 pub use hold_up::Gaps;
@@ -72,4 +74,5 @@ pub use labdisk::{Persister, ServerId, SnapshotWrite};
 pub use measures::{Counts, Measures};
 pub use premise::Premise;
 pub use report::{Attachment, Failure, Verdict};
+pub use requirement::Requirement;
 pub use world::{UNRELIABLE, World};

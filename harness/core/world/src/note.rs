@@ -9,7 +9,7 @@ use labrecord::{GRADED_ELSEWHERE, NOT_CHECKED, SHOWN_BY_VIEW};
 pub enum Note {
     /// A violation that is visible only through `view`.
     ShownByView(Flaw),
-    /// A violation of a [`Demand`](crate::Demand) that this test does not enforce.
+    /// A violation of a [`Requirement`](crate::Requirement) that this test does not enforce.
     GradedElsewhere(Flaw),
     /// A check that was skipped, and why.
     NotChecked(String),

@@ -4,6 +4,7 @@
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
+use labworld::Requirement;
 pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
@@ -23,6 +24,12 @@ impl Cluster {
     #[deprecated = "use `rng`"]
     pub fn dice(&self, name: &str) -> Rng {
         self.rng(name)
+    }
+
+    #[doc(hidden)]
+    #[deprecated = "use `enforce`"]
+    pub fn insist_on(&self, requirement: Requirement) {
+        self.enforce(requirement);
     }
 }
 
@@ -102,4 +109,12 @@ pub fn before_steps_in(folder: &'static str, hook: Box<dyn Fn() + Send + Sync>) 
             hook();
         }
     });
+}
+
+#[doc(hidden)]
+#[deprecated = "use `requirements`"]
+pub mod demands {
+    pub use labworld::Demand;
+
+    pub use crate::requirements::*;
 }

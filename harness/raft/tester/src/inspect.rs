@@ -16,11 +16,11 @@ use raftapi::{RaftView, RoleView, ServerId, Term};
 
 use crate::checker::History;
 use crate::cluster::Cluster;
-use crate::demands::ELECTION_TIMER;
 use crate::following::{Following, SHORTEST_TIMEOUT};
 use crate::nemesis::server;
 use crate::purpose::Purpose;
 use crate::report::Failure;
+use crate::requirements::ELECTION_TIMER;
 use crate::views::{Seen, Views};
 use crate::votes::Votes;
 

@@ -20,32 +20,32 @@ pub(crate) fn apply(store: &mut Store, op: &KvOp) -> KvOutput {
 }
 
 /// An operation of a history. To demand less of it, it is made [`Completion::Open`].
-pub(crate) type Demand = (OpId, Operation);
+pub(crate) type Constraint = (OpId, Operation);
 
-pub(crate) fn demands(history: &History) -> Vec<Demand> {
+pub(crate) fn constraints(history: &History) -> Vec<Constraint> {
     history.operations().map(|(id, operation)| (id, operation.clone())).collect()
 }
 
-/// Returns the demands on the operations on one key.
-pub(crate) fn of_key(demands: &[Demand], key: &str) -> Vec<Demand> {
-    demands.iter().filter(|(_, operation)| **operation.op.key() == *key).cloned().collect()
+/// Returns the constraints on the operations on one key.
+pub(crate) fn of_key(constraints: &[Constraint], key: &str) -> Vec<Constraint> {
+    constraints.iter().filter(|(_, operation)| **operation.op.key() == *key).cloned().collect()
 }
 
 /// Returns the history before the event at `place`.
-pub(crate) fn before(demands: &[Demand], place: u64) -> Vec<Demand> {
-    let mut demands = demands.to_vec();
-    demands.retain(|(_, operation)| operation.called.place < place);
-    for (_, operation) in &mut demands {
+pub(crate) fn before(constraints: &[Constraint], place: u64) -> Vec<Constraint> {
+    let mut constraints = constraints.to_vec();
+    constraints.retain(|(_, operation)| operation.called.place < place);
+    for (_, operation) in &mut constraints {
         if operation.returned().is_some_and(|(at, _)| at.place >= place) {
             operation.outcome = Completion::Open;
         }
     }
-    demands
+    constraints
 }
 
 /// Returns `true` if one of all possible orders is valid.
-pub(crate) fn has_order(demands: &[Demand]) -> bool {
-    try_all(&mut demands.iter().map(|(_, operation)| operation).collect(), &Store::default())
+pub(crate) fn has_order(constraints: &[Constraint]) -> bool {
+    try_all(&mut constraints.iter().map(|(_, operation)| operation).collect(), &Store::default())
 }
 
 fn try_all(left: &mut Vec<&Operation>, store: &Store) -> bool {
@@ -72,12 +72,12 @@ fn try_all(left: &mut Vec<&Operation>, store: &Store) -> bool {
     false
 }
 
-/// Checks an order of the operations in `demands`, which all have the same key.
-pub(crate) fn verify_order(demands: &[Demand], order: &[OpId]) -> Result<(), String> {
+/// Checks an order of the operations in `constraints`, which all have the same key.
+pub(crate) fn verify_order(constraints: &[Constraint], order: &[OpId]) -> Result<(), String> {
     let mut store = Store::default();
     let mut latest_call = None;
     for (i, id) in order.iter().enumerate() {
-        let found = demands.iter().find(|(other, _)| other == id);
+        let found = constraints.iter().find(|(other, _)| other == id);
         let (_, operation) = found.ok_or(format!("{id:?} is not there"))?;
         if order[..i].contains(id) {
             return Err(format!("{id:?} is there twice"));
@@ -93,7 +93,7 @@ pub(crate) fn verify_order(demands: &[Demand], order: &[OpId]) -> Result<(), Str
             }
         }
     }
-    let mut returned = demands.iter().filter(|(_, operation)| operation.returned().is_some());
+    let mut returned = constraints.iter().filter(|(_, operation)| operation.returned().is_some());
     match returned.find(|(id, _)| !order.contains(id)) {
         Some((id, _)) => Err(format!("{id:?} has returned and is not there")),
         None => Ok(()),

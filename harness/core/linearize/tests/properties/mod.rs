@@ -6,7 +6,7 @@ mod models;
 
 use std::cell::Cell;
 
-use brute_force::{Demand, before, demands, has_order, of_key, verify_order};
+use brute_force::{Constraint, before, constraints, has_order, of_key, verify_order};
 use histories::{histories, of_all_kinds, two_keys, unique};
 use linearize::{Budget, CheckResult, Completion, History, Violation, check, format};
 use proptest::prelude::*;
@@ -40,7 +40,7 @@ fn verdicts_agree_with_brute_force() {
     let [yes, no, immediately, contradictions] = [const { Cell::new(0) }; 4];
     // Long enough for eight operations.
     for_each(20_000, of_all_kinds(16, 6), |history| {
-        let all = demands(&history);
+        let all = constraints(&history);
         let is_legal = has_order(&all);
         let orders = match check(&history, Budget::default()) {
             CheckResult::Linearizable(proof) => {
@@ -81,7 +81,7 @@ fn verdicts_agree_with_brute_force() {
 fn unique_values_are_decided_without_a_search() {
     let [yes, contradictions] = [const { Cell::new(0) }; 2];
     for_each(4000, unique(18, 6), |history| {
-        let all = demands(&history);
+        let all = constraints(&history);
         match check(&history, Budget::of_steps(0)) {
             CheckResult::Linearizable(mut proof) => {
                 bump(&yes);
@@ -100,7 +100,7 @@ fn unique_values_are_decided_without_a_search() {
 /// Checks that the reported operation is the first that cannot fit, that the prefix has the given order, and
 /// that the contradiction is real and contains no unnecessary operation.
 fn blame_is_true(
-    all: &[Demand],
+    all: &[Constraint],
     violation: &Violation,
     contradictions: &Cell<u32>,
 ) -> TestCaseResult {
@@ -148,7 +148,8 @@ fn long_correct_histories_pass() {
         let verdict = check(&history, Budget::default());
         let CheckResult::Linearizable(proof) = verdict else { panic!("{verdict:?}") };
         for (key, order) in &proof.orders {
-            verify_order(&of_key(&demands(&history), key), order).map_err(TestCaseError::fail)?;
+            verify_order(&of_key(&constraints(&history), key), order)
+                .map_err(TestCaseError::fail)?;
         }
         Ok(())
     });

@@ -8,7 +8,7 @@ use linearize::{Budget, KvOp, KvOutput, OpId, check_model};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestCaseResult};
 
-use super::brute_force::{Demand, Store, apply, demands, has_order, of_key, verify_order};
+use super::brute_force::{Constraint, Store, apply, constraints, has_order, of_key, verify_order};
 use super::histories::{histories, of_all_kinds, two_keys};
 use super::{bump, for_each};
 
@@ -63,7 +63,7 @@ fn convert(history: &linearize::History) -> History<KvOp, KvOutput> {
 fn verdicts_agree_with_brute_force() {
     let [yes, no] = [const { Cell::new(0) }; 2];
     for_each(4000, of_all_kinds(14, 6), |history| {
-        let all = demands(&history);
+        let all = constraints(&history);
         for knows_reads in [false, true] {
             let model = Strings { knows_reads };
             match check_model(&model, &convert(&history), Budget::default()) {
@@ -91,16 +91,18 @@ fn verdicts_agree_with_brute_force() {
 
 /// Checks that the prefix explains every earlier return and leads to the state, and that no order
 /// explains the operation as well.
-fn counterexample_is_true(all: &[Demand], found: &Counterexample<String>) -> TestCaseResult {
+fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) -> TestCaseResult {
     let operation = |id: OpId| &all.iter().find(|(other, _)| *other == id).unwrap().1;
     let end = operation(found.operation).returned().unwrap().0;
-    let returned_by = |demand: &Demand| demand.1.returned().is_some_and(|(at, _)| at <= end);
+    let returned_by =
+        |constraint: &Constraint| constraint.1.returned().is_some_and(|(at, _)| at <= end);
 
-    let is_explained = |demand: &Demand| {
-        demand.0 != found.operation && (returned_by(demand) || found.prefix.contains(&demand.0))
+    let is_explained = |constraint: &Constraint| {
+        constraint.0 != found.operation
+            && (returned_by(constraint) || found.prefix.contains(&constraint.0))
     };
-    let explained: Vec<Demand> =
-        all.iter().filter(|demand| is_explained(demand)).cloned().collect();
+    let explained: Vec<Constraint> =
+        all.iter().filter(|constraint| is_explained(constraint)).cloned().collect();
     verify_order(&explained, &found.prefix).map_err(TestCaseError::fail)?;
 
     let mut store = Store::default();
@@ -112,13 +114,15 @@ fn counterexample_is_true(all: &[Demand], found: &Counterexample<String>) -> Tes
     prop_assert_ne!(&apply(&mut store, &culprit.op), culprit.returned().unwrap().1);
 
     // Try every subset of the operations that overlap the return.
-    let (required, others): (Vec<Demand>, Vec<Demand>) = all.iter().cloned().partition(returned_by);
-    let overlapping: Vec<&Demand> = others.iter().filter(|demand| demand.1.called < end).collect();
+    let (required, others): (Vec<Constraint>, Vec<Constraint>) =
+        all.iter().cloned().partition(returned_by);
+    let overlapping: Vec<&Constraint> =
+        others.iter().filter(|constraint| constraint.1.called < end).collect();
     for subset in 0..1_u32 << overlapping.len() {
         let chosen = overlapping.iter().enumerate().filter(|(bit, _)| subset >> bit & 1 == 1);
-        let mut demands = required.clone();
-        demands.extend(chosen.map(|(_, &demand)| demand.clone()));
-        prop_assert!(!has_order(&demands));
+        let mut constraints = required.clone();
+        constraints.extend(chosen.map(|(_, &constraint)| constraint.clone()));
+        prop_assert!(!has_order(&constraints));
     }
     Ok(())
 }

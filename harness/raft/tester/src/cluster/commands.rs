@@ -10,8 +10,8 @@ use raftapi::{EntryId, ServerId};
 use super::Cluster;
 use super::incarnations::Incarnation;
 use crate::choices::{LEFT_OUT, Verb};
-use crate::demands::PROMPT_START;
 use crate::report::Failure;
+use crate::requirements::PROMPT_START;
 use crate::text::{at, command as show, span};
 use crate::topic;
 
@@ -61,7 +61,9 @@ impl Cluster {
                 ))
                 .observed(format!("start() on {server} took {took}, and returned {now}"))
                 .hint("that no lock is held during a call, a sleep or a send on the apply channel");
-            self.world().demand(PROMPT_START, failure).unwrap_or_else(|failure| failure.raise());
+            self.world()
+                .report_violation(PROMPT_START, failure)
+                .unwrap_or_else(|failure| failure.raise());
         }
         if let Ok(id) = answer {
             tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));

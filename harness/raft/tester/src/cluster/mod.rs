@@ -21,7 +21,7 @@ use labrt::time::Duration;
 pub use labworld::UNRELIABLE;
 pub use labworld::group::{LinkConditions, Pause};
 use labworld::group::{Nemesis, ServerSet};
-use labworld::{Demand, Group, World};
+use labworld::{Group, Requirement, World};
 use raftapi::{ServerId, Term};
 
 pub use self::commands::PROMPT;
@@ -272,14 +272,14 @@ impl Cluster {
 
     /// Makes a violation of the given requirement fail this run. Call it at the start of the scenario.
     ///
-    /// Without this call, a graded test only prints a warning. See [`demands`](crate::demands) for the requirements.
-    pub fn insist_on(&self, demand: Demand) {
-        self.world().insist_on(demand);
+    /// Without this call, a graded test only prints a warning. See [`requirements`](crate::requirements) for the requirements.
+    pub fn enforce(&self, requirement: Requirement) {
+        self.world().enforce(requirement);
     }
 
     /// Reports a violated requirement, as a failure if the run enforces it and as a warning otherwise.
-    pub(crate) fn falls_short(&self, demand: Demand, failure: Failure) {
-        if let Err(failure) = self.world().demand(demand, failure) {
+    pub(crate) fn falls_short(&self, requirement: Requirement, failure: Failure) {
+        if let Err(failure) = self.world().report_violation(requirement, failure) {
             self.checker().violated(failure)
         }
     }

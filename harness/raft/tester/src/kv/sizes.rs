@@ -10,8 +10,8 @@ use raftapi::harness::Disk as _;
 
 use super::KvCluster;
 use crate::cluster::{Cluster, ServiceKind};
-use crate::demands::NO_NEEDLESS_SNAPSHOT;
 use crate::report::Failure;
+use crate::requirements::NO_NEEDLESS_SNAPSHOT;
 use crate::text::at;
 
 /// The factor by which the saved Raft state may exceed its limit. The Go tests use the same factor, but check it only
@@ -86,7 +86,7 @@ impl KvCluster {
                     )
                     .expected("no snapshot is saved if `max_raft_state` is `None`")
                     .hint("that no snapshot is taken if `max_raft_state` is `None`");
-                self.world().demand(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|failure| failure.raise());
+                self.world().report_violation(NO_NEEDLESS_SNAPSHOT, failure).unwrap_or_else(|failure| failure.raise());
             }
             Some(limit) if !allows_long_logs && state.bytes > TIMES_LIMIT * limit => state
                 .log_too_large()
