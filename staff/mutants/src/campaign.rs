@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result};
 use grade::print::print;
 use parking_lot::Mutex;
 
+use crate::detection_rate::DetectionRate;
 use crate::mutant::Mutant;
 use crate::outcome::{self, PatchResult};
 use crate::runs::Tests;
-use crate::share::Share;
 use crate::sources::Sources;
 use crate::{Options, matrix};
 
@@ -66,7 +66,7 @@ pub(crate) fn run<'a>(
     Ok(mutants.iter().filter_map(|&mutant| Some((mutant, found.remove(&mutant.id())?))).collect())
 }
 
-/// Runs the tests of a patch, and measures its share if it is a bug that loses points.
+/// Runs the tests of a patch, and measures its detection rate if it is a bug that loses points.
 fn examine(
     tests: &Tests,
     mutant: &Mutant,
@@ -77,13 +77,13 @@ fn examine(
         Some(matrix) => tests.confirm(mutant, matrix, options)?,
         None => tests.try_out(mutant, options)?,
     };
-    let has_share = mutant.is_buggy() && !mutant.loses_no_points() && !options.tries_edits();
-    if has_share && let PatchResult::Failed { failed, share } = &mut outcome {
+    let has_rate = mutant.is_buggy() && !mutant.loses_no_points() && !options.tries_edits();
+    if has_rate && let PatchResult::Failed { failed, detection_rate } = &mut outcome {
         let mut known =
             [failed.clone(), matrix::lines_of(matrix.unwrap_or_default(), mutant)?].concat();
         known.sort_by(|a, b| a.wall_seconds.total_cmp(&b.wall_seconds));
         let known: Vec<String> = known.into_iter().map(|failed| failed.test).collect();
-        *share = Some(Share::measure(tests, mutant, &known, options)?);
+        *detection_rate = Some(DetectionRate::measure(tests, mutant, &known, options)?);
     }
     Ok(outcome)
 }

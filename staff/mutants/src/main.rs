@@ -15,7 +15,7 @@
 //!
 //! A buggy solution is *caught* if one of its lab's graded tests fails, without using `view`, on
 //! any of the ten `cargo test` seeds. Testing starts with one seed and adds more only if nothing
-//! fails. The detection rate ([`share`]) is then measured on 10 fresh seeds, or on 30 if fewer
+//! fails. The [`detection_rate`] is then measured on 10 fresh seeds, or on 30 if fewer
 //! than 7 of those fail. Correct solutions run on more seeds, and also run the stress tests.
 //!
 //! Results are cached under a hash of the patch and the relevant sources, so an interrupted run
@@ -41,6 +41,7 @@
 
 mod campaign;
 mod cargo_mutants;
+mod detection_rate;
 mod explain;
 mod explained;
 mod fairness;
@@ -55,7 +56,6 @@ mod overlay;
 mod real;
 mod runs;
 mod search;
-mod share;
 mod smoke;
 mod sources;
 mod spec;

@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use csv::StringRecord;
 
+use crate::detection_rate::DetectionRate;
 use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
-use crate::share::Share;
 
 /// The columns. Each line is a test that fails a buggy server: `first` is the number of seeds up to the first failure,
-/// and the seconds are those of the runs up to it. `share` is the [`Share`] of the whole part, on other seeds.
+/// and the seconds are those of the runs up to it. `share` is the [`DetectionRate`] of the whole part, on other seeds.
 /// All but the first column are empty for a server that no test fails.
 const COLUMNS: &str =
     "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds,share";
@@ -35,8 +35,8 @@ pub(crate) fn csv(
         let outcome = rows.iter().find(|(of, _)| of.id() == patch).map(|(_, outcome)| outcome);
         let lines: Vec<StringRecord> = match outcome {
             None => before.iter().filter(|line| line[0] == *patch).cloned().collect(),
-            Some(PatchResult::Failed { failed, share }) => {
-                failed.iter().map(|failed| line(&patch, failed, *share)).collect()
+            Some(PatchResult::Failed { failed, detection_rate }) => {
+                failed.iter().map(|failed| line(&patch, failed, *detection_rate)).collect()
             }
             Some(PatchResult::Passed { .. }) => {
                 let cell = |column| if column == "patch" { &*patch } else { "" };
@@ -49,13 +49,14 @@ pub(crate) fn csv(
     Ok(String::from_utf8(writer.into_inner()?)?)
 }
 
-fn line(patch: &str, failed: &Failed, share: Option<Share>) -> StringRecord {
+fn line(patch: &str, failed: &Failed, detection_rate: Option<DetectionRate>) -> StringRecord {
     let Failed { test, seeds, failures, runs, seed, verdict, title, .. } = failed;
     let [seeds, failures, runs] = [seeds, failures, runs].map(u64::to_string);
     let virtual_seconds = format!("{:.1}", failed.virtual_seconds);
     let wall_seconds = format!("{:.2}", failed.wall_seconds);
-    let share = share.map(|share| share.to_string()).unwrap_or_default();
-    let rest: [&str; 6] = [seed, verdict, title, &virtual_seconds, &wall_seconds, &share];
+    let detection_rate =
+        detection_rate.map(|detection_rate| detection_rate.to_string()).unwrap_or_default();
+    let rest: [&str; 6] = [seed, verdict, title, &virtual_seconds, &wall_seconds, &detection_rate];
     [patch, test, &seeds, &failures, &runs].into_iter().chain(rest).collect()
 }
 
@@ -89,16 +90,18 @@ pub(crate) fn lines_of(text: &str, mutant: &Mutant) -> Result<Vec<Failed>> {
     Ok(found)
 }
 
-/// Returns the share of each buggy server that has one, by its id.
-pub(crate) fn shares(text: &str) -> Result<BTreeMap<String, Share>> {
-    let mut shares = BTreeMap::new();
+/// Returns the detection rate of each buggy server that has one, by its id.
+pub(crate) fn detection_rates(text: &str) -> Result<BTreeMap<String, DetectionRate>> {
+    let mut detection_rates = BTreeMap::new();
     for line in csv::Reader::from_reader(text.as_bytes()).records() {
         let line = line?;
-        if let Some(share) = line.iter().next_back().filter(|share| !share.is_empty()) {
-            shares.insert(line[0].to_owned(), share.parse()?);
+        if let Some(detection_rate) =
+            line.iter().next_back().filter(|detection_rate| !detection_rate.is_empty())
+        {
+            detection_rates.insert(line[0].to_owned(), detection_rate.parse()?);
         }
     }
-    Ok(shares)
+    Ok(detection_rates)
 }
 
 /// Returns the tests that fail a buggy server, each with a seed. Those that need the fewest seeds come first, and of
@@ -161,7 +164,8 @@ mod tests {
             virtual_seconds: 1.25,
             wall_seconds: 0.5,
         };
-        let outcome = PatchResult::Failed { failed: vec![failed], share: "9 of 30".parse().ok() };
+        let outcome =
+            PatchResult::Failed { failed: vec![failed], detection_rate: "9 of 30".parse().ok() };
         let all = [mutant.clone()];
         let text = csv("", &all, &[(&mutant, &outcome)]).unwrap();
         let line = "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50,9 of 30\n";

@@ -5,16 +5,21 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::detection_rate::DetectionRate;
 use crate::hollow::Score;
 use crate::mutant::Mutant;
-use crate::share::Share;
 
 /// The result of all tests of a patch.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 pub(crate) enum PatchResult {
-    /// Some tests failed. The one that needed the fewest seeds is first. Only a bug that loses points has a `share`.
-    Failed { failed: Vec<Failed>, share: Option<Share> },
+    /// Some tests failed. The one that needed the fewest seeds is first.
+    Failed {
+        failed: Vec<Failed>,
+        /// Measured only for a bug that loses points.
+        #[serde(rename = "share")]
+        detection_rate: Option<DetectionRate>,
+    },
     /// Every test passed this many seeds.
     Passed { seeds: u64 },
     /// Every test had passed this many seeds when time ran out.
@@ -70,7 +75,11 @@ impl PatchResult {
             PatchResult::Scored { .. } if self.is_expected(mutant) => "exposed",
             PatchResult::Scored { .. } => "REWARDED",
             PatchResult::Failed { .. } if self.needs_staff() => "NEEDS STAFF",
-            PatchResult::Failed { share: Some(share), .. } if share.is_thin() => "THIN",
+            PatchResult::Failed { detection_rate: Some(detection_rate), .. }
+                if detection_rate.is_thin() =>
+            {
+                "THIN"
+            }
             PatchResult::Failed { .. } if buggy => "caught",
             PatchResult::Failed { .. } => "FAILED",
             PatchResult::Passed { .. } if buggy => "NOT CAUGHT",

@@ -133,7 +133,7 @@ impl Tests {
                 let mut failed: Vec<Failed> = tested.iter().filter_map(Tested::failed).collect();
                 failed.sort_by(|a, b| (a.seeds, &a.test).cmp(&(b.seeds, &b.test)));
                 if !failed.is_empty() {
-                    return Ok(PatchResult::Failed { failed, share: None });
+                    return Ok(PatchResult::Failed { failed, detection_rate: None });
                 }
                 let fewest = tested.iter().map(|tested| tested.runs.len() as u64).min();
                 let fewest = fewest.unwrap_or_default();
@@ -187,7 +187,7 @@ impl Tests {
             let mut tested = abouts.into_iter().map(Tested::new).collect();
             self.run(&mut tested, seeds, options, now() + options.limit())?;
             if let Some(failed) = tested.iter().find_map(Tested::failed) {
-                return Ok(PatchResult::Failed { failed: vec![failed], share: None });
+                return Ok(PatchResult::Failed { failed: vec![failed], detection_rate: None });
             }
         }
         self.try_out(mutant, options)
@@ -215,7 +215,7 @@ impl Tests {
             let wall = deadline.saturating_duration_since(now());
             let limits = Limits { wall, print: 0, stop };
             let trial = trial::Trial { about, seeds: &seeds, check_determinism: false, limits };
-            // The first step continues after a failure, to find the share of the seeds that fail. If most do, a
+            // The first step continues after a failure, to find the fraction of the seeds that fail. If most do, a
             // few are enough.
             let enough =
                 if !options.tries_edits() && runs <= options.first_runs { FAILURES } else { 1 };

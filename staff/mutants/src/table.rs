@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 
 use anyhow::Result;
 
+use crate::detection_rate::DetectionRate;
 use crate::mistakes::{self, Mistake};
 use crate::mutant::Mutant;
 use crate::outcome::{Failed, PatchResult};
-use crate::share::Share;
 use crate::{hollow, matrix};
 
 /// Formats the line that is printed for one patch.
@@ -17,9 +17,11 @@ pub(crate) fn line(mutant: &Mutant, outcome: &PatchResult) -> String {
     let mut line =
         format!("{:<31} {:<2} {:<11} {word:<11} ", mutant.id(), mutant.part, mutant.kind);
     let _ = match outcome {
-        PatchResult::Failed { failed, share: None } => write!(line, "{}", describe(failed, 3)),
-        PatchResult::Failed { failed, share: Some(share) } => {
-            write!(line, "{share} fresh seeds; {}", describe(failed, 3))
+        PatchResult::Failed { failed, detection_rate: None } => {
+            write!(line, "{}", describe(failed, 3))
+        }
+        PatchResult::Failed { failed, detection_rate: Some(detection_rate) } => {
+            write!(line, "{detection_rate} fresh seeds; {}", describe(failed, 3))
         }
         PatchResult::Passed { seeds } | PatchResult::OutOfTime { seeds } => {
             write!(line, "{seeds} seeds")
@@ -50,7 +52,7 @@ fn describe(failed: &[Failed], most: usize) -> String {
 
 /// Formats how many patches of each kind have the expected result.
 pub(crate) fn sums(rows: &[(&Mutant, &PatchResult)]) -> String {
-    let share = |which: fn(&Mutant) -> bool| {
+    let tally = |which: fn(&Mutant) -> bool| {
         let rows = rows.iter().filter(|(mutant, _)| which(mutant));
         let good = rows.clone().filter(|(mutant, outcome)| outcome.is_expected(mutant));
         format!("{} of {}", good.count(), rows.count())
@@ -58,10 +60,10 @@ pub(crate) fn sums(rows: &[(&Mutant, &PatchResult)]) -> String {
     format!(
         "Buggy servers: {} are caught; of those that the original tests rarely or never fail, {}. \
          Correct servers: {} pass. Hollow solutions: {} earn no more than they may.\n",
-        share(Mutant::is_buggy),
-        share(Mutant::is_missed_by_go),
-        share(Mutant::is_correct),
-        share(Mutant::is_hollow)
+        tally(Mutant::is_buggy),
+        tally(Mutant::is_missed_by_go),
+        tally(Mutant::is_correct),
+        tally(Mutant::is_hollow)
     )
 }
 
@@ -81,27 +83,27 @@ caught if a graded test fails without `view`. The descriptions and labels are mo
 struct Bug<'a> {
     mutant: &'a Mutant,
     failed: Vec<Failed>,
-    share: Option<Share>,
+    detection_rate: Option<DetectionRate>,
 }
 
 impl Bug<'_> {
     fn is_thin(&self) -> bool {
-        !self.mutant.loses_no_points() && self.share.is_none_or(Share::is_thin)
+        !self.mutant.loses_no_points() && self.detection_rate.is_none_or(DetectionRate::is_thin)
     }
 
-    fn share(&self) -> String {
-        self.share.map_or("-".to_owned(), |share| share.to_string())
+    fn detection_rate(&self) -> String {
+        self.detection_rate.map_or("-".to_owned(), |detection_rate| detection_rate.to_string())
     }
 }
 
 /// Formats TABLE.md for all patches of a folder. It needs no run, so it is as current as their `matrix`.
 pub(crate) fn markdown(all: &[Mutant], mistakes: &[Mistake], matrix: &str) -> Result<String> {
-    let shares = matrix::shares(matrix)?;
+    let detection_rates = matrix::detection_rates(matrix)?;
     let those = |which: fn(&Mutant) -> bool| all.iter().filter(move |mutant| which(mutant));
     let mut bugs = Vec::new();
     for mutant in those(Mutant::is_buggy) {
-        let share = shares.get(&mutant.id()).copied();
-        bugs.push(Bug { mutant, failed: matrix::lines_of(matrix, mutant)?, share });
+        let detection_rate = detection_rates.get(&mutant.id()).copied();
+        bugs.push(Bug { mutant, failed: matrix::lines_of(matrix, mutant)?, detection_rate });
     }
     let sections = [
         section(
@@ -120,7 +122,7 @@ pub(crate) fn markdown(all: &[Mutant], mistakes: &[Mistake], matrix: &str) -> Re
             &format!("mistake | {}", mistakes::designs(all).join(" | ")),
             mistakes
                 .iter()
-                .map(|mistake| by_design(mistake, all, &shares))
+                .map(|mistake| by_design(mistake, all, &detection_rates))
                 .collect::<Result<Vec<_>>>()?,
         ),
         section(
@@ -183,23 +185,25 @@ fn totals(bugs: &[Bug]) -> String {
 }
 
 fn thin_catch(bug: &Bug) -> String {
-    format!("{} | {}", description(bug.mutant, "wrong"), bug.share())
+    format!("{} | {}", description(bug.mutant, "wrong"), bug.detection_rate())
 }
 
 fn by_design(
     mistake: &Mistake,
     all: &[Mutant],
-    shares: &BTreeMap<String, Share>,
+    detection_rates: &BTreeMap<String, DetectionRate>,
 ) -> Result<String> {
     let cell = |patch: Option<&Mutant>| {
         let Some(mutant) = patch else { return "-".to_owned() };
-        let share = match shares.get(&mutant.id()) {
-            Some(share) if share.is_thin() => format!("**{} %**", share.percent()),
-            Some(share) => format!("{} %", share.percent()),
+        let detection_rate = match detection_rates.get(&mutant.id()) {
+            Some(detection_rate) if detection_rate.is_thin() => {
+                format!("**{} %**", detection_rate.percent())
+            }
+            Some(detection_rate) => format!("{} %", detection_rate.percent()),
             None if mutant.loses_no_points() => "loses no points".to_owned(),
             None => "**missed**".to_owned(),
         };
-        format!("[{share}](wrong/{}.patch)", mutant.id())
+        format!("[{detection_rate}](wrong/{}.patch)", mutant.id())
     };
     let cells: Vec<String> = mistake.by_design(all)?.into_iter().map(cell).collect();
     Ok(format!("{} | {}", mistake.what, cells.join(" | ")))
@@ -223,8 +227,8 @@ fn failures(bug @ Bug { mutant, failed, .. }: &Bug) -> String {
         None => "- | **NOT CAUGHT**".to_owned(),
     };
     let tests = list(&failed.iter().map(|failed| short(&failed.test)).collect::<Vec<_>>());
-    let (link, share) = (link(mutant, "wrong"), bug.share());
-    format!("{link} | {paper} | {part} | {kind} | {go} | {share} | {first} | {tests}")
+    let (link, detection_rate) = (link(mutant, "wrong"), bug.detection_rate());
+    format!("{link} | {paper} | {part} | {kind} | {go} | {detection_rate} | {first} | {tests}")
 }
 
 fn description(mutant: &Mutant, folder: &str) -> String {

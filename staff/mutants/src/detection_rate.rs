@@ -1,4 +1,4 @@
-//! The share of fresh seeds on which a buggy server fails its part.
+//! The detection rate: the fraction of fresh seeds on which a buggy server fails its part.
 //!
 //! The part fails on its n-th seed if any of its tests does. So a test runs only the seeds that no test before it has
 //! failed, and those that are known to find the bug go first.
@@ -18,7 +18,7 @@ use crate::mutant::Mutant;
 use crate::runs::Tests;
 use crate::working_copy::now;
 
-/// With this share, in per cent, a grading of 20 seeds misses a bug once in a thousand times.
+/// At this rate, in per cent, a grading of 20 seeds misses a bug once in a thousand times.
 const GOAL: u64 = 30;
 
 /// Every bug runs this many seeds.
@@ -31,19 +31,19 @@ const CLEAR: u64 = 7;
 const MANY: u64 = 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Share {
+pub(crate) struct DetectionRate {
     failures: u64,
     seeds: u64,
 }
 
-impl Share {
-    /// Measures the share. `known` are the tests that have failed this server, the best first.
+impl DetectionRate {
+    /// Measures the rate. `known` are the tests that have failed this server, the best first.
     pub(crate) fn measure(
         tests: &Tests,
         mutant: &Mutant,
         known: &[String],
         options: &Options,
-    ) -> Result<Share> {
+    ) -> Result<DetectionRate> {
         let mut names = tests.binary.tests(|_| true)?;
         names.retain(|test| mutant.is_of_its_part(test) && options.selects(test));
         ensure!(!names.is_empty(), "no test of its part is selected");
@@ -51,19 +51,19 @@ impl Share {
         let rank = |about: &About| known.iter().position(|test| *test == about.test);
         part.sort_by_key(|about| rank(about).unwrap_or(usize::MAX));
 
-        Share::count(|numbers| {
+        DetectionRate::count(|numbers| {
             part.iter().try_fold(numbers, |numbers, about| passing(tests, about, numbers, options))
         })
     }
 
     /// `passing` takes numbers of seeds, and returns those on which the part passes.
-    fn count(passing: impl Fn(Vec<u64>) -> Result<Vec<u64>>) -> Result<Share> {
+    fn count(passing: impl Fn(Vec<u64>) -> Result<Vec<u64>>) -> Result<DetectionRate> {
         let passes = passing((0..FEW).collect())?.len() as u64;
         if FEW - passes >= CLEAR {
-            return Ok(Share { failures: FEW - passes, seeds: FEW });
+            return Ok(DetectionRate { failures: FEW - passes, seeds: FEW });
         }
         let passes = passes + passing((FEW..MANY).collect())?.len() as u64;
-        Ok(Share { failures: MANY - passes, seeds: MANY })
+        Ok(DetectionRate { failures: MANY - passes, seeds: MANY })
     }
 
     /// Rounds down.
@@ -91,20 +91,21 @@ fn passing(tests: &Tests, about: &About, numbers: Vec<u64>, options: &Options) -
     Ok(passed.map(|(number, _)| number).collect())
 }
 
-impl fmt::Display for Share {
+impl fmt::Display for DetectionRate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {}", self.failures, self.seeds)
     }
 }
 
-impl FromStr for Share {
+impl FromStr for DetectionRate {
     type Err = Error;
 
-    fn from_str(text: &str) -> Result<Share> {
+    fn from_str(text: &str) -> Result<DetectionRate> {
         let parse = || {
             let (failures, seeds) = text.split_once(" of ")?;
-            let share = Share { failures: failures.parse().ok()?, seeds: seeds.parse().ok()? };
-            (share.failures.max(1) <= share.seeds).then_some(share)
+            let detection_rate =
+                DetectionRate { failures: failures.parse().ok()?, seeds: seeds.parse().ok()? };
+            (detection_rate.failures.max(1) <= detection_rate.seeds).then_some(detection_rate)
         };
         parse().with_context(|| format!("`{text}` is not a share such as `9 of 30`"))
     }
@@ -115,11 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_doubtful_share_gets_more_seeds() {
+    fn only_a_borderline_rate_gets_more_seeds() {
         let one_in = |period: u64| {
             let passing = |all: Vec<u64>| Ok(all.into_iter().filter(|n| n % period != 0).collect());
-            let share = Share::count(passing).unwrap();
-            (share.to_string(), share.is_thin())
+            let detection_rate = DetectionRate::count(passing).unwrap();
+            (detection_rate.to_string(), detection_rate.is_thin())
         };
         assert_eq!(one_in(1), ("10 of 10".into(), false));
         assert_eq!(one_in(3), ("10 of 30".into(), false));
@@ -127,8 +128,10 @@ mod tests {
     }
 
     #[test]
-    fn only_possible_shares_are_read() {
-        assert_eq!("9 of 30".parse::<Share>().unwrap().percent(), GOAL);
-        assert!(["0 of 0", "2 of 1", "9"].iter().all(|text| text.parse::<Share>().is_err()));
+    fn impossible_rates_are_rejected() {
+        assert_eq!("9 of 30".parse::<DetectionRate>().unwrap().percent(), GOAL);
+        assert!(
+            ["0 of 0", "2 of 1", "9"].iter().all(|text| text.parse::<DetectionRate>().is_err())
+        );
     }
 }
