@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use labrt::node::Node;
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "released code uses this path")]
+pub use crate::compat::hasten;
 use crate::end::Link;
 pub use crate::late::LateAction;
 use crate::{ClientEnd, Network, NoReply, Outgoing, Service, calls::Answer, delivery::Body};
@@ -72,7 +75,7 @@ pub fn compare_contents(network: &Network) {
 /// `delay_of` is called for each message. If it returns a delay, the message arrives that long from now.
 ///
 /// A duplicate never overtakes the original. `delay_of` must not let other tasks run.
-pub fn hasten(
+pub fn deliver_early(
     network: &Network,
     mut delay_of: impl FnMut(&Outgoing<'_>) -> Option<Duration>,
 ) -> u64 {
@@ -81,7 +84,7 @@ pub fn hasten(
     })
 }
 
-/// Like [`hasten`], but can also drop messages. Returns the number of messages rescheduled for delivery.
+/// Like [`deliver_early`], but can also drop messages. Returns the number of messages rescheduled for delivery.
 ///
 /// `action_for` also receives the message's call number, which is the same for a request and its reply.
 pub fn act_on_late(

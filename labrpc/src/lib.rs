@@ -74,6 +74,7 @@
 //! killed may still be delivered.
 
 mod calls;
+mod compat;
 mod conditions;
 mod content;
 mod delivery;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use labfs::Action;
-use labrpc::harness::hasten;
+use labrpc::harness::deliver_early;
 use labrt::{sim, time};
 use labworld::choices::ScenarioFault;
 use labworld::{Premise, ServerId};
@@ -190,7 +190,7 @@ impl Job {
             Effect::Late(until) => {
                 self.wait(worker, until);
                 let name = worker.to_string();
-                hasten(self.world.network(), |message| {
+                deliver_early(self.world.network(), |message| {
                     (message.from == name).then_some(Duration::ZERO)
                 });
             }

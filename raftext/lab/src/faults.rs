@@ -72,7 +72,7 @@ impl ExtCluster {
     /// Delivers the chosen late messages immediately, in the order in which they were sent.
     pub(crate) fn release(&self, mut is_chosen: impl FnMut(&Outgoing<'_>) -> bool) {
         let mut delay = Duration::ZERO;
-        labrpc::harness::hasten(self.network(), |message| {
+        labrpc::harness::deliver_early(self.network(), |message| {
             is_chosen(message).then(|| {
                 delay += Duration::from_micros(100);
                 delay

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use labrpc::harness::{await_late_requests, hasten};
+use labrpc::harness::{await_late_requests, deliver_early};
 use labrpc::{Conditions, DelayRange, Outgoing};
 use labrt::rand::Rng;
 use rand::RngExt;
@@ -63,7 +63,7 @@ impl Sharded {
         rng: &mut Rng,
         is_chosen: impl Fn(&Outgoing<'_>) -> bool,
     ) -> u64 {
-        hasten(self.world.network(), |message| {
+        deliver_early(self.world.network(), |message| {
             (is_chosen(message) && rng.random_bool(share)).then(|| SPREAD.mul_f64(rng.random()))
         })
     }

@@ -221,7 +221,7 @@ fn a_late_message_can_be_lost_or_abandoned() {
 }
 
 #[test]
-fn a_hastened_message_arrives_early_and_once() {
+fn a_message_delivered_early_arrives_only_once() {
     super::on_seeds(3, || {
         let pair = pair();
         let late = Conditions { late_reply: 1.0, ..Conditions::reliable() };
@@ -231,7 +231,7 @@ fn a_hastened_message_arrives_early_and_once() {
         for receiver in ["S0", "C0"] {
             time::sleep(millis(5));
             let delay_of = |message: &Outgoing| (message.to == receiver).then_some(millis(1));
-            assert_eq!(harness::hasten(&pair.network, delay_of), 1, "the copy must wait");
+            assert_eq!(harness::deliver_early(&pair.network, delay_of), 1, "the copy must wait");
         }
         let (reply, took) = call.wait();
         assert!(reply.is_ok() && took < millis(12), "{reply:?} after {took:?}");

@@ -14,7 +14,7 @@ use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::clocks::hurry;
-use super::links::{HEARTBEAT, HELD, MOMENT, hasten, links};
+use super::links::{HEARTBEAT, HELD, MOMENT, deliver_early, links};
 use super::setting::pick;
 use super::stage::TIMEOUT;
 
@@ -307,14 +307,14 @@ impl Chain<'_> {
 
     /// Delivers the chosen delayed messages, and gives their receivers time to react.
     fn release(&self, is_chosen: impl FnMut(MessageKind, ServerId, ServerId) -> bool) {
-        hasten(&self.cluster, is_chosen);
+        deliver_early(&self.cluster, is_chosen);
         self.cluster.sleep(MOMENT);
     }
 
     /// Counts the delayed messages that match `is_counted`, without delivering any.
     fn count(&self, is_counted: impl Fn(MessageKind, ServerId, ServerId) -> bool) -> usize {
         let mut count = 0;
-        hasten(&self.cluster, |kind, from, to| {
+        deliver_early(&self.cluster, |kind, from, to| {
             count += usize::from(is_counted(kind, from, to));
             false
         });

@@ -25,12 +25,12 @@ pub(super) fn links(
 }
 
 /// Immediately delivers each delayed message for which `arrives(kind, from, to)` is `true`, and returns their number.
-pub(super) fn hasten(
+pub(super) fn deliver_early(
     cluster: &Cluster,
     mut arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,
 ) -> u64 {
     let server = |name: &str| names::server(names::split(name).1);
-    labrpc::harness::hasten(cluster.network(), |message| {
+    labrpc::harness::deliver_early(cluster.network(), |message| {
         arrives(message.kind, server(message.from)?, server(message.to)?)
             .then_some(Duration::from_micros(100))
     })

@@ -12,7 +12,7 @@ use rand::RngExt as _;
 
 use super::chain::Requests;
 use super::interruption::Majorities;
-use super::links::{hasten, links};
+use super::links::{deliver_early, links};
 use super::setting::{Cuts, Setting};
 use crate::torture::injector::{FaultInjector, Traps};
 
@@ -119,8 +119,8 @@ impl Stage {
     }
 
     /// Immediately delivers each delayed message for which `arrives(from, to)` is `true`.
-    pub(super) fn hasten(&self, mut arrives: impl FnMut(ServerId, ServerId) -> bool) {
-        hasten(&self.cluster, |_, from, to| arrives(from, to));
+    pub(super) fn deliver_early(&self, mut arrives: impl FnMut(ServerId, ServerId) -> bool) {
+        deliver_early(&self.cluster, |_, from, to| arrives(from, to));
     }
 
     /// Restores all links, and starts all servers.

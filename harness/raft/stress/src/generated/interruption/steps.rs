@@ -7,7 +7,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::Interruption;
 use crate::generated::clocks::{hurry, jump};
-use crate::generated::links::{HEARTBEAT, HELD, MOMENT, hasten, links};
+use crate::generated::links::{HEARTBEAT, HELD, MOMENT, deliver_early, links};
 use crate::generated::stage::TIMEOUT;
 
 /// The maximum number of hops in an election: pre-votes and votes, each with a reply.
@@ -48,8 +48,9 @@ impl Interruption<'_> {
         // Use a separate RNG, so that the rest of the plan does not depend on the number of messages.
         let mut order = Rng::seed_from_u64(self.rng.random());
         let is_within = |from, to| group.contains(&from) && group.contains(&to);
-        let first = hasten(&self.cluster, |_, from, to| is_within(from, to) && order.random());
-        let rest = hasten(&self.cluster, |_, from, to| is_within(from, to));
+        let first =
+            deliver_early(&self.cluster, |_, from, to| is_within(from, to) && order.random());
+        let rest = deliver_early(&self.cluster, |_, from, to| is_within(from, to));
         self.cluster.sleep(MOMENT);
         first + rest > 0
     }

@@ -95,7 +95,7 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
     }
     // Deliver old messages now that there are new entries.
     if rng.random_bool(0.3) {
-        stage.hasten(|from, to| (from == leader || to == leader) && rng.random_bool(0.7));
+        stage.deliver_early(|from, to| (from == leader || to == leader) && rng.random_bool(0.7));
     }
     if rng.random_bool(0.1) {
         stage.load.lose_reply(leader, rng);

@@ -11,7 +11,7 @@ use labworld::names;
 use raftapi::{ServerId, Term};
 
 use crate::generated::clocks::hurry;
-use crate::generated::links::{HELD, MOMENT, hasten, links};
+use crate::generated::links::{HELD, MOMENT, deliver_early, links};
 
 /// The hops of an election and its first heartbeat: pre-votes, votes and heartbeats, each with a reply.
 pub(in crate::generated) const HOPS: usize = 6;
@@ -65,7 +65,7 @@ impl<'a> SteppedNetwork<'a> {
     /// Restores the links, and delivers the remaining messages.
     pub(in crate::generated) fn finish(self) {
         drop(self.held);
-        hasten(self.cluster, |_, _, _| true);
+        deliver_early(self.cluster, |_, _, _| true);
     }
 
     /// Returns a server's term. This may block while one of its tasks is paused.
@@ -155,7 +155,7 @@ impl<'a> SteppedNetwork<'a> {
 
     /// Drops all pending messages.
     pub(in crate::generated) fn drop_pending(&self) {
-        if hasten(self.cluster, |_, _, _| true) > 0 {
+        if deliver_early(self.cluster, |_, _, _| true) > 0 {
             self.cluster.partition(|server| server.0);
             self.cluster.sleep(HANDLING);
             self.cluster.heal();

@@ -55,12 +55,12 @@ impl Stragglers {
         let (name, rng) = (cluster.name_of(server), &mut *self.rng.lock());
         // Deliver them before, among or after the replies to the requests that the server is about to send.
         let within = Duration::from_micros(pick(rng, &[(2, 100), (2, 2_000), (1, 20_000)]));
-        let hastened = labrpc::harness::hasten(cluster.network(), |message| {
+        let delivered = labrpc::harness::deliver_early(cluster.network(), |message| {
             let is_concerned = message.to == name || (leads && message.from == name);
             (is_concerned && rng.random_bool(probability)).then(|| within.mul_f64(rng.random()))
         });
-        if hastened > 0 {
-            cluster.measures().count("late-messages-at-a-change", hastened);
+        if delivered > 0 {
+            cluster.measures().count("late-messages-at-a-change", delivered);
         }
     }
 }

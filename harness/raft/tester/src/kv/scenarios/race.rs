@@ -32,7 +32,7 @@ impl KvCluster {
             write
         });
         drop(late);
-        labrpc::harness::hasten(self.network(), |_| Some(Duration::ZERO));
+        labrpc::harness::deliver_early(self.network(), |_| Some(Duration::ZERO));
         self.world().settle();
         writes
     }
