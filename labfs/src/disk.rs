@@ -118,14 +118,14 @@ impl Disk {
 
     /// Splits a write into at most three pieces, and returns where each ends.
     pub(crate) fn pieces(&self, len: usize) -> Vec<usize> {
-        let rng = &mut *self.rngs.lock();
-        let mean = rng.timing.random_range(len.div_ceil(3)..=len);
+        let rngs = &mut *self.rngs.lock();
+        let mean = rngs.timing.random_range(len.div_ceil(3)..=len);
         let mut end = 0;
         let next_end = |later| {
             end = if later == 0 {
                 len
             } else {
-                chance::cut(end + 1..len - later + 1, &mut rng.pieces)
+                chance::cut(end + 1..len - later + 1, &mut rngs.pieces)
             };
             end
         };
@@ -135,14 +135,14 @@ impl Disk {
     /// Forgets some of what is not synced, and describes each loss.
     pub(crate) fn lose_power(&self, may_tear: &dyn Fn(&str) -> bool) -> Vec<String> {
         let Guarantees { names, sector } = *self.guarantees.lock();
-        let (mut tree, rng) = (self.tree.lock(), &mut *self.rngs.lock());
-        let mut losses = tree.journal.lose_power(names, &mut rng.power_losses);
+        let (mut tree, rngs) = (self.tree.lock(), &mut *self.rngs.lock());
+        let mut losses = tree.journal.lose_power(names, &mut rngs.power_losses);
         tree.forget_changes();
         for (path, file) in tree.files() {
             let power = PowerLoss {
                 sector,
-                rng: &mut rng.power_losses,
-                size_rng: &mut rng.sizes,
+                rng: &mut rngs.power_losses,
+                size_rng: &mut rngs.sizes,
                 may_tear: &|| may_tear(&shown(&path)),
             };
             let loss = file.lock().lose_power(power, || self.faults.lock().has_garbage(&path));

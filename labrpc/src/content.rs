@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_long_is_cut() {
+    fn long_contents_are_truncated() {
         let text = show(&append(vec![b'.'; 1000]));
         assert!(text.ends_with(r#"... (1000 bytes)"]]}"#) && text.len() < 150, "{text}");
         let text = show(&"é".repeat(100));

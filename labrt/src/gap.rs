@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_at_one_place_is_no_wakeup() {
+    fn a_gap_at_one_location_is_not_a_wakeup() {
         let run = sim::run(Config::default(), || {
             let seconds = |opening: Opening| if opening.is_wakeup { 10 } else { 1 };
             at_openings("labrt/src/gap.rs", move |opening| {

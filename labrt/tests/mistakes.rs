@@ -289,7 +289,7 @@ fn no_room_for_another_stack() {
 /// A static that an earlier run changed makes two runs differ. The message names the first step that
 /// differs, and where the task had waited before it in each run.
 #[test]
-fn what_no_seed_decides_is_found() {
+fn nondeterminism_is_detected() {
     static RUNS: AtomicU64 = AtomicU64::new(0);
     let difference = check_determinism(&Config::with_seed(1), || {
         let runs = RUNS.fetch_add(1, Relaxed);

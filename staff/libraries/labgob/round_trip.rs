@@ -221,7 +221,7 @@ fn an_unknown_variant_is_named() {
 }
 
 #[test]
-fn a_type_that_needs_names_is_told_so() {
+fn a_type_that_needs_a_self_describing_format_is_rejected() {
     #[derive(Deserialize, Debug, PartialEq)]
     #[serde(untagged)]
     enum Either {

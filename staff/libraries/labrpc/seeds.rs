@@ -65,7 +65,7 @@ fn a_storm_in_real_time() {
 
 /// Runs that differ only in the size of a message have different traces.
 #[test]
-fn the_trace_knows_the_sizes_of_messages() {
+fn the_trace_includes_message_sizes() {
     fn hash<R: labrpc::Rpc + Sync>(request: R) -> u64 {
         let outcome = sim::run(Config::with_seed(1), move || {
             pair().end.call(&request).map(drop).expect("no faults");
@@ -81,7 +81,7 @@ fn the_trace_knows_the_sizes_of_messages() {
 
 /// Messages on one link do not change what happens to those on another.
 #[test]
-fn links_have_fates_of_their_own() {
+fn links_draw_their_faults_independently() {
     let fates = |others: u64| {
         let outcome = sim::run(Config::with_seed(3), move || {
             let pair = pair();
@@ -152,7 +152,7 @@ fn messages_can_be_spared_one_by_one() {
 
 /// A loss with probability 1 is not random, so it cannot be removed from a message.
 #[test]
-fn what_is_certain_to_be_lost_is_not_spared() {
+fn shrinking_cannot_remove_a_certain_loss() {
     let outcome = sim::run(Config::with_seed(11), move || {
         let pair = pair();
         pair.network.keep_faults([]);

@@ -17,7 +17,7 @@ use labrt::time::{Instant, sleep};
 use labrt::{oneshot, sim, thread};
 
 #[test]
-fn a_channel_knows_how_full_it_is() {
+fn a_channel_reports_how_full_it_is() {
     on_both_engines(|| {
         for capacity in [0, 2] {
             let (send, receive) = bounded(capacity);

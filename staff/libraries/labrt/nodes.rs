@@ -223,7 +223,7 @@ fn everything_is_dropped_at_the_end_of_a_run() {
 
 /// Values that the run itself holds are dropped after its last task. Their destructors may still use locks.
 #[test]
-fn what_is_dropped_after_the_run_may_lock() {
+fn destructors_may_lock_after_the_run() {
     struct Locks(Arc<Mutex<u32>>);
     impl Drop for Locks {
         fn drop(&mut self) {
@@ -242,7 +242,7 @@ fn what_is_dropped_after_the_run_may_lock() {
 }
 
 #[test]
-fn a_paused_node_stands_still_and_catches_up() {
+fn a_paused_node_stops_and_later_catches_up() {
     on_both_engines(|| {
         let node = Node::new("S1");
         let beats = Arc::new(AtomicU32::new(0));
@@ -387,7 +387,7 @@ fn a_wake_up_does_not_die_with_the_task_it_woke() {
 /// A panic ends the run, and is attributed to the node that the task was working for, even though the task has
 /// left that node when the run ends, and even if the panic occurred in std.
 #[test]
-fn a_panic_in_a_visit_is_of_the_node_that_is_visited() {
+fn a_panic_is_attributed_to_the_visited_node() {
     for engine in [Engine::Simulated, Engine::Real] {
         let config = Config { engine, quiet: true, ..Config::with_seed(1) };
         let outcome = run(config, || {
@@ -443,7 +443,7 @@ fn work_that_never_began_is_dropped_with_the_node() {
 }
 
 #[test]
-fn a_lack_of_threads_can_be_told_from_other_panics() {
+fn thread_exhaustion_is_distinct_from_other_panics() {
     let config = Config { engine: Engine::Real, stack_size: 1 << 60, ..Config::with_seed(1) };
     let payload = std::panic::catch_unwind(|| run(config, || ()).result.is_ok()).unwrap_err();
     assert!(payload.is::<labrt::sim::OutOfThreads>());

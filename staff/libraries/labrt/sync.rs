@@ -69,7 +69,7 @@ fn a_condvar_wakes_one_or_all() {
 }
 
 #[test]
-fn a_condvar_waits_no_longer_than_told() {
+fn a_condvar_respects_its_timeout() {
     on_both_engines(|| {
         let (mutex, condvar) = (Mutex::new(()), Condvar::new());
         let mut guard = mutex.lock();
@@ -135,7 +135,7 @@ fn a_killed_task_no_longer_waits_on_a_condvar() {
 }
 
 #[test]
-fn what_tasks_wait_for_counts_as_long_as_it_exists() {
+fn waitables_are_counted_until_dropped() {
     let count = || sim::waitables().unwrap();
     let outcome = run(Config::with_seed(1), move || {
         let before = count();

@@ -117,12 +117,12 @@ mod tests {
     }
 
     #[test]
-    fn a_test_about_what_is_lacking_must_fail() {
+    fn a_test_of_the_missing_feature_must_fail() {
         assert_eq!(complaints("3A", "second", &["raft_3A::second"]), ["raft_3A::second passes"]);
     }
 
     #[test]
-    fn a_header_that_selects_nothing_is_no_success() {
+    fn a_header_must_select_some_tests() {
         let expected = ["its lab has no part 4A", "no test has `fourth` in its name"];
         assert_eq!(complaints("4A", "fourth", &[]), expected);
     }

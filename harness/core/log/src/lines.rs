@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_of_log_are_like_those_of_tracing() {
+    fn log_and_tracing_produce_the_same_lines() {
         forward_log();
         tracing::subscriber::with_default(Lines(Votes), || {
             tracing::trace!(target: "vote", "for S{}", 1);

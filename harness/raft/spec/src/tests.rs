@@ -184,7 +184,7 @@ fn extensions_are_permitted() {
 }
 
 #[test]
-fn what_is_not_understood_is_not_refused() {
+fn an_uncheckable_run_is_not_rejected() {
     let buggy = RUN.replace("# voted", r#"2 view "vote":0"#);
     assert_eq!(
         outcome(&buggy).refusal.unwrap().to_string(),

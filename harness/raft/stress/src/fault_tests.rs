@@ -125,14 +125,14 @@ fn calm() -> Environment {
     Environment { servers: 3, clocks: vec![1.0; 3], ..Environment::default() }
 }
 
-/// Runs `tell` on a cluster with these faults, and checks that the servers agree on a command afterwards.
+/// Runs `scenario` on a cluster with these faults, and checks that the servers agree on a command afterwards.
 fn with_faults(
     environment: Environment,
-    tell: impl Fn(&Cluster, &FaultInjector) + Clone + Send + 'static,
+    scenario: impl Fn(&Cluster, &FaultInjector) + Clone + Send + 'static,
 ) {
     play(RELIABLE, move |cluster| {
         let injector = FaultInjector::new(cluster, environment.clone());
-        tell(cluster, &injector);
+        scenario(cluster, &injector);
         injector.end();
         cluster.expect_agreement_of(3);
     });

@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_was_told_may_be_forgotten() {
+    fn unannounced_state_may_be_forgotten() {
         let mut votes = Votes::new(3);
         let in_t4 = shows(1, 4, None);
         // S0 crashed before it sent the reply.

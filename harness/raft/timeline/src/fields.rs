@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_has_the_fields_before() {
+    fn a_truncated_message_keeps_its_earlier_fields() {
         assert_eq!(Fields::of(r#"{"term":7,"entries":[{"ter ..."#).term, Some(7));
         let fields =
             Fields::of(r#"{"term":7,"prev":{"term":1,"index":9},"entries":["a\",",{"ter ..."#);

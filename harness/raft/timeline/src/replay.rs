@@ -187,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_is_cut_and_goes_on() {
+    fn a_log_grows_again_after_truncation() {
         let mut state = State::default();
         state.apply(&Change { log: Some((0, vec![1, 1, 2])), ..Change::default() });
         assert_eq!((state.last(), state.term_at(2), state.term_at(4)), ((3, 2), Some(1), None));

@@ -131,7 +131,7 @@ fn blame_is_true(
 
 /// Histories that really happened are never refuted, neither before the search nor by it.
 #[test]
-fn what_happened_is_never_refuted() {
+fn a_history_that_really_happened_is_accepted() {
     for_each(20_000, of_all_kinds(24, 0), |history| {
         let refuted =
             matches!(check(&history, Budget::of_steps(0)), CheckResult::NotLinearizable(_));

@@ -144,7 +144,7 @@ fn long_correct_histories_are_never_refuted() {
 
 /// Twelve overlapping appends have too many orders to rule out.
 #[test]
-fn a_hard_key_is_no_pass_and_hides_no_violation() {
+fn an_undecided_key_neither_passes_nor_hides_a_violation() {
     let mut history = History::default();
     let append = |n: u32| KvOp::append("hard", n.to_string());
     let appends: Vec<OpId> =

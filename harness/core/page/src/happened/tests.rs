@@ -96,7 +96,7 @@ fn a_subject_that_the_check_names_counts_more_than_its_words() {
 }
 
 #[test]
-fn a_budget_is_shown_by_what_has_used_it_up() {
+fn a_budget_failure_quotes_the_calls_that_exhausted_it() {
     let mut run = stalled(vec![call(7, 3), call(7, 2), call(8, 3)]);
     run.calls[1].request.bytes = 900;
     run.verdict.as_mut().unwrap().subject.resource = Some(labrecord::model::Resource::Bytes);

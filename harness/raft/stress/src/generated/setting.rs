@@ -478,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_uses_only_what_it_has_taught() {
+    fn a_part_uses_no_features_of_later_parts() {
         for setting in settings(Part::Elections).chain(settings(Part::Log)) {
             let Environment { recurring, chances, snapshots, tried_on_disks, .. } =
                 setting.environment;

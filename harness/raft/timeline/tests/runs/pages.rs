@@ -7,7 +7,7 @@ use timeline::{Run, page, page_beside, run_of_file, run_of_page};
 use crate::violations::run;
 
 #[test]
-fn a_vote_lost_in_a_crash_is_told_from_its_beginning() {
+fn a_vote_lost_in_a_crash_is_explained_from_the_start() {
     let postmortem =
         Postmortem::of(&run("elected; 2000 S1 crashed; 2100 S1 started; 2101 S1 term:1
         3000 S2 term:1,vote:2,role:candidate; 3100 S2 S1 Vote term:1 term:1; 3205 S1 term:1,vote:2
@@ -68,7 +68,7 @@ fn a_write_that_comes_back_is_followed_through_the_log() {
 }
 
 #[test]
-fn a_copy_is_told_from_one_in_a_snapshot() {
+fn a_duplicate_points_to_its_first_copy_in_a_snapshot() {
     let run = run("repeated; 2380 S0 installed:{index:1,term:1}");
     let wanted = "S0 applies T1:i2 a; the first copy, at i1, is in its snapshot";
     assert!(Postmortem::of(&run).steps.iter().any(|step| step.text == wanted));

@@ -12,7 +12,7 @@ fn shape(logs: &str) -> u64 {
 }
 
 #[test]
-fn names_numbers_and_what_is_agreed_do_not_matter() {
+fn shapes_ignore_ids_absolute_numbers_and_agreed_entries() {
     assert_eq!(shape("1 1 1"), shape("1123 1123 1123"));
     assert_eq!(shape("12 13 1"), shape("1224 122499 122466"));
 }

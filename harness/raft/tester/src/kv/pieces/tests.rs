@@ -21,7 +21,7 @@ fn after(steps: &[&str]) -> History {
 }
 
 #[test]
-fn what_is_wrong_is_named() {
+fn each_kind_of_wrong_value_is_described() {
     for (steps, expected) in [
         (&["+a ", "+b ", "?a b a "][..], "appears twice, although C0 appended it once: `a b a `"),
         (&["+a ", "+b ", "?b "], "`a ` is missing. C0's write had completed at 0.005 s, but"),
