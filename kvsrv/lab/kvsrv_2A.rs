@@ -149,9 +149,9 @@ fn memory_after(world: &World, service: &Service, clerks: u64) -> u64 {
     }
 
     let server = ServerId(0);
-    let before = labrt::budget::heap::held();
+    let before = labheap::held();
     service.server.crash(server);
-    let freed = before - labrt::budget::heap::held();
+    let freed = before - labheap::held();
     world.rely_on_all_faults();
     service.server.reboot(server);
     world.settle();

@@ -114,7 +114,7 @@ fn replies_to_an_earlier_leadership_are_ignored() {
 
             // Deliver the delayed reply now, because a leader that no majority answers may soon step down. The reply is
             // from an earlier term, so it must not count as a third copy of the new entries.
-            labrpc::harness::deliver_early(cluster.network(), |_| Some(SETTLED / 6));
+            cluster.deliver_early(SETTLED / 6);
             cluster.sleep(2 * SETTLED);
 
             // The other three take over, and commit a different command at the first of those indexes. If the first

@@ -21,6 +21,13 @@ pub use compat::{AllocationInfo, measure};
 #[global_allocator]
 static HEAP: Counting = Counting;
 
+/// Returns the bytes allocated minus the bytes freed by the current run, or by this thread outside a run.
+///
+/// Subtract two readings to find out how much memory the code between them kept or freed.
+pub fn held() -> i64 {
+    heap::held()
+}
+
 struct Counting;
 
 // SAFETY: a block's layout determines whether it uses the cache or `System`, so it is always freed to where it was

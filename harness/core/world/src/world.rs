@@ -219,6 +219,14 @@ impl World {
         }
     }
 
+    /// Makes every late message and duplicate that is still in flight arrive `delay` from now.
+    ///
+    /// To deliver a stale message at a chosen moment, delay it for a long time, and call this when
+    /// the moment comes. A duplicate never overtakes the original.
+    pub fn deliver_early(&self, delay: Duration) {
+        labrpc::harness::deliver_early(self.network(), |_| Some(delay));
+    }
+
     /// Sets the initial network conditions. Unlike [`set_conditions`](Self::set_conditions), this
     /// does not log a change.
     pub fn begin_with(&self, conditions: Conditions) {

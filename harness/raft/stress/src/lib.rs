@@ -1,9 +1,10 @@
 //! Stress tests, whose scenarios are generated from a seed or found by a search.
 //!
-//! - [`generated`] implements each part's graded test of many short runs. The other modules' tests are worth no points.
-//! - [`torture`] injects all kinds of faults together, at random.
-//! - [`search`] tries every combination of a few faults.
-//! - [`real`] runs servers as real processes, and replays the faults of those runs in the simulation.
+//! - [`generated`] implements each part's graded test of many short runs. The other modules are internal, and their
+//!   tests are worth no points.
+//! - `torture` injects all kinds of faults together, at random.
+//! - `search` tries every combination of a few faults.
+//! - `real` runs servers as real processes, and replays the faults of those runs in the simulation.
 //!
 //! # Generated runs
 //!
@@ -40,8 +41,11 @@
 #[cfg(test)]
 mod fault_tests;
 pub mod generated;
+#[doc(hidden)]
 pub mod real;
+#[doc(hidden)]
 pub mod search;
+#[doc(hidden)]
 pub mod torture;
 
 /// Tasks are paused between locks only in source files whose path contains this, which matches `raft` and `kvraft`.

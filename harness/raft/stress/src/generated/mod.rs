@@ -8,8 +8,8 @@
 //!
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and simply has no effect if
 //! the servers behave differently. The most common scene is an interruption, which may also check for progress. Most
-//! scenes start by healing the cluster, but those in a [`Chain`] do not. The background faults at saves, messages and
-//! locks come from the [stress tests](crate::torture), limited to the features that a [`Part`] has introduced.
+//! scenes start by healing the cluster, but those in a *chain* do not. The background faults at saves, messages and
+//! locks come from the stress tests, limited to the features that a [`Part`] has introduced.
 //!
 //! Some Lab 3 runs are enumerated rather than sampled: the directed scenarios for each safety rule (`stepped/rules`),
 //! and the election races of 3A (`election`).
@@ -38,7 +38,9 @@ use labrt::time::Duration;
 use labrunner::Lab;
 use labtester::{Cluster, KvCluster, topic};
 
+#[doc(hidden)]
 pub use self::background::Background;
+#[doc(hidden)]
 pub use self::chain::{Chain, Means, Requests};
 use self::clients::Clients;
 #[doc(hidden)]
@@ -49,9 +51,9 @@ pub use self::interruption::{Interruption, Majorities};
 pub use self::other_service::OtherService;
 use self::setting::Setting;
 pub use self::setting::{Part, pick};
+#[doc(hidden)]
 pub use self::stage::Load;
 use self::stage::Stage;
-#[doc(hidden)]
 pub use self::stepped::RULES_TESTED;
 use crate::torture::injector::FaultInjector;
 #[doc(hidden)]
@@ -86,7 +88,6 @@ pub fn raft(cluster: &Cluster, part: Part) {
 }
 
 /// Returns `true` if the current run of this part consists of directed scenarios.
-#[doc(hidden)]
 pub fn is_directed(part: Part) -> bool {
     stepped::Case::of(seed(), part).is_some()
 }

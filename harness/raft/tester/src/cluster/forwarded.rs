@@ -35,6 +35,7 @@ forward! {
     fn time_is_free() -> bool;
     fn rng(name: &str) -> Rng;
     fn set_conditions(conditions: Conditions);
+    fn deliver_early(delay: Duration);
     fn all_faults_applied() -> bool;
     fn fail_given_the_faults(failure: Failure);
     fn witness(premise: Premise);

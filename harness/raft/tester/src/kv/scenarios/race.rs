@@ -32,7 +32,7 @@ impl KvCluster {
             write
         });
         drop(late);
-        labrpc::harness::deliver_early(self.network(), |_| Some(Duration::ZERO));
+        self.deliver_early(Duration::ZERO);
         self.world().settle();
         writes
     }
