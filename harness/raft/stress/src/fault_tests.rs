@@ -179,7 +179,7 @@ fn expect_strikes(begin: fn(&Cluster) -> Nemesis) {
     });
 }
 
-/// Checks that servers crash in this situation of a stress test, and that this is counted.
+/// Checks that a stress test crashes servers in this situation, and counts the crashes.
 fn expect_crashes(what: Situation, chance: f64) {
     let environment = Environment { chances: [(what, chance)].into(), ..calm() };
     with_faults(environment, move |cluster, injector| {
@@ -201,7 +201,7 @@ fn expect_slow(what: Situation, watch: fn(&Cluster) -> Arc<Mutex<Duration>>) {
     });
 }
 
-/// Checks that these recurring faults of a stress test are counted, and so have had an effect.
+/// Checks that a stress test counts these recurring faults, which it does only if they have an effect.
 fn expect_effects(faults: &'static [Situation]) {
     let recurring = faults.iter().map(|what| (*what, OFTEN)).collect();
     with_faults(Environment { recurring, ..calm() }, move |cluster, injector| {

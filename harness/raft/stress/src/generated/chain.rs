@@ -157,7 +157,7 @@ impl Chain<'_> {
                 is_request(kind, from, to) && seen == chosen
             });
             self.requests.visit(follower, self.rng);
-            // The follower gets the replies to its own requests.
+            // Deliver the replies to any requests that the follower has sent.
             self.cluster.sleep(2 * MOMENT);
             self.release(|kind, _, to| kind == MessageKind::Reply && to == follower);
             self.maybe_restart(follower, 0.1);

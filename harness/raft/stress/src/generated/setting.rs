@@ -51,8 +51,8 @@ impl Part {
 
     /// Returns the fraction of wake-ups at which a trap pauses a task.
     ///
-    /// The server has to keep working without the paused tasks. With snapshots or a service it depends on more of its
-    /// tasks, so the fraction is lower.
+    /// The scene needs the server to keep working during the pause. Snapshots and services add tasks that it cannot do
+    /// without, so those parts pause fewer.
     pub(super) fn trapped_wakeups(self) -> f64 {
         if matches!(self, Part::Log | Part::Persistence) { 0.4 } else { 0.08 }
     }
@@ -247,7 +247,7 @@ impl Setting {
                 clocks: vec![1.0; servers],
                 has_pauses: true,
                 lateness: Lateness::AWAITED,
-                // This applies only to the ending. Until then, the scene decides when snapshots are taken.
+                // Only the ending uses this interval. Until then, the scene decides when snapshots are taken.
                 snapshots: (part == Part::Snapshots).then(|| vec![10; servers]),
                 ..Environment::default()
             },

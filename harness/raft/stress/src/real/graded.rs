@@ -14,7 +14,7 @@ use labtester::report::{Failure, Verdict};
 
 use super::RealTest;
 
-/// Returns what `raftd test --json` prints about a run; `None` stands for a pass.
+/// Returns the output of `raftd test --json` for a run. `None` means that the run passed.
 pub fn verdict_line(failure: Option<&(Verdict, Report)>) -> String {
     serde_json::json!(failure).to_string()
 }

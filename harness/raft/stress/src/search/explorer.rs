@@ -119,7 +119,8 @@ impl Explorer {
         }
     }
 
-    /// Restarts a server that has crashed, or leaves it down and restarts the one that was down before.
+    /// Handles a crashed server: either restarts it, or leaves it down in place of the previous crashed server, which
+    /// restarts instead.
     fn follow_up(&self, cluster: &Cluster, victim: ServerId, choice: Choice) {
         if choice == Choice::Restart {
             cluster.revive(victim);
@@ -145,7 +146,7 @@ impl Explorer {
         if run.over {
             return Decision::Default;
         }
-        // A server is deaf only until it campaigns.
+        // A deafened server receives requests again once it starts an election.
         if kind == MessageKind::Request && purpose == Some(Purpose::Vote) {
             run.servers[from.0].deaf = None;
         }

@@ -1,7 +1,7 @@
 //! Bounded systematic exploration: runs the same scenario repeatedly, forcing different choices each time.
 //!
 //! ```text
-//!             a list of forced choices                        what there was to choose
+//!             a list of forced choices                        the choices on offer
 //!  Frontier ──────────────────────────────▶ one run of the seed ──────────────────────────▶ Frontier
 //!   │  none; then each one alone;        │ Explorer offers a choice at each point:
 //!   │  then each two; ...                │   a new message leaves      lose it, delay it, deafen its receiver

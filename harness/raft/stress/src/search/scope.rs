@@ -36,7 +36,7 @@ impl Scope {
     /// Returns the choices at an event, except the default that nothing happens.
     pub(super) fn choices(&self, what: Trigger, run: &RunState) -> &'static [Choice] {
         let (search, hunt): (&[Choice], &[Choice]) = match what {
-            // A leader has no election timer that could fire before a request arrives.
+            // Do not offer `Deafen` for a leader: it simulates an election timeout, and leaders have none.
             Trigger::Message { kind: Request, to, .. } if !run.servers[to.0].leads => {
                 (&[Deafen, Lose, Delay], &[Deafen, Lose, Delay, Lag, Isolate, Cut, Hold, Propose])
             }
@@ -133,7 +133,7 @@ fn check_election_soon(cluster: &Cluster, leader: ServerId, term: Term) {
 
 /// Returns how long a message is delayed or a service stalls: 4 ms to 4 s, with each power of two equally likely.
 ///
-/// Like the other parameters, it does not depend on the point's number, so it is stable under shrinking.
+/// Shrinking renumbers the points, so neither this nor any other parameter depends on a point's number.
 pub(super) fn lag(what: Trigger) -> Duration {
     let mut rng = stream("hunt/lag").at(hash_of(&what.unnumbered()));
     let least: u64 = 1 << rng.random_range(2..12);

@@ -23,16 +23,15 @@ pub(crate) const KV: &str = "kv";
 /// The longest time that a save takes.
 pub(super) const SLOW_SAVE: Duration = Duration::from_millis(30);
 
-/// The time that a slow service needs for an entry. A few hundred entries take longer than requests wait.
+/// How long a slow service takes per entry. A backlog of a few hundred entries is enough to make requests time out.
 pub(super) const SLOW_APPLY: Duration = Duration::from_millis(1);
 
 /// The longest time for which a server is isolated after being the first to apply an entry.
 pub(super) const CUT_OFF: Duration = Duration::from_secs(1);
 
-/// Everything that is fixed for a run, and differs from seed to seed.
+/// The settings that the seed chooses for a whole run.
 ///
-/// Each fault is absent in about half of all environments, because one fault can hide the effect of
-/// another.
+/// Each fault is absent in about half of all environments, because one fault can hide the effect of another.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Environment {
     pub(crate) servers: usize,
@@ -227,7 +226,7 @@ pub(crate) fn setup(system: System, seed: u64, campaign: &str) -> Setup {
 fn network(rng: &mut Rng) -> Conditions {
     let delay = match rng.random_range(0..5) {
         0 | 1 => DelayRange::micros(100, 500),
-        // The delays are so similar that candidates that start together split the vote.
+        // With nearly equal delays, candidates that start together split the vote.
         2 => {
             let least = rng.random_range(5..60);
             DelayRange::millis(least, least + 2)

@@ -41,7 +41,7 @@ impl Scenario {
             // A candidate that needs two votes can count one twice.
             race(5, Campaigning, RivalInSameTerm),
             race(5, Campaigning, OwnElection),
-            // Once the partner has won, challenging the rival requires a second server on the partner's side.
+            // After the partner wins, its side needs another server to compete with the rival in the next term.
             race(5, Voting, RivalInNextTerm),
             Scenario::Defeat,
         ])

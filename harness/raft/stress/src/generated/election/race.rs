@@ -159,7 +159,8 @@ impl Race<'_> {
             }
             Interference::OwnElection => {
                 hurry(network.cluster, self.subject);
-                // If votes from its previous election are still uncounted, the subject must not win this one.
+                // If the subject was paused while campaigning, withhold new votes. It can then win only by wrongly
+                // counting the votes from its previous election.
                 if self.activity != Activity::Campaigning {
                     network.exchange(self.subject, self.far);
                 }

@@ -2,8 +2,8 @@
 //! the middle of an exchange.
 //!
 //! ```text
-//!  an exchange begins ─▶ something of it ─▶ one or two ─▶ it is ─▶ a bare majority ─▶ and then
-//!                        is held back       changes pass  released  elects and commits  another one
+//!  an exchange begins ─▶ one part of it  ─▶ one or two ─▶ it is ─▶ a bare majority ─▶ and then
+//!                        is held back       changes occur released  elects and commits  another one
 //!
 //!   partner, ... ─── subject ─── rival, ...
 //!  └────── near majority ──┘
@@ -86,8 +86,8 @@ impl Interruption<'_> {
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
-        // Give the current leader a role that avoids an extra election, and never one in which it would have to
-        // campaign.
+        // Choose the subject so that the setup needs no extra election. A leader never campaigns, so the current one
+        // must not get a role that starts with a campaign.
         let subject = match (plan.initial_log, plan.exchange) {
             (InitialLog::Diverged, _)
             | (_, Exchange::Leads)
@@ -140,7 +140,8 @@ impl Interruption<'_> {
             Exchange::Follows if self.rng.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
                 self.elect_the_partner_again(true);
             }
-            // The leader is the rival. After a restart, it can campaign in the same term as the partner.
+            // Here the leader plays the rival. Restarting it makes it a follower, so that it can campaign in the same
+            // term as the partner.
             Exchange::Votes if self.means.restarts => self.cluster.reboot(leader),
             _ => {}
         }
@@ -150,7 +151,8 @@ impl Interruption<'_> {
     /// partner is then elected, and puts a different entry in their place.
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
-        // If only the near majority commits, the far side has neither log and depends on what the subject keeps.
+        // Sometimes commit with the near majority only. The subject is then the only server in the far majority that
+        // has the committed entries.
         let is_bare = self.rng.random_bool(if self.has_snapshots() {
             weights::BARE_COMMIT_WITH_SNAPSHOTS
         } else {
@@ -248,7 +250,8 @@ impl Interruption<'_> {
         match change {
             Change::RivalCampaigns => _ = self.campaign(rival, &far),
             Change::RivalLeads => {
-                // Ask all but the partner, so the rival can win even a term in which the subject voted for the partner.
+                // The subject may already have voted for the partner in this term, so the rival asks every server
+                // except the partner.
                 if self.campaign(rival, &self.cluster.all_but(&[partner])) {
                     self.link(&far, Traffic::Free);
                     self.deliver(&far);

@@ -91,8 +91,8 @@ impl Interruption<'_> {
         self.cluster.sleep(HEARTBEAT);
     }
 
-    /// Lets the election timeouts of these servers expire while no message arrives. With check-quorum a leader then
-    /// steps down, and with pre-vote a follower no longer protects it.
+    /// Makes these servers time out without receiving any messages. With check-quorum a leader then steps down, and
+    /// with pre-vote a follower becomes willing to vote.
     pub(super) fn fall_silent(&mut self, servers: &[ServerId]) {
         let cluster = &self.cluster;
         self.cuts.clear();

@@ -13,11 +13,12 @@ use super::plan::InitialLog::{self, Behind, Diverged, UpToDate};
 
 type Weighted<T> = &'static [(u32, T)];
 
-/// Hops before messages are held back. Most bugs are in handling the first reply (1) or the retry after it (2).
+/// How many hops complete before messages are held back. Most bugs are in handling the first reply (1 hop) or the retry
+/// that follows it (2 hops).
 pub(super) const HOPS: Weighted<u32> = &[(1, 0), (3, 1), (3, 2), (2, 3), (1, 5)];
 
-/// A leader has the most tasks, and a vote is usually one critical section. Elections remain here, although 3A enumerates
-/// them, because they can also race with changes to the log and the configuration.
+/// Favours leaders, which run the most tasks, over voters, which usually have a single critical section. 3A already
+/// enumerates election races, but not those that involve log or configuration changes.
 pub(super) const EXCHANGE_WITH_PAUSED_TASKS: Weighted<Exchange> =
     &[(4, Follows), (1, Votes), (5, Leads), (3, Campaigns)];
 
@@ -30,25 +31,26 @@ pub(super) fn late_or_duplicated(exchange: Exchange, hops: u32) -> [(u32, Held);
     [(7, Held::Messages { hops }), (if exchange == Follows { 3 } else { 1 }, Held::Copies)]
 }
 
-/// A diverged log causes rejections and retries, which can then be late.
+/// A diverged log causes rejections and retries, which gives the scene more messages to delay.
 pub(super) const LOG_FOR_LATE_REPAIR: Weighted<InitialLog> =
     &[(1, UpToDate), (3, Behind), (6, Diverged)];
 
-/// A follower that is behind is sent entries or a snapshot, so the duplicate is more than a heartbeat.
+/// Favours a lagging follower, so that the duplicate carries entries or a snapshot instead of being an empty heartbeat.
 pub(super) const LOG_FOR_DUPLICATES: Weighted<InitialLog> =
     &[(1, UpToDate), (5, Behind), (2, Diverged)];
 
-/// If the voter is behind, the old leader restarts, and can compete with the partner in the same term.
+/// Often leaves the voter behind. That setup restarts the old leader, which can then campaign in the same term as the
+/// partner.
 pub(super) const LOG_FOR_VOTE_WITH_RESTARTS: Weighted<InitialLog> = &[(1, UpToDate), (1, Behind)];
 
 /// An up-to-date log needs no setup, so it is the cheapest.
 pub(super) const LOG_BY_DEFAULT: Weighted<InitialLog> = &[(5, UpToDate), (1, Behind)];
 
-/// A leader's task goes stale if the leader is deposed, or if its log grows. A restart would end the task.
+/// A paused task's data goes stale if its leader is deposed or the log grows. A restart would only kill the task.
 pub(super) const CHANGE_FOR_PAUSED_LEADER: Weighted<Change> =
     &[(5, OthersCommit), (4, LeaderCommits), (1, RivalLeads), (1, RivalCampaigns)];
 
-/// A server with paused tasks may be unable to take part, so the change usually does not need it.
+/// Favours changes that do not involve the subject, which may be unresponsive while its tasks are paused.
 pub(super) const CHANGE_FOR_OTHER_PAUSED_SERVER: Weighted<Change> = &[
     (6, OthersCommit),
     (1, LeaderCommits),
@@ -57,11 +59,11 @@ pub(super) const CHANGE_FOR_OTHER_PAUSED_SERVER: Weighted<Change> = &[
     (1, SubjectCampaigns),
 ];
 
-/// A late vote does visible harm once another leader has committed something.
+/// A mishandled late vote causes visible damage only after another leader has committed an entry.
 pub(super) const CHANGE_FOR_LATE_VOTES: Weighted<Change> =
     &[(6, RivalLeads), (1, RivalCampaigns), (1, SubjectCampaigns), (1, Silence), (1, Restart)];
 
-/// After an election, a duplicate is simply rejected for its old term. So the leader usually stays.
+/// Usually keeps the leader, because after an election the duplicate would simply be rejected for its old term.
 pub(super) const CHANGE_FOR_DUPLICATES: Weighted<Change> =
     &[(8, LeaderCommits), (1, RivalCampaigns), (1, RivalLeads), (1, Restart)];
 
@@ -85,25 +87,29 @@ pub(super) const SECOND_CHANGE: f64 = 0.3;
 /// The near majority usually commits first, before the far one can repair the subject.
 pub(super) const FAR_MAJORITY_FIRST: f64 = 0.15;
 
-/// A new leader must probe the log of a follower that is behind, and the old one need not. Both paths matter.
+/// How often a lagging follower's leader is re-elected. A new leader must search for the end of the follower's log,
+/// whereas the old one already knows it, and both cases need testing.
 pub(super) const NEW_TERM_WHEN_BEHIND: f64 = 0.5;
 
 /// A diverged follower usually gets a leader whose first request it must reject.
 pub(super) const NEW_TERM_WHEN_DIVERGED: f64 = 0.85;
 
-/// Only a bare majority has the committed entries, so losing them at the subject loses them for the far side.
+/// How often only the near majority commits. If the subject then loses those entries, the far majority has no copy of
+/// them.
 pub(super) const BARE_COMMIT: f64 = 0.5;
 
-/// Lower than [`BARE_COMMIT`], because only the other case makes the logs start at different snapshots.
+/// Lower than [`BARE_COMMIT`], because the servers end up with different snapshots only when they all take part in the
+/// commit.
 pub(super) const BARE_COMMIT_WITH_SNAPSHOTS: f64 = 0.25;
 
 /// A restart resets the commit index, which would otherwise protect entries from a wrong truncation.
 pub(super) const RESTART_WHEN_DIVERGED: f64 = 0.75;
 
-/// A client request exposes a stale role, but its entry can also hide a stale log.
+/// A client request exposes a server that wrongly believes it is the leader, but the new entry can also mask a stale
+/// log.
 pub(super) const REQUEST_AFTER_CHANGE: f64 = 0.4;
 
-/// A deposed leader gets the new log before it resumes. Otherwise it learns only the new term.
+/// How often a deposed leader receives the new log before it resumes, instead of learning only the new term.
 pub(super) const DEPOSED_LEADER_CATCHES_UP: f64 = 0.4;
 
 /// Most bugs show when the subject votes or follows, but some only when it leads.

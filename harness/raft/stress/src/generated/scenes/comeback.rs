@@ -99,8 +99,8 @@ pub(in crate::generated) fn comeback(
     }
 }
 
-/// Drops a follower's replies, so that it gets further than its leader knows and may take a snapshot that the leader
-/// has not taken yet. By the time its replies get through again, it has also missed an entry.
+/// Drops a follower's replies, so that the leader underestimates its progress. The follower may even take a snapshot
+/// before the leader does. It also misses an entry before its replies get through again.
 fn fall_silent(stage: &mut Stage, server: ServerId, rng: &mut Rng) {
     let others = stage.cluster.all_but(&[server]);
     let Some(leader) = stage.wait_for_leader(&others, Duration::ZERO) else { return };

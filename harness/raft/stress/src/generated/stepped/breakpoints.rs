@@ -13,8 +13,8 @@ use raftapi::ServerId;
 
 use crate::torture::injector::{LONGEST_PAUSE, PauseFaults};
 
-/// How many visits by one task to the same gap count as distinct breakpoints. One is not enough, because all gaps look
-/// the same if a helper function takes the lock.
+/// A task's first few visits to a gap count as separate breakpoints. This matters if a solution always locks through
+/// one helper function, which gives all its gaps the same source location.
 const VISITS: usize = 3;
 
 /// A pause point that can be recognized when the exchange is repeated. Tasks that run the same code for different peers
@@ -89,7 +89,8 @@ impl Tracer {
         let (resume, resumed) = channel::bounded(1);
         let gate = Arc::new(Mutex::new(Some(resume)));
         let tracer = Tracer { trace: Arc::default(), gate: Arc::clone(&gate) };
-        // Limit the pause from outside: a timeout in the paused task would expire early when its server's clock jumps.
+        // End the pause with a simulator event. A timeout inside the paused task would expire early when its server's
+        // clock jumps.
         event::after(LONGEST_PAUSE, move || drop(gate.lock().take()));
         let (trace, faults) = (Arc::clone(&tracer.trace), PauseFaults::new(cluster));
         let name = cluster.name_of(server).to_owned();

@@ -105,7 +105,7 @@ impl<'a> Director<'a> {
         Term(newest.unwrap_or_default().0.saturating_add(1))
     }
 
-    /// Puts a server's clock forward until it sends a request.
+    /// Advances a server's clock until it sends a request.
     pub(super) fn time_out(&self, server: ServerId) {
         // Let the server settle first: a task that has just woken has no timer yet, so the clock would jump by seconds.
         self.cluster.sleep(HANDLING / 10);
@@ -367,7 +367,7 @@ impl<'a> Director<'a> {
             all.iter().filter_map(|server| Some((self.cluster.look(*server)?, *server))).max();
         let ((_, leads), newest) = newest?;
         let leader = leads.then_some(newest).or_else(|| {
-            // Whoever has applied the most is the likeliest to win.
+            // The server that has applied the most entries is the most likely to win.
             let mut candidates = all.clone();
             candidates.sort_by_cached_key(|server| Reverse(self.applied(*server)));
             candidates.into_iter().find(|server| self.elect(*server, &all).is_some())

@@ -45,7 +45,7 @@ pub(in crate::generated) fn short_reigns(director: &mut Director<'_>) {
         snapshot: rate(part == Part::Snapshots, &[0.1, 0.3, 0.6]),
         restart: rate(part.has_crashes(), &[0.03, 0.1, 0.3]),
         stragglers: rate(true, &[0.1, 0.3, 0.7]),
-        // Takeovers can be rarer from 3C on: probes try them on copies of the disks, without ending the reign.
+        // From 3C on, fewer takeovers are needed: disk probes simulate them without ending the reign.
         takeover: if part.has_crashes() { 0.2 } else { 0.7 },
     };
     let mut reigns = Reigns { director, rates, last_leader: None };
@@ -159,7 +159,7 @@ impl Reigns<'_, '_> {
     fn take_over(&mut self, leader: ServerId) {
         let director = self.director;
         let mut group = without(&director.shuffled(), leader);
-        // Those that have heard least from the leader are the likeliest to lack its entries.
+        // Prefer the servers that have heard least from the leader, since they are the most likely to lack its entries.
         group.sort_by_cached_key(|server| director.network.term(*server));
         group.truncate(director.majority());
         self.last_leader = director.elect_among(&group);

@@ -58,7 +58,7 @@ impl Suspects {
         }
     }
 
-    /// Records which entry a marked command has become.
+    /// Records the log entry that holds a marked command.
     pub(crate) fn on_accepted(&self, mark: usize, id: EntryId) {
         if let Some(Disks { entries, .. }) = &mut *self.0.lock() {
             entries.resize(entries.len().max(mark + 1), None);

@@ -43,7 +43,8 @@ struct Server {
     term: Term,
     has_led: bool,
     saved_at: Option<Duration>,
-    /// Its disk between the saves of its last saving step, if that step saved twice.
+    /// The intermediate disk state from the server's most recent step that saved, or `None` if that step saved only
+    /// once.
     half_step: Option<Saved>,
 }
 
@@ -210,7 +211,7 @@ impl Promise {
                 format!("had voted for itself in {term}"),
                 format!("in {term}"),
             ),
-            // With an entry of a later term, a shorter log would be more up-to-date.
+            // Check the candidate's term too: a shorter log deserves the vote if it ends in a later term.
             Promise::Snapshot(id) if began_in <= id.term && first.index <= id.index => (
                 "a server rejects a candidate whose log is behind the server's snapshot, no matter \
                  when it crashes (Raft 5.4.1, Figure 13)",

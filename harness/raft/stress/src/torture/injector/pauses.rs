@@ -48,8 +48,8 @@ impl PauseFaults {
     }
 }
 
-/// Limits the total length of a task's consecutive pauses. This keeps pauses fair to designs built on channels, which
-/// pass several pause points per message where a design with locks passes one.
+/// Limits the total length of a task's consecutive pauses. A design built on channels passes several pause points per
+/// message instead of one, and would otherwise be paused for much longer than one that uses locks.
 #[derive(Default)]
 pub(super) struct PauseBudget {
     tasks: BTreeMap<u64, Streak>,

@@ -7,7 +7,8 @@ use super::Path::SnapshotReply;
 use super::{Cast, Context, Side};
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
-/// Figure 8: the pivot spreads an entry of its earlier term to a majority, while a rival has a newer one at that index.
+/// Figure 8: the pivot replicates an entry from its earlier term to a majority, while a rival holds an entry from a
+/// newer term at the same index.
 pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let network = &director.network;
@@ -37,7 +38,7 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
         director.await_request((pivot, follower), Content::Entry(old), Others::Arrive)?;
     }
     let requests = network.delay(&[pivot], &followers)?;
-    // The leader gets an entry in its current term either before or after the replies arrive. It is not replicated.
+    // Give the leader an unreplicated entry in its current term, either before or after the replies arrive.
     let commands_first = director.draw(0..2);
     director.start(pivot, commands_first);
     network.release(requests)?;

@@ -27,7 +27,7 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
     }
-    // The pivot restarts before the repair, right after it, or once the leader has counted on it.
+    // Restart the pivot before the repair, right after it, or after the leader has relied on its acknowledgement.
     let restarts_at = director.draw(0..4);
     let restart_at = |moments: Range<usize>| {
         if context.has(Restart) && moments.contains(&restarts_at) {
@@ -83,8 +83,8 @@ pub(super) fn follower_commit(
     let shared = director.applied(pivot);
     let entry = director.commit(leader, &others)?;
     if context.has(EarlierTerm) {
-        // The new leader must search backwards for the end of the `pivot` server's log. If it overshoots, it must send
-        // a snapshot of entries that `pivot` already has.
+        // The new leader must search backwards for the end of the pivot's log. If it goes back too far, it has to send
+        // a snapshot of entries that the pivot already has.
         director.elect(leader, &others)?;
         if context.has(Compacted) {
             director.compact_to(leader, shared);
@@ -181,7 +181,7 @@ pub(super) fn late_request(
 
     director.commit(leader, &near_majority)?;
     if context.has(Compacted) {
-        // The pivot's own snapshot ends before the late request does, with it, or after it.
+        // The pivot's own snapshot ends before, at or after the last entry in the late request.
         director.catch_up(leader, &cast.pivots)?;
         let lag = director.draw(0..4).saturating_sub(1);
         cast.pivots.iter().for_each(|pivot| director.compact_before(*pivot, lag));

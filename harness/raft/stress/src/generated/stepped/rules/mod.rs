@@ -72,7 +72,7 @@ struct Rule {
     name: &'static str,
     paths: &'static [Path],
     conditions: &'static [Condition],
-    /// The first part that has introduced the features that the scenario needs in every context.
+    /// The earliest part that can run the scenario, because it has all the features that every context needs.
     first_part: Part,
     /// The minimum number of times that each seed of a part runs the scenario. If there are fewer contexts, they are
     /// repeated with different random details.
@@ -380,8 +380,8 @@ impl Case {
         Case::all(part).get(usize::try_from(case).ok()?).copied()
     }
 
-    /// Returns `n` such that each seed runs one in `n` contexts at this cluster size. Larger clusters are slower, and
-    /// with four servers the second pivot often masks a bug in the first.
+    /// Returns `n` such that each seed runs one in `n` contexts at this cluster size. Larger clusters get only a
+    /// sample, because they are slower and a second pivot often masks a bug in the first.
     fn one_in(servers: usize) -> usize {
         match servers {
             3 => 1,
@@ -392,8 +392,8 @@ impl Case {
 
     /// Returns the contexts of this run.
     ///
-    /// All cases of a seed share its lower half, so they select the same subset. A test checks that the default seeds
-    /// cover every subset.
+    /// The subset depends on the seed's lower 32 bits, which are the same for all cases derived from one seed. A test
+    /// checks that the default seeds cover every subset.
     fn contexts(self, part: Part, seed: u64) -> impl Iterator<Item = Context> {
         let one_in = Case::one_in(self.servers);
         let own = Context::of(part).into_iter().skip(self.first).step_by(self.stride);
@@ -482,7 +482,8 @@ impl Director<'_> {
         self.await_request(link, Content::Snapshot, others)
     }
 
-    /// Makes a leader send a request of this path to a follower, and delays it. The follower's log stays up to date.
+    /// Makes a leader send a follower the type of request that `path` names, and delays it. The follower's log stays up
+    /// to date.
     fn delay_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {

@@ -13,13 +13,14 @@ use crate::generated::stepped::director::{Content, Director, Others};
 /// The number of pause points to try in a step.
 const POINTS: usize = 6;
 
-/// A task of the leader is paused while it sends. Meanwhile the log moves on, or another server takes over.
+/// Pauses one of the leader's tasks while it sends a request. Meanwhile the log advances, or another server takes over.
 pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Pivot);
     if !races_with_compaction(context) {
         return pause_sender(director, context, &cast, early_point(director));
     }
-    // This race has a narrow window. The leader stays, so it is cheap to try several points in turn.
+    // This race has a narrow window, so try several pause points. That is cheap, because no election is needed between
+    // attempts.
     let first = director.draw(0..2);
     let rounds = (first..POINTS).step_by(2).map(|nth| pause_sender(director, context, &cast, nth));
     rounds.flatten().last()
@@ -66,7 +67,8 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     } else if context.path == Snapshot || !context.has(Compacted) {
         director.commit(pivot, &others);
     } else {
-        // Commit with everyone: the snapshot must pass the next entry of the paused task's follower, whichever that is.
+        // We do not know which follower the paused task serves. Commit on all of them, so that the snapshot covers the
+        // entry that the task was about to send.
         director.start(pivot, 1);
         director.commit(pivot, &director.all_but(&[]));
     }
@@ -79,7 +81,7 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     Some(())
 }
 
-/// A task of a follower is paused while it handles a request, or takes a snapshot. Meanwhile a newer snapshot arrives.
+/// Pauses one of a follower's tasks while it handles a request or takes a snapshot. Meanwhile a newer snapshot arrives.
 pub(super) fn receiver(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let [pivot, ..] = Cast::new(director, leader, Side::Near).heads();
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));

@@ -65,7 +65,8 @@ pub(super) fn leader_steps_down(
     Some(())
 }
 
-/// The pivot learns the new term on this path. Then the old leader's AppendEntries arrives.
+/// The pivot learns the new term from the type of message that the context names. Then the old leader's AppendEntries
+/// arrives.
 pub(super) fn follower_adopts_term(
     director: &Director<'_>,
     context: Context,
@@ -74,7 +75,8 @@ pub(super) fn follower_adopts_term(
     old_leader_returns(director, context, leader, context.path, Append)
 }
 
-/// The pivot learns the new term on any path. Then the old leader's request of this path arrives.
+/// The pivot learns the new term from any message. Then it receives a request from the old leader, of the type that the
+/// context names.
 pub(super) fn follower_rejects_old_leader(
     director: &Director<'_>,
     context: Context,
@@ -125,7 +127,8 @@ fn old_leader_returns(
     let cast = Cast::new(director, leader, Side::Far);
     let (network, near_majority) = (&director.network, cast.near_majority());
     let [pivot, new, old] = cast.heads();
-    // The old leader can have an entry of its own only if the successor does not need its vote.
+    // Elect the successor without the old leader if possible. Only then can the old leader hold an extra entry, which
+    // would make it refuse its vote.
     let voters = match director.all_but(&[pivot, old]) {
         _ if news == Vote => near_majority.clone(),
         rest if director.cluster.is_majority(&rest) => rest,
@@ -158,8 +161,8 @@ fn old_leader_returns(
     if news != Vote {
         hear_from_leader(director, (new, pivot), news, &voters)?;
     }
-    // If the new leader commits first, a buggy pivot lets the old leader overwrite that entry. Otherwise it lets the
-    // old leader commit an entry that the new one then overwrites.
+    // A pivot that obeys the old leader loses a committed entry in either order: whichever leader commits first has its
+    // entry overwritten by the other.
     let commits_first = director.chance(0.5);
     if commits_first {
         director.commit(new, &near_majority)?;
@@ -197,8 +200,9 @@ fn hear_from_leader(
     };
     director.deliver(&[leader], &[server])?;
 
-    // A server that stays in its old term might later obey an old leader, or keep leading. Turning that into damage
-    // takes five servers and several more faults, so compare its term with that of the entry it has just applied.
+    // Check directly that the server's term is at least that of the entry it has just applied. A server that keeps its
+    // old term could obey an old leader or keep leading, but showing that would take five servers and several more
+    // faults.
     let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };

@@ -13,7 +13,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let is_same = context.has(SameCandidate);
     let side = match context.path {
         AppendReply | SnapshotReply => Side::Pivot,
-        // A leader cannot be the candidate of the previous election.
+        // The winner must also campaign in the previous election, so it cannot start out as the leader.
         _ if is_same => Side::Far,
         _ => Side::Near,
     };
@@ -23,7 +23,8 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let (previous, other) = if is_same { (winner, rival) } else { (rival, winner) };
     let leader = if side == Side::Pivot { pivot } else { other };
 
-    // After its vote, the pivot gets a request of the winner or of the old leader, or the reply to an earlier request.
+    // After voting, the pivot receives a request from the winner or the old leader, or a reply to one of its own
+    // earlier requests.
     let (mut old_request, mut own_request) = (None, None);
     match context.path {
         Append | Snapshot if director.chance(0.25) => {
@@ -50,7 +51,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         director.start(rival, 1);
     }
 
-    // In the previous election, the pivot votes for a candidate that never hears of it.
+    // In the previous election, the pivot grants a vote that never reaches the candidate.
     network.lose(|_| true);
     director.nominate(previous, director.next_term(&all), &all)?;
     if context.path == Vote && !is_same && director.chance(0.5) {
@@ -245,7 +246,8 @@ pub(super) fn too_few_votes(
     Some(())
 }
 
-/// The pivot campaigns, but its exchange is delayed. It moves to a term that another server wins, and then gets the votes.
+/// The pivot campaigns, but its messages are delayed. The votes arrive only after it has moved on to a later term,
+/// which another server wins.
 pub(super) fn stale_votes(
     director: &Director<'_>,
     context: Context,
