@@ -15,7 +15,8 @@ use crate::child::{again, report, root};
 
 const LAB: Lab = lab("self", "a service that does wrong").kv(None);
 
-/// Expects a scenario to fail, and the report to have this title and these phrases. Returns everything that was printed.
+/// Expects a scenario to fail, and the report to have this title and these phrases. Returns everything that was
+/// printed.
 #[expect(clippy::large_types_passed_by_value, reason = "tests write the lab in place")]
 fn expect_report<S: Fn(&KvCluster) + Send + Sync + 'static>(
     lab: Lab,

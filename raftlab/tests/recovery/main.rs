@@ -1,7 +1,7 @@
 //! Classic bugs of crash recovery. Each must fail within 100 seeds, and its repaired form must pass 1,000.
 //!
-//! In every scenario, a server saves the numbers 1, 2, 3, ..., loses power again and again, and must recover the last number
-//! that it has acknowledged. The sources are:
+//! In every scenario, a server saves the numbers 1, 2, 3, ..., loses power again and again, and must recover the last
+//! number that it has acknowledged. The sources are:
 //!
 //! - Pillai et al., *All File Systems Are Not Created Equal*, OSDI 2014.
 //! - Alagappan et al., *Correlated Crash Vulnerabilities*, OSDI 2016.
@@ -39,8 +39,8 @@ impl Promise {
     }
 }
 
-/// Checks a server in both of its forms. `incarnation` recovers, and then saves numbers until it gets an error. Its first
-/// argument is `true` for the form with the bug, which must panic with this `symptom`.
+/// Checks a server in both of its forms. `incarnation` recovers, and then saves numbers until it gets an error. Its
+/// first argument is `true` for the form with the bug, which must panic with this `symptom`.
 fn expect_bug(
     symptom: &str,
     fault: Option<DiskFault>,

@@ -31,7 +31,8 @@ fn append(bytes: &[u8]) -> io::Result<()> {
     File::options().append(true).open("f")?.write_all(bytes)
 }
 
-/// Returns every set of these files that a power loss can leave after this scenario. `a/x` and `b` are durable before it.
+/// Returns every set of these files that a power loss can leave after this scenario. `a/x` and `b` are durable before
+/// it.
 fn names_after(is_strict: bool, scenario: fn() -> io::Result<()>) -> Vec<String> {
     outcomes(move || {
         if is_strict {

@@ -1,4 +1,4 @@
-//! Keeps code and replay files from earlier releases working: deprecated aliases, old test names and old failure titles.
+//! Keeps code and replay files from earlier releases working: deprecated aliases, old test names and failure titles.
 
 use crate::Test;
 use crate::method::HuntTarget;

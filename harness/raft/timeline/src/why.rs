@@ -40,8 +40,8 @@ impl Postmortem {
         Postmortem { findings: Vec::new(), subject, steps: labpage::quoted_steps(run, &Raft) }
     }
 
-    /// Returns a `Postmortem` whose steps are the first violation, and the last few that are about the verdict's index or
-    /// term.
+    /// Returns a `Postmortem` whose steps are the first violation, and the last few that are about the verdict's index
+    /// or term.
     pub(crate) fn of_violations(run: &Run) -> Postmortem {
         let findings = if run.is_raft() { findings(run) } else { Vec::new() };
         let Some(verdict) = &run.verdict else {

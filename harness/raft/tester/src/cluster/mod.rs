@@ -272,7 +272,7 @@ impl Cluster {
 
     /// Makes a violation of the given requirement fail this run. Call it at the start of the scenario.
     ///
-    /// Without this call, a graded test only prints a warning. See [`requirements`](crate::requirements) for the requirements.
+    /// Without this call, a graded test only prints a warning. See [`requirements`](crate::requirements) for a list.
     pub fn enforce(&self, requirement: Requirement) {
         self.world().enforce(requirement);
     }

@@ -42,8 +42,9 @@ enum Replies {
 }
 
 impl KvCluster {
-    /// Drops the reply to an executed append, and pauses its client while `scenario` runs. Then checks that the client's
-    /// retry is answered without being executed again. All servers must be up and connected before and after `scenario`.
+    /// Drops the reply to an executed append, and pauses its client while `scenario` runs. Then checks that the
+    /// client's retry is answered without being executed again. All servers must be up and connected before and after
+    /// `scenario`.
     pub fn hold_a_retry_during(&self, scenario: impl FnOnce()) {
         let mut reader = self.client();
         let held = (1..=MOST_REQUESTS).find_map(|request| self.hold(request, &mut reader));
