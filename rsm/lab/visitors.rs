@@ -71,7 +71,7 @@ impl Load for Visitors {
         // Each round is a get and a put.
         let mut rounds = 0..count.div_ceil(2);
         self.send(server, rng, move |client| {
-            load.run(client, &mut own_rng, || rounds.next().is_some())
+            load.run(client, &mut own_rng, || rounds.next().is_some());
         });
     }
 

@@ -122,8 +122,9 @@ fn execute(database: &Database, request: &Request) -> Result<Option<String>, red
         Request::Put(key, value) => {
             let transaction = database.begin_write()?;
             let mut table = transaction.open_table(TABLE)?;
-            let before =
-                table.insert(key.as_str(), value.as_str())?.map(|previous| previous.value().to_owned());
+            let before = table
+                .insert(key.as_str(), value.as_str())?
+                .map(|previous| previous.value().to_owned());
             drop(table);
             transaction.commit()?;
             Ok(before)

@@ -31,7 +31,8 @@ fn survives_power_losses() {
 
 #[test]
 fn survives_a_bad_disk() {
-    scenario("redb survives a bad disk").run(|world| run_scenario(world, Syncing::Correct, BAD_DISK));
+    scenario("redb survives a bad disk")
+        .run(|world| run_scenario(world, Syncing::Correct, BAD_DISK));
 }
 
 #[test]
@@ -99,7 +100,9 @@ fn run_scenario(world: &World, syncing: Syncing, faults: &[(DiskFault, f64)]) {
                 let value = format!("{}.{n}", client.name());
                 let request = if rng.random_ratio(2, 3) { Put(key, value) } else { Get(key) };
                 // After a lost reply or an error, a put may or may not have happened.
-                history.perform(&client, request, |request| client.end("S0").call(&request).ok()?.ok());
+                history.perform(&client, request, |request| {
+                    client.end("S0").call(&request).ok()?.ok()
+                });
                 thread::sleep(Duration::from_millis(rng.random_range(0..40)));
             }
         })

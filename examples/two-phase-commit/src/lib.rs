@@ -83,10 +83,14 @@ impl Server {
         match request {
             Request::Commit(name) => {
                 let (participants, prepare) = (&self.peers[1..], Request::Prepare(name.clone()));
-                let agree = participants.iter().all(|participant| participant.call(&prepare) == Ok(Status::Prepared));
+                let agree = participants
+                    .iter()
+                    .all(|participant| participant.call(&prepare) == Ok(Status::Prepared));
                 let outcome = self
                     .advance(&name, |_| if agree { Status::Committed } else { Status::Aborted });
-                participants.iter().for_each(|participant| participant.send(&Decision(name.clone(), outcome)));
+                participants
+                    .iter()
+                    .for_each(|participant| participant.send(&Decision(name.clone(), outcome)));
                 outcome
             }
             Request::Prepare(name) => self.advance(&name, |_| Status::Prepared),

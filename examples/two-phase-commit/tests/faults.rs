@@ -56,8 +56,9 @@ fn run_scenario(world: &World, coordinator_saves: bool) {
         two_phase_commit::start(peers, coordinator_saves || me != 0)
     });
     let (history, client) = (History::new(world, OneOutcome), world.client());
-    let ask =
-        |server, request| history.perform(&client, request, |request| client.end(server).call(&request).ok());
+    let ask = |server, request| {
+        history.perform(&client, request, |request| client.end(server).call(&request).ok())
+    };
     let mut rng = world.rng("faults");
 
     world.set_conditions(UNRELIABLE);

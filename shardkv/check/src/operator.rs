@@ -114,7 +114,7 @@ impl Sharded {
         let what = format!("change_config_to({})", new.num);
         let config = new.clone();
         self.begin_job(operator, what, new.num, pause_at, move |controller| {
-            controller.change_config_to(&config)
+            controller.change_config_to(&config);
         })
     }
 
@@ -124,7 +124,7 @@ impl Sharded {
 
         let num = num.unwrap_or(ConfigNum::FIRST);
         self.begin_job(operator, "recover()".to_owned(), num, pause_at, |controller| {
-            controller.recover()
+            controller.recover();
         })
     }
 
