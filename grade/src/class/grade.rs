@@ -261,14 +261,15 @@ impl TestGrade {
     }
 
     /// Returns the first failure, if the student may see its full details and rerunning it could reveal more.
-    pub(crate) fn failure_to_analyse(&self) -> Option<&Record> {
+    pub(crate) fn failure_to_analyse(&self) -> Option<RunRecord> {
         use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
         let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;
         let is_valid = self.forged.is_none() && self.trouble().is_none();
         let repeats =
             !test_names::is_real(&self.terms.about.test) && !self.has_unrepeatable_failure();
         let failed = self.first_failure().filter(|_| is_shown && is_valid && repeats)?;
-        matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock).then_some(failed)
+        matches!(failed.verdict, Safety | Liveness | Budget | Panic | Deadlock)
+            .then(|| failed.clone().into())
     }
 
     /// Describes the result for the student.

@@ -107,12 +107,12 @@ impl Examiner<'_> {
     pub(crate) fn analyse(
         &self,
         binary: &Binary,
-        failed: &Record,
+        failed: &RunRecord,
     ) -> Result<Option<(String, Files)>> {
         let stem = outputs::stem(failed);
         // The runner names its files after the run that failed, which need not be the first of its seed's batch.
         let seed = seed_to_rerun(failed);
-        let own_stem = outputs::stem(&Record { seed, ..failed.clone() });
+        let own_stem = outputs::stem(&Record { seed, ..failed.base.clone() });
         let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
         for place in ["target", "target/lab"] {
             create_folder(&binary.folder().join(place), 0o711)?;
@@ -149,7 +149,7 @@ impl Examiner<'_> {
         let mut again: RunRecord = serde_json::from_str(last)?;
         // Shrinking changes the observations, but the record keeps the original run's trace, so compare that instead.
         let observed =
-            |record: &Record| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
+            |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
         let is_same = match again.shrunk {
             Some(_) => again.trace == failed.trace && again.signature == failed.signature,
             None => observed(&again) == observed(failed),
@@ -184,7 +184,7 @@ impl Examiner<'_> {
 }
 
 /// Returns the seed in the `rerun` command of a failure.
-fn seed_to_rerun(failed: &Record) -> Seed {
+fn seed_to_rerun(failed: &RunRecord) -> Seed {
     let words = failed.report.iter().flat_map(|report| report.rerun.split_whitespace());
     let seed = words.filter_map(shell::variable).find(|(name, _)| *name == "LAB_SEED");
     seed.and_then(|(_, value)| value.parse().ok()).unwrap_or(failed.seed)
@@ -196,8 +196,8 @@ fn may_have_hit_a_limit(record: &RunRecord) -> bool {
 }
 
 /// Returns `true` if the step at which a run fails depends on available memory, so that a replay may differ.
-pub(super) fn depends_on_the_machine(failed: &Record) -> bool {
-    may_have_hit_a_limit(&failed.clone().into())
+pub(super) fn depends_on_the_machine(failed: &RunRecord) -> bool {
+    may_have_hit_a_limit(failed)
         || failed.report.as_ref().is_some_and(|report| report.title == labrecord::TOO_MUCH_MEMORY)
 }
 

@@ -289,7 +289,7 @@ impl Grader<'_> {
         let mut missing = Vec::new();
         for (n, binary) in binaries {
             let test = &mut grade.tests[*n];
-            if let Some(failed) = test.failure_to_analyse()
+            if let Some(failed) = &test.failure_to_analyse()
                 && seen.len() < self.grading.policy.replays
                 && seen.insert(failed.signature.clone())
                 && !self.is_stopped()

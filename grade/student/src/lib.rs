@@ -19,6 +19,7 @@
 #![expect(clippy::cast_precision_loss, reason = "numbers of runs are far below 2^53")]
 
 pub mod commands;
+mod compat;
 pub mod hash;
 pub mod ledger;
 pub mod print;

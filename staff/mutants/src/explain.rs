@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use grade::print::print;
-use labrecord::{Record, Verdict};
+use labrecord::{RunRecord, Verdict};
 use serde::{Deserialize, Serialize};
 use timeline::model::Micros;
 use timeline::why::Postmortem;
@@ -117,7 +117,7 @@ struct Archive {
 struct Kept {
     key: String,
     /// The record of the run, or why there is none.
-    found: Result<Record, String>,
+    found: Result<RunRecord, String>,
 }
 
 impl Archive {
@@ -133,7 +133,7 @@ impl Archive {
         &self,
         mutant: &Mutant,
         key: String,
-        found: Result<(Record, PathBuf), String>,
+        found: Result<(RunRecord, PathBuf), String>,
     ) -> Result<()> {
         fs::create_dir_all(&self.folder)?;
         if let Ok((_, page)) = &found {
@@ -157,8 +157,8 @@ fn failing_run(
     tests: &Tests,
     mutant: &Mutant,
     options: &Options,
-) -> Result<(Record, PathBuf)> {
-    let fail_again = |test: &str, seed: &str| -> Result<Option<(Record, PathBuf)>> {
+) -> Result<(RunRecord, PathBuf)> {
+    let fail_again = |test: &str, seed: &str| -> Result<Option<(RunRecord, PathBuf)>> {
         let tests = tests.clone().with("LAB_SEED", seed);
         let first = copy.record(&tests, test, LIMIT)?.into_iter().next();
         let failed = first.filter(|(record, _)| record.verdict != Verdict::Pass);

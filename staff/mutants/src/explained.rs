@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use anyhow::Result;
-use labrecord::{Record, labelled_line};
+use labrecord::{RunRecord, labelled_line};
 
 use crate::mutant::Mutant;
 
 /// An explained failure, or why there is none.
-pub(crate) type Explanation = Result<(Record, Judgement)>;
+pub(crate) type Explanation = Result<(RunRecord, Judgement)>;
 
 /// What a timeline points at, and whether that is the bug.
 pub(crate) struct Judgement {

@@ -62,10 +62,11 @@ fn run_part(tests: &Tests, mutant: &Mutant, options: &Options) -> Result<Results
         |name| if is_whole { mutant.is_of_its_lab(name) } else { mutant.is_of_its_part(name) },
     );
     let abouts = process::describe(tests.binary.command(), &names)?;
-    let records = trial::run_all(&abouts, options.runs, false, || tests.command())?;
+    let records = trial::run_each(&abouts, options.runs, false, || tests.command())?;
     let results = records.into_iter().map(|record| {
         // Wall time decides when a stuck run is stopped.
-        let trace = if record.verdict == Verdict::Stuck { String::new() } else { record.trace };
+        let trace =
+            if record.verdict == Verdict::Stuck { String::new() } else { record.trace.clone() };
         (format!("{} {}", record.test, record.seed), (record.verdict, trace))
     });
     Ok(results.collect())

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use clap::ValueEnum;
 use grade::print::print;
-use labrecord::{Record, Seed, Verdict};
+use labrecord::{RunRecord, Seed, Verdict};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 
@@ -106,7 +106,7 @@ impl Comparison {
                     let Some((time, record)) = self.first_failure(&tests, &filters, sample)? else {
                         continue;
                     };
-                    if let Some(report) = record.report.filter(|_| !mutant.is_buggy()) {
+                    if let Some(report) = record.report.as_ref().filter(|_| !mutant.is_buggy()) {
                         eprintln!("{} is correct, but: {report}", mutant.id());
                         good = false;
                     }
@@ -130,7 +130,7 @@ impl Comparison {
         tests: &Tests,
         filters: &[String],
         sample: usize,
-    ) -> Result<Option<(Duration, Record)>> {
+    ) -> Result<Option<(Duration, RunRecord)>> {
         let file = tests.binary.path.with_extension("jsonl");
         let began = cpu_of_children()?;
         let spent = || anyhow::Ok(cpu_of_children()?.saturating_sub(began));
@@ -157,7 +157,7 @@ impl Comparison {
                 let records = text
                     .lines()
                     .skip(read)
-                    .map_while(|line| serde_json::from_str::<Record>(line).ok());
+                    .map_while(|line| serde_json::from_str::<RunRecord>(line).ok());
                 if let Some(failed) =
                     records.inspect(|_| read += 1).find(|record| record.verdict != Verdict::Pass)
                 {

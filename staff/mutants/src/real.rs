@@ -7,7 +7,7 @@ use std::{fmt, fs};
 use anyhow::{Result, ensure};
 use grade::print::print;
 use grade::{cargo, parallel};
-use labrecord::{Record, Verdict};
+use labrecord::{RunRecord, Verdict};
 use parking_lot::Mutex;
 
 use crate::Options;
@@ -64,7 +64,8 @@ fn ending(tests: &Tests, test: &str, file: &Path) -> Result<Ending> {
     fs::write(file, "")?;
     let output = tests.command().args([test, "--exact"]).env("LAB_RECORDS", file).output()?;
     let text = fs::read_to_string(file)?;
-    let records: Vec<Record> = text.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
+    let records: Vec<RunRecord> =
+        text.lines().map(serde_json::from_str).collect::<Result<_, _>>()?;
     Ok(Ending::of(&output, &records))
 }
 
@@ -78,7 +79,7 @@ enum Ending {
 }
 
 impl Ending {
-    fn of(output: &Output, records: &[Record]) -> Ending {
+    fn of(output: &Output, records: &[RunRecord]) -> Ending {
         match records.iter().find_map(|record| Some((record.verdict, record.report.clone()?))) {
             _ if output.status.success() => Ending::Passes,
             Some((Verdict::Tester, report)) => Ending::NoVerdict(report.observed),
@@ -118,16 +119,16 @@ mod tests {
         let status = ExitStatus::from_raw(1 << 8);
         let output = Output { status, stdout: Vec::new(), stderr: Vec::new() };
         let stored = include_str!("../../stored/4ecb6ec5/records.jsonl").lines();
-        let records: Vec<Record> = stored.map(|line| serde_json::from_str(line).unwrap()).collect();
-        let failed = records.into_iter().rfind(|record| record.verdict == Verdict::Safety).unwrap();
+        let records: Vec<RunRecord> =
+            stored.map(|line| serde_json::from_str(line).unwrap()).collect();
+        let mut failed =
+            records.into_iter().rfind(|record| record.verdict == Verdict::Safety).unwrap();
 
         let caught = Ending::of(&output, std::slice::from_ref(&failed));
         assert_eq!(caught.to_string(), format!("fails: {}", failed.report.as_ref().unwrap().title));
         assert!(caught.is_acceptable(true) && !caught.is_acceptable(false));
         assert!(!Ending::of(&output, &[]).is_acceptable(true));
-        assert!(
-            !Ending::of(&output, &[Record { verdict: Verdict::Tester, ..failed }])
-                .is_acceptable(true)
-        );
+        failed.verdict = Verdict::Tester;
+        assert!(!Ending::of(&output, &[failed]).is_acceptable(true));
     }
 }

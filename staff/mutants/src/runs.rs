@@ -13,7 +13,7 @@ use anyhow::{Result, ensure};
 use grade::process::{self, Limits};
 use grade::suite::TestBinary;
 use grade::{parallel, trial};
-use labrecord::{About, Record, Seed, Verdict};
+use labrecord::{About, RunRecord, Seed, Verdict};
 use parking_lot::Mutex;
 
 use crate::hollow::{Lack, Score};
@@ -31,7 +31,7 @@ const MEMORY: u64 = 6 << 20;
 /// A test and its runs so far, in the order of the seeds.
 struct Tested {
     about: About,
-    runs: Vec<Record>,
+    runs: Vec<RunRecord>,
 }
 
 impl Tested {
@@ -220,7 +220,7 @@ impl Tests {
             let enough =
                 if !options.tries_edits() && runs <= options.first_runs { FAILURES } else { 1 };
             let mut failures = 0;
-            trial.run(
+            trial.run_each(
                 || Ok(self.command()),
                 |record| {
                     if record.verdict == Verdict::Missing && now() >= deadline {

@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use grade::print::print;
 use grade::process::{self, Limits};
 use grade::{parallel, trial};
-use labrecord::{About, Record, Seed, Verdict};
+use labrecord::{About, RunRecord, Seed, Verdict};
 
 use crate::mutant::Mutant;
 use crate::outcome::PatchResult;
@@ -177,7 +177,7 @@ fn expect_passes(tests: &Tests, filter: &str, options: &Options) -> Result<Strin
     let abouts = describe(tests, |name| name.contains(filter))?;
     for about in &abouts {
         let record = run_seed(tests, about, 0, options)?;
-        let Record { test, seed, verdict, .. } = &record;
+        let (test, seed, verdict) = (&record.test, record.seed, &record.verdict);
         ensure!(*verdict == Verdict::Pass, "{test} fails on seed {seed}: {}", outcome(&record));
     }
     Ok(format!("passes {} tests", abouts.len()))
@@ -202,17 +202,17 @@ fn describe(tests: &Tests, is_chosen: impl Fn(&str) -> bool) -> Result<Vec<About
 }
 
 /// Runs a test on the `n`-th seed of `cargo test`. A failure is neither shrunk nor explained.
-fn run_seed(tests: &Tests, about: &About, n: u64, options: &Options) -> Result<Record> {
+fn run_seed(tests: &Tests, about: &About, n: u64, options: &Options) -> Result<RunRecord> {
     let limits = Limits { wall: options.limit(), print: 0, stop: &AtomicBool::new(false) };
     let seeds = &[Seed::derived(&about.test, n)];
     let mut found = None;
     let trial = trial::Trial { about, seeds, check_determinism: false, limits };
-    trial.run(|| Ok(tests.command()), |record| found = Some(record))?;
+    trial.run_each(|| Ok(tests.command()), |record| found = Some(record))?;
     found.with_context(|| format!("{} has left no record", about.test))
 }
 
 /// Returns the title of a failure, or `pass`.
-fn outcome(record: &Record) -> &str {
+fn outcome(record: &RunRecord) -> &str {
     record.signature.as_deref().unwrap_or("pass")
 }
 

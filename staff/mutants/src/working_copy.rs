@@ -11,7 +11,7 @@ use grade::cargo::{self, Build};
 use grade::labs::{Lab, crates_of};
 use grade::parallel;
 use grade::print::phase;
-use labrecord::Record;
+use labrecord::RunRecord;
 
 use crate::mutant::Mutant;
 use crate::runs::Tests;
@@ -175,9 +175,9 @@ impl<'a> WorkingCopy<'a> {
         tests: &Tests,
         test: &str,
         limit: Duration,
-    ) -> Result<Vec<(Record, Option<PathBuf>)>> {
+    ) -> Result<Vec<(RunRecord, Option<PathBuf>)>> {
         let records = tests.execute(&[test, "--exact"], limit)?.into_iter();
-        let page = |record: &Record| Some(self.folder.join(record.artefacts.get("timeline")?));
+        let page = |record: &RunRecord| Some(self.folder.join(record.artefacts.get("timeline")?));
         Ok(records.map(|record| (record.clone(), page(&record))).collect())
     }
 }
@@ -202,7 +202,7 @@ impl Tests {
     }
 
     /// Runs tests until they end or time is up, and returns their records.
-    pub(crate) fn execute(&self, arguments: &[&str], limit: Duration) -> Result<Vec<Record>> {
+    pub(crate) fn execute(&self, arguments: &[&str], limit: Duration) -> Result<Vec<RunRecord>> {
         let deadline = now() + limit;
         let (records, log) = (self.target.join("records.jsonl"), File::create(self.output())?);
         let _ = fs::remove_file(&records);

@@ -8,14 +8,14 @@ use anyhow::Result;
 use labrecord::{About, Answer, Record, RunRecord, Seed, Verdict};
 use labsupervisor::abort;
 use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
-use labsupervisor::outcome::{Culprit, without_result};
+use labsupervisor::outcome::{Culprit, mark_missing};
 use labworkspace::files::text::counted;
 use parking_lot::Mutex;
 
 use super::loops::{Loops, Watch};
 use super::process::{self, End, Limits};
-use super::suite::TestBinary;
 use super::{cargo, parallel};
+pub use crate::compat::{no_record, run_all, run_graded};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Trial<'a> {
@@ -44,18 +44,19 @@ impl Trial<'_> {
     ///
     /// `command` is called for each process, and returns the command that runs the test binary. If a process ends
     /// without a record, its seed counts as failed, and the next seed runs in a new process if there is time left.
-    pub fn run(
+    #[doc(hidden)]
+    pub fn run_each(
         &self,
         command: impl Fn() -> Result<Command>,
-        mut record: impl FnMut(Record),
+        mut record: impl FnMut(RunRecord),
     ) -> Result<Notes> {
         self.run_while(command, Watch::new(None), |next| {
-            record(next.into());
+            record(next);
             true
         })
     }
 
-    /// Like [`run`](Self::run), but starts no further process after `record` has returned `false`, and repeats the
+    /// Like `run_each`, but starts no further process after `record` has returned `false`, and repeats the
     /// runs that `watch` does not accept.
     pub fn run_while(
         &self,
@@ -130,7 +131,7 @@ impl Trial<'_> {
                 if culprit == Culprit::Solution && !over {
                     abort::explain(&mut run, &notes.printed);
                 }
-                go_on &= record(RunRecord::new(run));
+                go_on &= record(run);
             }
             if culprit == Culprit::Environment {
                 notes.disturbed = Some(why);
@@ -141,23 +142,8 @@ impl Trial<'_> {
     }
 }
 
-/// Runs each graded test on one seed, on all cores, and returns the records in the order of the tests.
-pub fn run_graded(binary: &TestBinary) -> Result<Vec<Record>> {
-    run_all(&process::describe(binary.command(), &binary.graded()?)?, 1, false, || binary.command())
-}
-
 /// Runs each test on its first `seeds` seeds, on all cores, and returns the records in the order of `tests`. `command`
 /// runs the test binary.
-pub fn run_all(
-    tests: &[About],
-    seeds: u64,
-    check_determinism: bool,
-    command: impl Fn() -> Command + Sync,
-) -> Result<Vec<Record>> {
-    Ok(run_each(tests, seeds, check_determinism, command)?.into_iter().map(Record::from).collect())
-}
-
-/// Like [`run_all`], with all fields of the records.
 #[doc(hidden)]
 pub fn run_each(
     tests: &[About],
@@ -202,12 +188,10 @@ pub fn run_each(
     Ok(records)
 }
 
-/// Creates a failure record for a run that ended without producing a record.
-pub fn no_record(about: &About, seed: Seed, why: &str) -> Record {
-    lost_run(about, seed, why, Culprit::Solution)
-}
-
-fn lost_run(about: &About, seed: Seed, why: &str, culprit: Culprit) -> Record {
+/// Creates a failure record for a run that ended without producing one.
+pub(crate) fn lost_run(about: &About, seed: Seed, why: &str, culprit: Culprit) -> RunRecord {
     let rerun = format!("LAB_SEED={seed} cargo test {} -- --exact", about.test);
-    without_result(Record::new(about, seed), why, culprit, &rerun)
+    let mut record = RunRecord::new(Record::new(about, seed));
+    mark_missing(&mut record, why, culprit, &rerun);
+    record
 }

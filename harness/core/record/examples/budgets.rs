@@ -9,16 +9,16 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 
-use labrecord::{Record, excerpt, read_text};
+use labrecord::{RunRecord, excerpt, read_text};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut found: BTreeMap<(String, String), Vec<(u64, u64)>> = BTreeMap::new();
     for path in std::env::args().skip(1) {
         let text = read_text(path.as_ref()).map_err(|error| format!("{path}: {error}"))?;
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
-            let record: Record = serde_json::from_str(line)
+            let record: RunRecord = serde_json::from_str(line)
                 .map_err(|error| format!("{path}: {}", excerpt(&error.to_string())))?;
-            for (what, spent) in record.budgets {
+            for (what, spent) in record.budgets.clone() {
                 found.entry((record.test.clone(), what)).or_default().push(spent);
             }
         }

@@ -61,7 +61,8 @@ pub struct About {
 
 /// The result of running one test on one seed, in version 1 of the record format.
 ///
-/// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields.
+/// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields. The harness
+/// passes a bare `Record` only where a released signature or a stored file requires one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Path of the test, such as `raft_3A::re_election`.

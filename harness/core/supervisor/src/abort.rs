@@ -1,6 +1,6 @@
 //! Determines why a worker aborted. A dying process cannot send a record, but labrt or std prints a final message.
 
-use labrecord::{Record, TOO_MUCH_MEMORY, words};
+use labrecord::{RunRecord, TOO_MUCH_MEMORY, words};
 
 /// How many lines to search at the end of the output. std prints a few more lines after the message.
 const LAST_LINES: usize = 4;
@@ -42,7 +42,7 @@ const ABORTS: [Abort; 4] = [
 ];
 
 /// Adds the cause of an abort to the record's report. Returns `false` if the output does not reveal a cause.
-pub fn explain(record: &mut Record, printed: &str) -> bool {
+pub fn explain(record: &mut RunRecord, printed: &str) -> bool {
     let Some((report, (abort, line))) = record.report.as_mut().zip(find(printed)) else {
         return false;
     };

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use labrecord::{Order, Record, TOO_MUCH_MEMORY, Verdict};
+use labrecord::{Order, RunRecord, TOO_MUCH_MEMORY, Verdict};
 use parking_lot::Mutex;
 
 /// The short timeout. A correct server's steps take microseconds.
@@ -30,7 +30,7 @@ pub struct Watch<'a> {
     /// `true` if the current process uses the short timeout.
     is_short: bool,
     /// The discarded result, kept until its run has been retried.
-    suspect: Option<Record>,
+    suspect: Option<RunRecord>,
 }
 
 impl<'a> Watch<'a> {
@@ -49,13 +49,13 @@ impl<'a> Watch<'a> {
     }
 
     /// Returns `false` if the run must be retried in a new process.
-    pub fn accepts(&mut self, record: &Record) -> bool {
+    pub fn accepts(&mut self, record: &RunRecord) -> bool {
         let Some(Loops { endless, slow }) = self.loops else { return true };
         if let Some(suspect) = self.suspect.take() {
             let is_endless =
                 record.verdict == Verdict::Stuck && record.signature == suspect.signature;
             let places = if is_endless { endless } else { slow };
-            places.lock().insert(suspect.signature);
+            places.lock().insert(suspect.base.signature);
             return true;
         }
         // Running out of memory does not depend on the step timeout, so a retry would not help.
@@ -76,21 +76,21 @@ impl<'a> Watch<'a> {
     /// timeout expires.
     pub fn confirm(&mut self) {
         if let Some((loops, suspect)) = self.loops.zip(self.suspect.take()) {
-            loops.endless.lock().insert(suspect.signature);
+            loops.endless.lock().insert(suspect.base.signature);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use labrecord::{About, Seed};
+    use labrecord::{About, Record, Seed};
 
     use super::*;
 
-    fn run(verdict: Verdict, place: &str) -> Record {
+    fn run(verdict: Verdict, place: &str) -> RunRecord {
         let (test, lab, part, title) = Default::default();
         let record = Record::new(&About { test, lab, part, title, points: 5 }, Seed(1));
-        Record { verdict, signature: Some(place.to_owned()), ..record }
+        RunRecord::new(Record { verdict, signature: Some(place.to_owned()), ..record })
     }
 
     /// Simulates a test that exceeds the short timeout at `place`, and gets the verdict `finally` with the usual

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use labrecord::{Record, Report, RunRecord, Verdict, ViewViolation, words, wrap};
+use labrecord::{Report, RunRecord, Verdict, ViewViolation, words, wrap};
 
 use crate::event::{Event, Failed, Remark, Running};
 use crate::{abort, terminal};
@@ -81,7 +81,8 @@ impl Outcome {
     pub fn death(&self, how: &str, culprit: Culprit) -> Option<Failed> {
         let Running { seed, rerun, .. } = self.running.as_ref()?;
         let mut record = self.about.clone()?;
-        record.base = without_result(Record { seed: *seed, ..record.base }, how, culprit, rerun);
+        record.seed = *seed;
+        mark_missing(&mut record, how, culprit, rerun);
         if !abort::explain(&mut record, &self.printed)
             && let Some(line) = self.printed.trim_end().lines().next_back()
         {
@@ -112,7 +113,7 @@ pub enum Culprit {
 }
 
 /// Fills in a blank record for a run whose process died. `how` describes the death.
-pub fn without_result(blank: Record, how: &str, culprit: Culprit, rerun: &str) -> Record {
+pub fn mark_missing(record: &mut RunRecord, how: &str, culprit: Culprit, rerun: &str) {
     let hint = match culprit {
         Culprit::Solution => {
             "check for code that ends or stalls the whole process: exit, abort, infinite \
@@ -130,6 +131,7 @@ pub fn without_result(blank: Record, how: &str, culprit: Culprit, rerun: &str) -
         hint: hint.to_owned(),
         rerun: rerun.to_owned(),
     };
-    let signature = Some(format!("no record: {how}"));
-    Record { verdict: Verdict::Missing, signature, report: Some(report), ..blank }
+    record.verdict = Verdict::Missing;
+    record.signature = Some(format!("no record: {how}"));
+    record.report = Some(report);
 }

@@ -44,7 +44,7 @@ pub(super) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
             write(&folder.join(format!("{name}.txt")), &fs::read_to_string(tests.output())?)?;
 
             let mut agrees = true;
-            if let Some(happened) = records.first().and_then(|record| record.happened()) {
+            if let Some(happened) = records.first().and_then(|record| record.happened.as_ref()) {
                 counts.lock().reports += 1;
                 let log = Log::parse(&fs::read_to_string(&file)?);
                 for line in happened.lines() {

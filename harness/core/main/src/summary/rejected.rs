@@ -2,7 +2,7 @@
 
 use std::env;
 
-use labrecord::{BLOCKED_HINT, Record, Verdict};
+use labrecord::{BLOCKED_HINT, RunRecord, Verdict};
 use labscan::course::Course;
 use labscan::work::Work;
 use labscan::{Warning, scanner};
@@ -19,7 +19,7 @@ pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
 /// If the scan found code that escapes the simulation, makes that the first hint. Using std's clock, for example, can
 /// make correct code appear to break rules. The other hints are kept, because the scan cannot tell whether that code
 /// affected the run.
-pub(crate) fn blame(warning: &Warning, record: &mut Record) {
+pub(crate) fn blame(warning: &Warning, record: &mut RunRecord) {
     // Leave a panic's hint alone: it gives the panic's location, which is not a guess.
     if !matches!(record.verdict, Verdict::Panic | Verdict::Tester)
         && let Some(forbidden) = &warning.forbidden
@@ -31,11 +31,11 @@ pub(crate) fn blame(warning: &Warning, record: &mut Record) {
 
 /// If a task is blocked outside labrt, adds the solution's uses of std's locks and channels to the hint. Grading allows
 /// them, so the scan's warning does not list them.
-pub(crate) fn locate_blocking(course: &Course, record: &mut Record) {
+pub(crate) fn locate_blocking(course: &Course, record: &mut RunRecord) {
     const SHOWN: usize = 3;
-    if let Some(report) = &mut record.report
+    if let Some(lab) = course.labs.iter().find(|lab| lab.parts.contains(&record.part))
+        && let Some(report) = &mut record.report
         && report.hint.ends_with(BLOCKED_HINT)
-        && let Some(lab) = course.labs.iter().find(|lab| lab.parts.contains(&record.part))
         && let Ok(work) = Work::read(&course.root, &Vec::from_iter(course.crates_used(lab)))
     {
         for place in scanner::blocking_uses(&work.files).iter().take(SHOWN) {

@@ -63,7 +63,7 @@ impl TestCase {
         reruns.take_while(is_conclusive).any(|again| !again.repeats_failure_of(run))
     }
 
-    fn warning_of_chance(&self, seed: Seed, record: &Record) -> DoesNotRepeat {
+    fn warning_of_chance(&self, seed: Seed, record: &RunRecord) -> DoesNotRepeat {
         let which = format!("LAB_CHECK=determinism LAB_SEED={seed}");
         let command = self.rerun(&which, record, &Values::from_env());
         let hashers = match (sim::can_seed_std_hashers(), self.test.seeds_std_hashers()) {
@@ -217,7 +217,7 @@ impl TestCase {
 
 /// Adds the service's first contradiction to the report, and returns where it happened. This is direct evidence, so it
 /// replaces the hint from the failed check, which only saw the symptom.
-fn add_contradiction(recording: &mut model::Run, record: &mut Record) -> Option<Stop> {
+fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
     let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
     let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
     // For other failures the hint is a source location, which must be kept.
@@ -253,7 +253,7 @@ fn is_recorded(options: &RunOptions, run: &Run) -> bool {
 }
 
 /// Returns the run's failure in the form that recordings store.
-fn verdict(run: &Run, record: &Record, replay: Option<String>) -> Option<FailureReport> {
+fn verdict(run: &Run, record: &RunRecord, replay: Option<String>) -> Option<FailureReport> {
     let failure = run.failure.as_ref()?;
     let Report { title, expected, observed, hint, rerun } = record.report.clone()?;
     let at = micros(run.ended.unwrap_or(run.report.virtual_time));

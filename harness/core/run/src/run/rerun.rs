@@ -2,7 +2,7 @@
 
 use std::env;
 
-use labrecord::{Record, Shrunk, shell};
+use labrecord::{RunRecord, Shrunk, shell};
 use labsupervisor::worker;
 
 use crate::explain::failures;
@@ -17,7 +17,7 @@ pub(crate) fn replay_variable(file: &str) -> String {
 }
 
 impl TestCase {
-    pub(crate) fn replay_command(&self, shrunk: &Shrunk, record: &Record) -> String {
+    pub(crate) fn replay_command(&self, shrunk: &Shrunk, record: &RunRecord) -> String {
         self.rerun(&replay_variable(&shrunk.replay), record, &Values::from_env())
     }
 
@@ -25,7 +25,7 @@ impl TestCase {
     /// verdict, and passes `--exact`, because one test's name may be a prefix of another's.
     ///
     /// On the wall clock the seed determines only part of a run, so the rerun may pass.
-    pub(crate) fn rerun(&self, which: &str, record: &Record, values: &Values) -> String {
+    pub(crate) fn rerun(&self, which: &str, record: &RunRecord, values: &Values) -> String {
         let mut variables = values.to_repeat();
         // These two checks are slow, so include them only for the failures that they detect. Go by the signature,
         // because a supervisor or a hunt may have enabled them without setting the variable.
