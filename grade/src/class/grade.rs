@@ -1,6 +1,4 @@
 //! A submission's grade, from which all its output files are generated.
-//!
-//! If you reword the text rendered here, add the change to `outputs/released.rs`.
 
 pub(crate) mod at_home;
 mod notes;

@@ -56,7 +56,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     scratch::create_folder(out, 0o700)?;
     let settings = shards[0].join("grading.json");
     replace_text(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
-    let results = Results::new(out, whole, circumstances);
+    let results = Results::new(out, whole, circumstances)?;
     for (shard, name) in graded {
         results.copy(&name, shard)?;
     }

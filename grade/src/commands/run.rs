@@ -206,7 +206,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let entries = (0..).zip(&class.entries).filter(|(n, _)| shard.has(*n));
     let entries: Vec<&Entry> = entries.map(|(_, entry)| entry).collect();
     let grader = Grader {
-        results: Results::new(&out, class.gradebook(&terms, &policy), circumstances),
+        results: Results::new(&out, class.gradebook(&terms, &policy), circumstances)?,
         formats,
         grading: &grading,
         builder,

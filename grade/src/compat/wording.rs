@@ -1,8 +1,11 @@
-//! Reconstructs the output files of release 36622d98, so that its output folders can be migrated.
+//! Reconstructs the reports of releases up to 1782c429, so that their output folders can be migrated.
 //!
-//! A folder records only the checksum of each file, not the results that the file shows. The only way to tell whether an
-//! edited file is up to date is therefore to render it again as it was written. When you change the wording or layout of
-//! an output file, undo the change here. A mismatch loses nothing: the file is kept, and reported as outdated.
+//! Those folders do not record which results a report shows, so the only way to tell whether an edited one is up to date
+//! is to render it again as it was written. The first run adds a fingerprint of the results to the report's stamp, and
+//! from then on its wording does not matter.
+//!
+//! This module is frozen. If a later rewording causes a mismatch, nothing is lost: the file is kept, and reported as
+//! outdated.
 
 use crate::class::grade::Grade;
 use crate::policy::Detail;

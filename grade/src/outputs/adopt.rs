@@ -110,7 +110,7 @@ pub(super) fn adopt_submission(
 }
 
 /// Accepts any of `versions`, in either wording, as the unedited file. An edited file is taken to come from the last
-/// version in its released wording, which [`Ledger::write_reworded`] recognizes.
+/// version in its released wording, which [`Ledger::write_report`] recognizes.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);
     let all: Vec<_> = current.clone().map(str::to_owned).chain(current.map(as_released)).collect();

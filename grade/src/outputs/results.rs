@@ -15,11 +15,11 @@ use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
 use crate::class::gradebook::{Gradebook, Marks, Standing};
-use crate::class::reserved::{FILES, GRADEBOOK, PAGE};
+use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
 use crate::class::spreadsheet;
 use crate::compat::wording::{as_released, with_released_layout, with_workspace_paths};
-use crate::files::ledger::Ledger;
+use crate::files::ledger::{Ledger, checksum};
 use crate::files::{Files, read_json, replace_text, workspace};
 use crate::print::print;
 
@@ -32,6 +32,8 @@ const REST: u32 = 20;
 pub(crate) struct Results {
     ledger: Ledger,
     circumstances: Circumstances,
+    /// A fingerprint of the roster, submission times and policy, which reports show along with the grades.
+    course: String,
     state: Mutex<State>,
 }
 
@@ -40,6 +42,8 @@ struct State {
     /// Maps each submission to its row index.
     rows: BTreeMap<String, usize>,
     details: AllDetails,
+    /// The fingerprint of each saved grade.
+    fingerprints: BTreeMap<String, String>,
     next_checkpoint: Instant,
 }
 
@@ -56,11 +60,21 @@ impl Results {
     }
 
     /// Starts to collect results, in a folder that has passed [`check`](Self::check).
-    pub(crate) fn new(folder: &Path, book: Gradebook, circumstances: Circumstances) -> Results {
+    pub(crate) fn new(
+        folder: &Path,
+        book: Gradebook,
+        circumstances: Circumstances,
+    ) -> Result<Results> {
+        let course = checksum(book.json(&circumstances)?.as_bytes());
         let rows = book.rows.iter().map(|row| row.submission.clone()).zip(0..).collect();
-        let state =
-            State { book, rows, details: AllDetails::new(), next_checkpoint: Instant::now() };
-        Results { ledger: Ledger::new(folder), circumstances, state: Mutex::new(state) }
+        let state = State {
+            book,
+            rows,
+            details: AllDetails::new(),
+            fingerprints: BTreeMap::new(),
+            next_checkpoint: Instant::now(),
+        };
+        Ok(Results { ledger: Ledger::new(folder), circumstances, course, state: Mutex::new(state) })
     }
 
     /// Returns the grade that an earlier command stored for a submission.
@@ -88,27 +102,37 @@ impl Results {
 
     /// Writes a grade in every format except `grade.json`.
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
+        self.write_outputs(grade, formats, None)
+    }
+
+    fn write_outputs(
+        &self,
+        grade: &Grade,
+        formats: &Formats,
+        fingerprint: Option<&str>,
+    ) -> Result<()> {
         for Output { name, also, text } in formats.of(grade, &self.preface(grade))? {
             also.iter().try_for_each(|file| replace_text(file, &text))?;
-            self.write_output(grade, formats, name, text.as_bytes())?;
+            self.write_output(grade, formats, name, text.as_bytes(), fingerprint)?;
         }
         Ok(())
     }
 
-    /// Writes a file in a grade's folder. An edited file from release 36622d98 counts as up to date if its results are
-    /// the same.
+    /// Writes a file in a grade's folder. An edited file counts as up to date if its results are the same.
     fn write_output(
         &self,
         grade: &Grade,
         formats: &Formats,
         name: &str,
         contents: &[u8],
+        fingerprint: Option<&str>,
     ) -> Result<()> {
         let render = |grade: &Grade| {
             let outputs = formats.of(grade, &self.preface(grade)).ok()?;
             Some(outputs.into_iter().find(|output| output.name == name)?.text)
         };
-        self.ledger.write_reworded(&Path::new(&grade.submission).join(name), contents, || {
+        let path = Path::new(&grade.submission).join(name);
+        self.ledger.write_report(&path, contents, fingerprint, || {
             // A file from a shard may have been edited there, in which case it counts as new contents.
             let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
                 return Vec::new();
@@ -120,9 +144,19 @@ impl Results {
 
     /// Writes a grade in every format. `grade.json` is written last, because a grading run resumes from it.
     pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
-        self.publish(grade, formats)?;
         let json = serde_json::to_string(grade)? + "\n";
+        let fingerprint = self.note_fingerprint(grade, json.as_bytes());
+        // Classroom 50's file also shows data from the environment.
+        self.write_outputs(grade, formats, formats.identity.is_none().then_some(&fingerprint))?;
         self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
+    }
+
+    /// Records and returns a fingerprint of the data in a grade's reports. `json` is the serialized grade.
+    fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> String {
+        // The score is derived data, but a later release might compute it differently.
+        let fingerprint = format!("{} {} {}", self.course, checksum(json), grade.score());
+        self.state.lock().fingerprints.insert(grade.submission.clone(), fingerprint.clone());
+        fingerprint
     }
 
     /// Replaces a submission's results with those from a shard.
@@ -135,8 +169,11 @@ impl Results {
         }
         // An earlier merge may have left feedback that the policy does not allow.
         self.clear_feedback(submission)?;
+        let fingerprint = files.get(GRADE).map(|json| self.note_fingerprint(&grade, json));
         for (name, contents) in &files {
-            self.write_output(&grade, &Formats::default(), name, contents)?;
+            let is_edited = Ledger::new(shard).is_theirs(Path::new(submission).join(name))?;
+            let fingerprint = fingerprint.as_deref().filter(|_| !is_edited);
+            self.write_output(&grade, &Formats::default(), name, contents, fingerprint)?;
         }
         let details = Details::of(&grade, &shard.join(submission));
         self.state.lock().details.insert(submission.to_owned(), details);
@@ -161,6 +198,7 @@ impl Results {
             write_class(
                 &self.ledger,
                 &Overview::new(&state.book, &self.circumstances, &state.details),
+                &state.fingerprints,
             )?;
             state.next_checkpoint = Instant::now() + REST * began.elapsed();
         }
@@ -171,9 +209,9 @@ impl Results {
     ///
     /// Returns the gradebook, and `true` if no student is waiting for a score.
     pub(crate) fn close(self) -> Result<(Gradebook, bool)> {
-        let State { book, details, .. } = self.state.into_inner();
+        let State { book, details, fingerprints, .. } = self.state.into_inner();
         let overview = Overview::new(&book, &self.circumstances, &details);
-        write_class(&self.ledger, &overview)?;
+        write_class(&self.ledger, &overview, &fingerprints)?;
         print(&overview.in_brief(&shortened(self.ledger.folder().join(PAGE))));
         self.ledger.close()?;
         let has_open_deadline = overview.standings.iter().any(Standing::has_open_deadline);
@@ -215,10 +253,23 @@ pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, S
     Ok(files)
 }
 
-fn write_class(ledger: &Ledger, overview: &Overview) -> Result<()> {
+fn write_class(
+    ledger: &Ledger,
+    overview: &Overview,
+    grades: &BTreeMap<String, String>,
+) -> Result<()> {
     let files = class_files(overview)?;
+    // Programs read the other files, so any difference in those matters.
+    let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
+    let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
+    let results: String = tables.chain(grades.values()).map(String::as_str).collect();
+    let fingerprint = checksum(results.as_bytes());
+
     for (name, text) in &files {
-        ledger.write_reworded(Path::new(name), text.as_bytes(), || Some(as_released(text)))?;
+        let fingerprint = is_report(name).then_some(&*fingerprint);
+        ledger.write_report(Path::new(name), text.as_bytes(), fingerprint, || {
+            Some(as_released(text))
+        })?;
     }
     // An earlier run with a different roster may have left a stale score export.
     let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);

@@ -4,6 +4,9 @@
 //! Each file has a *stamp* at the same relative path under `STAMPS`, which lists the file's valid checksums, newest
 //! last. The stamp is updated before the file and covers both the old and the new contents, so `grade` still recognizes
 //! its own file if it is killed between the two writes.
+//!
+//! A report's stamp starts with a fingerprint of the results that it shows, so rewording a message does not make an
+//! edited report outdated. Releases that predate that line read it as a checksum that matches no file.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +23,9 @@ const STAMPS: &str = ".written-by-grade";
 
 /// The extension added to stamps, so that globs such as `**/junit.xml` do not match them.
 const ENDING: &str = "sum";
+
+/// The start of a stamp's fingerprint line, with the version of the stamp's format.
+const RESULTS: &str = "v2 results";
 
 /// The maximum number of files to list in an error.
 const NAMED: usize = 10;
@@ -92,35 +98,46 @@ impl Ledger {
 
     /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
-        self.write_reworded(name.as_ref(), contents.as_ref(), || None)
+        self.write_report(name.as_ref(), contents.as_ref(), None, || None)
     }
 
-    /// Like [`write`](Self::write), but tolerates a change of wording. `earlier` returns `contents` as an earlier release
-    /// would have rendered them. An edited file that started from that text is still up to date.
+    /// Like [`write`](Self::write), but an edited file is still up to date if only the wording has changed.
+    ///
+    /// `results` is a one-line fingerprint of all the data that `contents` show. For stamps that have none, `earlier`
+    /// returns `contents` as earlier releases would have rendered them.
     #[doc(hidden)]
-    pub fn write_reworded<Texts: IntoIterator<Item = String>>(
+    pub fn write_report<Texts: IntoIterator<Item = String>>(
         &self,
         name: &Path,
         contents: &[u8],
+        results: Option<&str>,
         earlier: impl FnOnce() -> Texts,
     ) -> Result<()> {
         let new = checksum(contents);
+        let results = results.map(|fingerprint| format!("{RESULTS} {fingerprint}"));
         let old = match self.find(name)? {
             Found::Nothing => None,
             Found::Ours(old) => Some(old),
             Found::Theirs(Some(same)) if same == new => None,
             Found::Theirs(_) => {
-                let is_current = self.stamped(name).pop().is_some_and(|last| {
-                    last == new
-                        || earlier().into_iter().any(|text| last == checksum(text.as_bytes()))
+                let mut lines = self.stamped(name);
+                let is_current = lines.last().is_some_and(|last| {
+                    *last == new
+                        || lines.first() == results.as_ref()
+                        || earlier().into_iter().any(|text| *last == checksum(text.as_bytes()))
                 });
+                if is_current && results.is_some() {
+                    // Keep the old checksums, in case the user undoes the edit.
+                    lines.retain(|line| !line.starts_with(RESULTS) && *line != new);
+                    self.stamp(name, results.into_iter().chain(lines).chain([new]))?;
+                }
                 let kept = if is_current { Kept::Current } else { Kept::Outdated };
                 self.kept.lock().insert(name.to_owned(), kept);
                 return Ok(());
             }
         };
         self.kept.lock().remove(name);
-        self.stamp(name, old.into_iter().chain([new]))?;
+        self.stamp(name, results.into_iter().chain(old).chain([new]))?;
         create(&self.folder.join(name), contents)
     }
 
@@ -239,7 +256,8 @@ fn create(file: &Path, contents: &[u8]) -> Result<()> {
 
 /// Returns the length and CRC-32. This only has to detect edits, not tampering, and SHA-256 is slow in unoptimized
 /// builds.
-fn checksum(contents: &[u8]) -> String {
+#[doc(hidden)]
+pub fn checksum(contents: &[u8]) -> String {
     let mut crc = flate2::Crc::new();
     crc.update(contents);
     format!("{} crc32 {:08x}", contents.len(), crc.sum())

@@ -145,3 +145,21 @@ fn a_merge_removes_its_own_stale_feedback_only() {
         assert_eq!(fs::read_to_string(file).unwrap(), theirs);
     }
 }
+
+#[test]
+fn rewording_does_not_outdate_edited_reports() {
+    let folder = course("folder-reworded");
+    graded(&folder, &run(&[]));
+    let reports = ["zoë_11/feedback/report.txt", "summary.txt", "index.html"];
+    for name in reports {
+        edit(&folder.join("out").join(name));
+        // A release with other messages would have ended the stamp with another checksum.
+        edit(&folder.join(format!("out/.written-by-grade/{name}.sum")));
+    }
+    graded(&folder, &run(&[]));
+
+    fs::write(folder.join(ZOE).join("kvraft/src/lib.rs"), "pub const WORKS: bool = 1;").unwrap();
+    let error = refused(&folder, &run(&[]));
+    let (_, outdated) = error.split_once("were not updated").expect(&error);
+    assert!(reports.iter().all(|name| outdated.contains(name)), "{error}");
+}

@@ -99,3 +99,29 @@ fn a_file_of_an_earlier_release_is_replaced_if_it_has_the_expected_contents() {
     ledger.close().unwrap_err();
     assert_eq!(["expected", "edited"].map(|name| read(&folder.0.join(name))), ["new", "edited"]);
 }
+
+#[test]
+fn an_edited_report_is_outdated_by_new_results_but_not_by_new_wording() {
+    // These are the stamps of "5 points" in both versions of the format.
+    for stamp in ["8 crc32 f1ca9466\n", "v2 results five\n8 crc32 f1ca9466\n"] {
+        let folder = folder();
+        let name = Path::new("report.txt");
+        let is_current = |text: &str, results| {
+            let ledger = Ledger::new(&folder.0);
+            ledger.write_report(name, text.as_bytes(), Some(results), || None).unwrap();
+            ledger.close().is_ok()
+        };
+        create(&folder.0.join(".written-by-grade/report.txt.sum"), stamp.as_bytes()).unwrap();
+        fs::write(folder.0.join(name), "5 points. Well done!").unwrap();
+
+        assert!(stamp.starts_with("v2") || is_current("5 points", "five"));
+        assert!(is_current("Score: 5", "five"));
+        assert!(!is_current("Score: 6", "six"));
+        assert!(!is_current("Score: 6", "six"), "a rerun must report it again");
+        assert_eq!(read(&folder.0.join(name)), "5 points. Well done!");
+
+        fs::write(folder.0.join(name), "5 points").unwrap();
+        assert!(is_current("Score: 6", "six"));
+        assert_eq!(read(&folder.0.join(name)), "Score: 6");
+    }
+}
