@@ -10,13 +10,13 @@ use labrecord::words::list;
 
 use super::calls::grouped;
 use super::content::{Gist, gist};
-use super::exchange::Exchange;
+use super::exchange::{Exchange, SLOW};
 use super::{EXITED, Group, Subject, UNAPPLIED};
 
 /// This many refusals cannot be explained by a change of leader.
 const MANY: usize = 8;
 
-/// A clerk counts as still retrying if it made a call within this time before the failure.
+/// A clerk or server counts as still active if it made a call within this time before the failure.
 const RECENTLY: Micros = 2_000_000;
 
 /// A task that exits this soon after its server starts may have been meant only for startup.
@@ -89,7 +89,10 @@ pub fn first(run: &Run) -> Option<Contradiction> {
             on_key.filter(has_result).filter_map(|op| result_after_error(op, &attempts(op))),
         );
     }
-    found.into_iter().min_by_key(|contradiction| contradiction.at).or_else(|| exited_task(&subject))
+    found
+        .into_iter()
+        .min_by_key(|contradiction| contradiction.at)
+        .or_else(|| exited_task(&subject, &all))
 }
 
 /// Returns the events that the recorder logged under a topic in this group, each with its text.
@@ -101,18 +104,60 @@ fn noted<'a>(group: &Group<'a>, wanted: &'a str) -> impl Iterator<Item = (&'a Ev
 }
 
 /// Finds a background task that has exited on a server involved in the failure.
-fn exited_task(subject: &Subject<'_>) -> Option<Contradiction> {
+fn exited_task(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
     subject.groups.iter().find_map(|group| {
         let is_at_startup = |exit: &Event| {
             let mut own = group.run.events.iter().filter(|event| event.server == exit.server);
             own.any(|event| event.what == EventKind::Started && event.at + STARTUP > exit.at)
         };
-        let (exit, text) =
-            noted(group, EXITED).find(|(exit, _)| group.holds(exit) && !is_at_startup(exit))?;
+        let (exit, text) = noted(group, EXITED).find(|(exit, _)| {
+            group.holds(exit) && !is_at_startup(exit) && !keeps_working(subject, group, all, exit)
+        })?;
         let node = group.peer(exit.server?);
         let hint = "why that task ended, and whether anything still does its work";
         Some(Contradiction { text: format!("on {node}, {text}"), node, at: exit.at, hint })
     })
+}
+
+/// Returns `true` if a server has done all of its usual work since one of its tasks exited. Such a task may have ended
+/// by design, like an election timer that stops when its server becomes leader.
+fn keeps_working(
+    subject: &Subject<'_>,
+    group: &Group<'_>,
+    all: &[Exchange<'_>],
+    exit: &Event,
+) -> bool {
+    let (run, Some(server)) = (group.run, exit.server) else { return false };
+    let since =
+        || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
+
+    // It must be either calling all of its peers, or only answering one of them.
+    let is_calling = |from, to| {
+        let last = since().rfind(|later| (later.call.from, later.call.to) == (from, to));
+        last.is_some_and(|last| last.sent() + RECENTLY > subject.end)
+    };
+    let peers = || (0..run.servers).filter(|peer| *peer != server);
+    let leads = peers().all(|peer| is_calling(server, peer));
+    let follows = peers().any(|peer| is_calling(peer, server))
+        && !peers().any(|peer| is_calling(server, peer));
+    // A task's last requests may be sent just after it exits.
+    let has_called =
+        since().any(|later| later.call.from == server && later.sent() > exit.at + SLOW);
+
+    let has_commands =
+        run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
+    let has_applied = run.events.iter().any(|event| {
+        event.server == exit.server
+            && event.at > exit.at
+            && matches!(event.what, EventKind::Applied { .. })
+    });
+
+    let last_request =
+        since().rfind(|later| later.call.from >= run.servers && later.call.to == server);
+    let serves = last_request
+        .is_none_or(|last| last.call.reply.is_some() && meaning(last) != Meaning::Error);
+
+    has_called && (leads || follows) && (has_applied || !has_commands) && serves
 }
 
 /// Finds a write that returned although no server had applied it.

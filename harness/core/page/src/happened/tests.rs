@@ -380,3 +380,24 @@ fn a_task_that_ends_at_startup_or_on_another_server_is_not_blamed() {
     };
     assert_eq!([is_blamed(2, 1), is_blamed(1, 1), is_blamed(2, 0)], [true, false, false]);
 }
+
+#[test]
+fn an_exited_task_is_blamed_only_if_its_server_neglects_some_work() {
+    let is_blamed = |calls: &[Call], events: &[Event]| {
+        let exit = EventKind::Log { topic: EXITED.to_owned(), text: "a task exited".to_owned() };
+        let events = [&[event(2, Some(1), exit)], events].concat();
+        contradictions::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).is_some()
+    };
+    let received = |from| Call { to: 1, ..call(8, from) };
+    assert!(!is_blamed(&[call(8, 1)], &[]), "it still sends heartbeats");
+    assert!(!is_blamed(&[call(3, 1), received(0)], &[]), "it has become a follower");
+    assert!(is_blamed(&[call(3, 1)], &[]), "it has fallen silent");
+    assert!(is_blamed(&[call(8, 1), Call { reply: None, ..received(2) }], &[]), "a client waits");
+
+    let started =
+        event(3, Some(1), EventKind::Command { index: 1, term: 1, command: String::new() });
+    let applied =
+        event(4, Some(1), EventKind::Applied { index: 1, term: 1, command: String::new() });
+    assert!(!is_blamed(&[call(8, 1)], &[started.clone(), applied]));
+    assert!(is_blamed(&[call(8, 1)], &[started]), "it applies nothing");
+}
