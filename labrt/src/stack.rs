@@ -57,6 +57,15 @@ fn parse(frame: &str) -> Option<(&str, &str, Option<&str>)> {
 /// Only callers in the `solution` crates are listed. If `solution` is empty, all callers outside the harness are.
 pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<String> {
     let mut frames = frames_of_lab_code(backtrace);
+    // The grader builds a solution in one folder and runs it in another.
+    for (_, at) in
+        frames.iter_mut().filter(|(_, at)| at.starts_with('/') || at.starts_with("target/"))
+    {
+        let mut starts = at.rmatch_indices('/').map(|(slash, _)| slash + 1);
+        if let Some(start) = starts.find(|start| is_in_crates(&at[*start..], solution)) {
+            at.drain(..start);
+        }
+    }
     frames.retain(|(_, at)| match solution {
         [] => is_in_workspace(at) && !at.starts_with("harness/"),
         _ => is_in_crates(at, solution),

@@ -114,6 +114,32 @@ fn a_first_run_as_an_ordinary_user_gives_the_same_feedback() {
 
 #[test]
 #[ignore = "end to end"]
+fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
+    let home = course();
+    let staff = home.join("staff");
+    let line = "let on_majority = stored[stored.len() - self.quorum()];";
+    let bug = staff.replace(
+        "raft/src/replication.rs",
+        line,
+        &format!("{line} self.log.entries_from(on_majority);"),
+    );
+    let stack = staff.fails("LAB_SHRINK=no cargo test raft_3B::basic_agree").field("hint");
+    assert!(stack.contains("in entries_from called from advance_commit"), "{stack}");
+    home.ok("rm -rf graded panics && mkdir -p panics/raft && cp -r staff/raft/src panics/raft");
+    drop(bug);
+
+    // The readable build must leave this out, or else it would not compile.
+    let _hidden = staff.edit("tests/hidden/secret.rs", "//! Secret.\n");
+    let module = "// hidden: from here\n#[path = \"../hidden/secret.rs\"]\nmod secret;\n// hidden: to here\n";
+    let _module = staff.append("tests/lab/main.rs", module);
+    home.ok(&format!(
+        "{GRADE} panics --tests raft_3B::basic_agree --policy grade.toml --out graded"
+    ));
+    Output(home.read("graded/panics/feedback/report.txt")).has(&stack);
+}
+
+#[test]
+#[ignore = "end to end"]
 fn a_second_test_binary_runs_and_stays_private() {
     let home = course();
     let staff = home.join("staff");

@@ -1,8 +1,8 @@
 //! The test binary of a submission.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs};
 
 use anyhow::{Context as _, Result};
 
@@ -10,14 +10,32 @@ use super::real;
 use crate::files::scratch::{Scratch, set_mode};
 use crate::sandbox::{Sandbox, user};
 
-/// An execute-only copy of a test binary, in a separate folder.
-pub(crate) struct Binary(Scratch);
+/// A copy of a test binary, in a separate folder.
+pub(crate) struct Binary {
+    folder: Scratch,
+    /// The temporary folder around a readable binary's. It cannot be listed, so other users cannot find the binary.
+    cover: Option<Scratch>,
+}
 
 impl Binary {
+    /// Makes an execute-only copy.
     pub(crate) fn take(built: &Path, parent: &Path) -> Result<Binary> {
-        let binary = Binary(Scratch::new(parent)?);
+        let binary = Binary { folder: Scratch::new(parent)?, cover: None };
         binary.add(built, "lab")?;
         Ok(binary)
+    }
+
+    /// Makes a copy that can read its own symbols. It opens itself by its absolute path, so it cannot be in the private
+    /// build folder.
+    pub(crate) fn readable(built: &Path) -> Result<Binary> {
+        let cover = Scratch::new(&env::temp_dir())?;
+        let Binary { folder, .. } = Binary::take(built, &cover.0)?;
+        set_mode(&folder.0.join("lab"), 0o755)?;
+        Ok(Binary { folder, cover: Some(cover) })
+    }
+
+    pub(crate) fn is_readable(&self) -> bool {
+        self.cover.is_some()
     }
 
     /// Copies a program to the folder.
@@ -35,7 +53,7 @@ impl Binary {
     }
 
     pub(crate) fn folder(&self) -> &Path {
-        &self.0.0
+        &self.folder.0
     }
 
     /// Returns a command that runs the binary in its folder.

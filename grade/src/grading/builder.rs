@@ -20,9 +20,9 @@ use super::binary::Binary;
 use super::compiler::{Compiler, configure};
 use super::real;
 use crate::files::scratch::{self, Scratch};
-use crate::files::{Files, workspace};
+use crate::files::{Files, has_extension, workspace};
 use crate::labs::packages::document;
-use crate::labs::{Labs, Recipe, crates_of, test_names};
+use crate::labs::{Labs, Recipe, crates_of, sections, test_names};
 use crate::policy::Policy;
 use crate::testing::cargo::{self, Build, CompileError};
 
@@ -31,12 +31,25 @@ pub(crate) const LOCK: &str = "target/grade.lock";
 
 const RAFTD: &str = "target/debug/raftd";
 
-/// The number of codegen units for the student crates, in the initial build and in a submission's build.
+/// Cargo's profile settings for the student crates.
 ///
-/// The values differ to force a rebuild. Cargo detects changed sources only by timestamp, so if the clock were behind
-/// that of the initial build, the staff's solution would be graded instead of the student's.
-const STAFFS_UNITS: u32 = 2;
-const STUDENTS_UNITS: u32 = 1;
+/// A submission's settings differ from the initial build's to force a rebuild. Cargo detects changed sources only by
+/// timestamp, so if the clock were behind that of the initial build, the staff's solution would be graded instead.
+type Profile = [&'static str; 2];
+const INITIAL: Profile = ["codegen-units=2", "debug=false"];
+/// For a binary that runs thousands of times. Reports can cite a line without debug information.
+const GRADED: Profile = ["codegen-units=1", "debug=false"];
+/// What `cargo test` uses, so that the same calls are inlined.
+const AS_AT_HOME: Profile = ["codegen-units=256", "debug='line-tables-only'"];
+
+/// Why a submission is built.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Grading,
+    /// To print the call stack of a panic. The process must read its own binary for that, so the binary may contain
+    /// nothing secret.
+    CallStacks,
+}
 
 const WITHHELD: &str = "The tests do not compile with this submission. The errors are not shown, because they could \
     quote hidden tests. If `cargo test` compiles on your machine, please tell the staff.";
@@ -95,7 +108,7 @@ impl Builder {
         let build = Build { root: root.to_owned() };
         let command = |arguments: &[String]| {
             let mut cargo = build.command_with(arguments);
-            cargo.args(profile(&labs, STAFFS_UNITS)).args([cargo::JSON, "--locked"]);
+            cargo.args(profile(&labs, INITIAL)).args([cargo::JSON, "--locked"]);
             configure(&mut cargo, root);
             cargo
         };
@@ -181,9 +194,14 @@ impl Builder {
         &self,
         recipe: &Recipe,
         submission: &Files,
+        purpose: Purpose,
         stop: &AtomicBool,
     ) -> Result<Binary> {
         let Recipe { lab, students, staffs } = recipe;
+        let is_graded = purpose == Purpose::Grading;
+        let has_secret = self.labs.secret_reference().iter().any(|name| staffs.contains(name));
+        ensure!(is_graded || !has_secret, "a readable binary would reveal the reference solution");
+
         let copy = Scratch::new(&self.work)?;
         let root = &copy.0;
         let raftd = self.root.join(RAFTD);
@@ -191,16 +209,16 @@ impl Builder {
         scratch::copy(&self.root, root, &skipped.collect::<Vec<_>>())?;
         let mut sources = workspace::sources(submission, students);
         sources.extend(workspace::sources(&self.reference, staffs));
-        let mut files = workspace::overlay(&self.base, &sources);
+        let base = if is_graded { &self.base } else { &without_private_code(&self.base)? };
+        let mut files = workspace::overlay(base, &sources);
         workspace::write(&files, root)?;
 
-        let has_secret = self.labs.secret_reference().iter().any(|name| staffs.contains(name));
         let run = |mut arguments: Vec<String>| {
             // A compile error in the student's code can quote the reference function that it calls, so omit source
             // snippets.
             let format = if has_secret { cargo::JSON_WITHOUT_QUOTES } else { cargo::JSON };
             arguments.push(format.to_owned());
-            arguments.extend(profile(&self.labs, STUDENTS_UNITS));
+            arguments.extend(profile(&self.labs, if is_graded { GRADED } else { AS_AT_HOME }));
             self.compiler.cargo(&arguments, root, stop)
         };
         let mut output = run(cargo::arguments(lab))?;
@@ -219,6 +237,9 @@ impl Builder {
             if cargo::reached_tests(&retried) {
                 output = retried;
             }
+        }
+        if !is_graded {
+            return Binary::readable(&Build { root: root.clone() }.result(&output)?.path);
         }
         let with_raftd = self.with_raftd && lab.packages.iter().any(|folder| folder == "raftd");
         if with_raftd && cargo::reached_tests(&output) {
@@ -271,14 +292,20 @@ fn ensure_raftd(built: &Output) -> Result<()> {
     Ok(())
 }
 
-/// Returns cargo's profile arguments for the student crates, which are built once and run thousands of times. Debug
-/// information is off, because reports can cite a line without it.
-fn profile(labs: &Labs, codegen_units: u32) -> Vec<String> {
-    let settings = |name| {
-        [format!("codegen-units={codegen_units}"), "debug=false".to_owned()]
-            .map(|setting| format!("--config=profile.dev.package.{name}.{setting}"))
-    };
-    crates_of(labs.all()).into_iter().flat_map(settings).collect()
+/// Returns the cargo arguments that apply a profile to the student crates.
+fn profile(labs: &Labs, settings: Profile) -> Vec<String> {
+    let arguments =
+        |name| settings.map(|setting| format!("--config=profile.dev.package.{name}.{setting}"));
+    crates_of(labs.all()).into_iter().flat_map(arguments).collect()
+}
+
+/// Removes the marked sections that handouts leave out, such as hidden tests in a public module.
+fn without_private_code(files: &Files) -> Result<Files> {
+    let mut files = files.clone();
+    for (path, code) in files.iter_mut().filter(|(path, _)| has_extension(path, "rs")) {
+        *code = sections::without("hidden", path, &sections::without("staff", path, code)?)?;
+    }
+    Ok(files)
 }
 
 /// rustc's error code for an ambiguous name.

@@ -151,6 +151,10 @@ impl Examiner<'_> {
         let observed =
             |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
         let is_same = match again.shrunk {
+            // With symbols, the message of a panic inside a library also names its caller.
+            _ if binary.is_readable() => {
+                again.trace == failed.trace && again.verdict == failed.verdict
+            }
             Some(_) => again.trace == failed.trace && again.signature == failed.signature,
             None => observed(&again) == observed(failed),
         };

@@ -17,12 +17,12 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
-use labrecord::Verdict;
+use labrecord::{RunRecord, Verdict};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::binary::Binary;
-use super::builder::Builder;
+use self::building::Compiled;
+use super::builder::{Builder, Purpose};
 use super::examiner::{Examiner, depends_on_the_machine};
 use super::progress::Progress;
 use super::reviews::Reviews;
@@ -71,15 +71,15 @@ pub(crate) struct Grader<'a> {
 
 enum Task<'a> {
     Prepare(&'a Entry),
-    Test(Arc<Built>, usize),
+    Test(Arc<Built<'a>>, usize),
 }
 
 /// The binary for each runnable test, keyed by the test's index in the grade.
-type Binaries = BTreeMap<usize, Arc<Binary>>;
+type Binaries<'a> = BTreeMap<usize, Arc<Compiled<'a>>>;
 
 /// The state shared by a submission's tests.
-struct Built {
-    binaries: Binaries,
+struct Built<'a> {
+    binaries: Binaries<'a>,
     loops: Loops,
     underway: Mutex<Underway>,
 }
@@ -111,7 +111,8 @@ impl Grader<'_> {
             .iter()
             .find(|recipe| self.builder.is_of(&first.about, recipe))
             .context("the first graded test does not belong to any lab")?;
-        let binary = match self.builder.build(recipe, &Files::new(), self.examiner.stop) {
+        let built = self.builder.build(recipe, &Files::new(), Purpose::Grading, self.examiner.stop);
+        let binary = match built {
             Err(_) if self.is_stopped() => return Ok(()),
             built => built.context("cannot build in the sandbox on this machine")?,
         };
@@ -150,7 +151,7 @@ impl Grader<'_> {
     }
 
     /// Scans and builds a submission, and returns the tests that are left to run.
-    fn prepare<'a>(&self, entry: &Entry) -> Result<Vec<Task<'a>>> {
+    fn prepare(&self, entry: &Entry) -> Result<Vec<Task<'_>>> {
         let began = Instant::now();
         let submission = Submission::read_against(&entry.path, &self.builder.labs, &self.originals);
         let mut grade = self.resume(entry, submission.as_ref().ok())?;
@@ -250,7 +251,7 @@ impl Grader<'_> {
     fn test(&self, built: &Built, n: usize) -> Result<()> {
         let Built { binaries, loops, underway } = built;
         let open = underway.lock().grade.tests[n].clone();
-        let graded = self.examiner.test(&binaries[&n], loops, open);
+        let graded = self.examiner.test(&binaries[&n].binary, loops, open);
         let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
         // A test that was stopped does not count as run.
         let counts = !self.is_stopped();
@@ -287,7 +288,7 @@ impl Grader<'_> {
     fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
         let mut seen = BTreeSet::new();
         let mut missing = Vec::new();
-        for (n, binary) in binaries {
+        for (n, compiled) in binaries {
             let test = &mut grade.tests[*n];
             if let Some(failed) = &test.failure_to_analyse()
                 && seen.len() < self.grading.policy.replays
@@ -295,8 +296,9 @@ impl Grader<'_> {
                 && !self.is_stopped()
             {
                 self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
-                match self.examiner.analyse(binary, failed) {
-                    Ok(Some((report, files))) => {
+                match self.examiner.analyse(&compiled.binary, failed) {
+                    Ok(Some(plain)) => {
+                        let (report, files) = self.analyse_panic(compiled, failed).unwrap_or(plain);
                         self.results.add_feedback(&grade.submission, &files)?;
                         test.analysis = Some(report);
                     }
@@ -315,6 +317,14 @@ impl Grader<'_> {
         grade.note_missing_replays(&missing);
         grade.flag_unrepeatable();
         Ok(())
+    }
+
+    /// Analyses a panic again, to add its call stack. If that fails, the feedback still says how to get the stack.
+    fn analyse_panic(&self, compiled: &Compiled, failed: &RunRecord) -> Option<(String, Files)> {
+        if failed.verdict != Verdict::Panic || failed.is_unwritten() {
+            return None;
+        }
+        self.examiner.analyse(compiled.with_call_stacks(self)?, failed).ok()?
     }
 
     fn save(&self, grade: &Grade) -> Result<()> {

@@ -24,7 +24,7 @@ fn lines(record: &RunRecord) -> String {
         lines.push(format!("  on Windows {portable}"));
     }
     lines.extend(why_it_may_pass(record).map(|why| labelled_line("at home", why)));
-    // The sandbox keeps the binary unreadable, since it may contain hidden tests and reference crates.
+    // Only the few failures that the grader analyses come with a stack.
     if record.verdict == Verdict::Panic && !record.is_unwritten() {
         lines.push(labelled_line("at home", "`rerun` also prints the call stack of the panic"));
     }

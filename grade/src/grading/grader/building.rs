@@ -1,34 +1,56 @@
 //! Scans and builds a submission lab by lab, so that a problem in one crate affects only the labs that use it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Result;
 use labscan::dependencies::correct_advice;
 
 use super::{Binaries, Grader};
 use crate::class::grade::{Grade, Problem};
-use crate::files::workspace;
+use crate::files::{Files, workspace};
 use crate::grading::binary::Binary;
+use crate::grading::builder::Purpose;
 use crate::labs::Recipe;
 use crate::policy::Action;
 use crate::submission::Submission;
 use crate::submission::scan::{self, HashOrder, Kind, Objection};
 use crate::testing::cargo::CompileError;
 
+/// A graded binary, and the sources that it was built from.
+pub(super) struct Compiled<'a> {
+    pub(super) binary: Binary,
+    recipe: Recipe<'a>,
+    files: Files,
+    readable: OnceLock<Option<Binary>>,
+}
+
+impl Compiled<'_> {
+    /// Returns a second build that can print call stacks, if one can be made. Few submissions panic, so it is built on
+    /// demand.
+    pub(super) fn with_call_stacks(
+        &self,
+        Grader { builder, examiner, .. }: &Grader,
+    ) -> Option<&Binary> {
+        let build =
+            || builder.build(&self.recipe, &self.files, Purpose::CallStacks, examiner.stop).ok();
+        self.readable.get_or_init(build).as_ref()
+    }
+}
+
 /// The builds of one submission.
-struct Builds<'a> {
+struct Builds<'a, 's> {
     grader: &'a Grader<'a>,
-    submission: &'a Submission,
-    grade: &'a mut Grade,
-    done: Vec<(Recipe<'a>, Arc<Binary>)>,
+    submission: &'s Submission,
+    grade: &'s mut Grade,
+    done: Vec<Arc<Compiled<'a>>>,
     hash_order: HashOrder,
 }
 
 impl Grader<'_> {
     /// Returns the binaries for the tests that can run. Tests are skipped if their lab has a problem. If that leaves no
     /// lab, the problem is recorded for the whole submission.
-    pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries> {
+    pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries<'_>> {
         for test in &mut grade.tests {
             let name = &test.terms.about.lab;
             if !submission.has(name) && submission.why_left_out(name).is_none() {
@@ -82,7 +104,7 @@ impl Grader<'_> {
     }
 }
 
-impl<'a> Builds<'a> {
+impl<'a> Builds<'a, '_> {
     /// Returns the indices of a recipe's tests that are not skipped.
     fn open_tests(&self, recipe: &Recipe) -> Vec<usize> {
         let tests = self.grade.tests.iter().enumerate();
@@ -98,7 +120,7 @@ impl<'a> Builds<'a> {
         &mut self,
         recipe: &Recipe<'a>,
         tests: &[usize],
-    ) -> Result<Arc<Binary>, Problem> {
+    ) -> Result<Arc<Compiled<'a>>, Problem> {
         let mut problem = match self.binary(recipe) {
             Err(problem @ Problem::Uncompiled(_)) if !recipe.staffs.is_empty() => problem,
             built => return built,
@@ -123,7 +145,7 @@ impl<'a> Builds<'a> {
     }
 
     /// Scans a recipe's student crates and builds them, reusing an earlier build if possible.
-    fn binary(&mut self, recipe: &Recipe<'a>) -> Result<Arc<Binary>, Problem> {
+    fn binary(&mut self, recipe: &Recipe<'a>) -> Result<Arc<Compiled<'a>>, Problem> {
         let Grader { builder, examiner, .. } = self.grader;
         if let Some(why) =
             recipe.students.iter().find_map(|name| self.submission.why_left_out(name))
@@ -140,12 +162,12 @@ impl<'a> Builds<'a> {
         };
         let (unparsed, others) = report.objections.into_iter().partition(is_unparsed);
         self.accept(others)?;
-        if let Some((_, binary)) = self.done.iter().find(|(done, _)| done.serves(recipe)) {
+        if let Some(binary) = self.done.iter().find(|done| done.recipe.serves(recipe)) {
             return Ok(Arc::clone(binary));
         }
 
         let files = scan::scanned(&files);
-        let build = || builder.build(recipe, &files, examiner.stop);
+        let build = || builder.build(recipe, &files, Purpose::Grading, examiner.stop);
         let again = |error: anyhow::Error| {
             if error.is::<CompileError>() || self.grader.is_stopped() {
                 Err(error)
@@ -158,9 +180,10 @@ impl<'a> Builds<'a> {
             Err(error) => Problem::Grader(format!("{error:#}")),
         })?;
         self.accept(unparsed)?;
-        let binary = Arc::new(binary);
-        self.done.push((recipe.clone(), Arc::clone(&binary)));
-        Ok(binary)
+        let compiled =
+            Arc::new(Compiled { binary, recipe: recipe.clone(), files, readable: OnceLock::new() });
+        self.done.push(Arc::clone(&compiled));
+        Ok(compiled)
     }
 
     /// Adds findings to the grade. Fails if the scan is certain about a finding that the policy rejects.
