@@ -203,6 +203,22 @@ fn all_advice_cites_pages_of_the_folder() {
 
 #[test]
 #[ignore = "end to end"]
+fn the_advice_of_every_lab_cites_pages_of_its_folder() {
+    let _builds_the_setup_tool = my_labs();
+    // A second clone, because a clone remembers its lab folder.
+    let clone = Folder::clone_workspace("student/second");
+    clone.ok("../raftlab/target/learn/debug/learn ../all-labs --labs 1,2,3,4,4CD,5,6");
+    let labs = Folder::scratch("student/all-labs");
+    for (table, page) in [("tests", ""), ("symptoms", "book/en/src/debugging/symptoms.md#")] {
+        let advice = labs.read(&format!("harness/core/record/src/advice/{table}.tsv"));
+        for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(1)) {
+            check_files(&labs, &format!("{page}{section}"));
+        }
+    }
+}
+
+#[test]
+#[ignore = "end to end"]
 fn reports_match_their_snapshots() {
     let labs = my_labs();
     let files = ["election.rs", "log.rs", "persist.rs", "raft.rs", "replication.rs"];
