@@ -59,7 +59,7 @@ pub(super) fn adopt_class(
         match name {
             GRADEBOOK => {}
             SUMMARY => {
-                let [earlier, later] = [&earlier_summary, &shorter].map(|it| with_commas(it));
+                let [earlier, later] = [&earlier_summary, &shorter].map(|text| with_commas(text));
                 adopt(ledger, name, &[&earlier, &later, &shorter, &text])?;
             }
             // Earlier releases added a byte order mark to tables that contained accented characters.

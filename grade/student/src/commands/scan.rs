@@ -48,7 +48,7 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
 
     let mut lines = Vec::from_iter(problems);
     let mut findings: Vec<_> =
-        rejected.iter().map(|finding| (finding, "the grader may reject finding")).collect();
+        rejected.iter().map(|finding| (finding, "the grader may reject it")).collect();
     findings.extend(flagged.iter().map(|finding| (finding, labscan::UNSURE)));
     for (Objection { finding, advice, .. }, fate) in findings.iter().take(most) {
         lines.push(format!("{finding}: {fate}\n    {advice}\n"));
