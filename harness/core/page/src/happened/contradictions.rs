@@ -131,15 +131,19 @@ fn keeps_working(
     let since =
         || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
 
-    // It must be either calling all of its peers, or only answering one of them.
-    let is_calling = |from, to| {
-        let last = since().rfind(|later| (later.call.from, later.call.to) == (from, to));
-        last.is_some_and(|last| last.sent() + RECENTLY > subject.end)
+    // It must be either the only one that calls its peers, or accepting calls without making any.
+    let recent = || {
+        since()
+            .filter(|later| later.call.from < run.servers && later.sent() + RECENTLY > subject.end)
     };
-    let peers = || (0..run.servers).filter(|peer| *peer != server);
-    let leads = peers().all(|peer| is_calling(server, peer));
-    let follows = peers().any(|peer| is_calling(peer, server))
-        && !peers().any(|peer| is_calling(server, peer));
+    let calls = |peer| recent().any(|later| (later.call.from, later.call.to) == (server, peer));
+    let mut peers = (0..run.servers).filter(|peer| *peer != server);
+    let received =
+        recent().rfind(|later| later.call.to == server && later.call.request.arrived.is_some());
+    let has_role = match received {
+        None => peers.all(calls),
+        Some(last) => meaning(last) == Meaning::Success && !peers.any(calls),
+    };
     // A task's last requests may be sent just after it exits.
     let has_called =
         since().any(|later| later.call.from == server && later.sent() > exit.at + SLOW);
@@ -157,7 +161,7 @@ fn keeps_working(
     let serves = last_request
         .is_none_or(|last| last.call.reply.is_some() && meaning(last) != Meaning::Error);
 
-    has_called && (leads || follows) && (has_applied || !has_commands) && serves
+    has_called && has_role && (has_applied || !has_commands) && serves
 }
 
 /// Finds a write that returned although no server had applied it.

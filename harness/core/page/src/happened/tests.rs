@@ -392,6 +392,10 @@ fn an_exited_task_is_blamed_only_if_its_server_neglects_some_work() {
     assert!(!is_blamed(&[call(8, 1)], &[]), "it still sends heartbeats");
     assert!(!is_blamed(&[call(3, 1), received(0)], &[]), "it has become a follower");
     assert!(is_blamed(&[call(3, 1)], &[]), "it has fallen silent");
+    assert!(is_blamed(&[call(8, 1), received(0)], &[]), "it campaigns, like its peer");
+    let mut lost = Call { reply: None, ..received(0) };
+    lost.request.arrived = None;
+    assert!(is_blamed(&[call(3, 1), lost], &[]), "it should campaign, since its leader is cut off");
     assert!(is_blamed(&[call(8, 1), Call { reply: None, ..received(2) }], &[]), "a client waits");
 
     let started =
