@@ -51,7 +51,6 @@ pub use self::interruption::{Interruption, Majorities};
 pub use self::other_service::OtherService;
 use self::setting::Setting;
 pub use self::setting::{Part, pick};
-#[doc(hidden)]
 pub use self::stage::Load;
 use self::stage::Stage;
 pub use self::stepped::RULES_TESTED;

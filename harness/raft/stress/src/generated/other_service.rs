@@ -32,7 +32,6 @@ impl OtherService {
     }
 
     /// Executes the run, with `load` as its workload.
-    #[doc(hidden)]
     pub fn play(self, cluster: &Cluster, load: impl Load + 'static) {
         play(cluster, self.0, Box::new(load));
     }
