@@ -47,7 +47,7 @@ pub(crate) struct Instant {
 pub(crate) fn when(run: &Run, name: &str) -> Result<Instant, String> {
     let is_it = |what: &EventKind| matches!(what, EventKind::Log { topic, text } if topic == MOMENT && text == name);
     let found = run.events.iter().position(|event| is_it(&event.what));
-    let event = found.ok_or_else(|| format!("the story has no moment {name}"))?;
+    let event = found.ok_or_else(|| format!("the scenario has no moment {name}"))?;
     Ok(Instant { event, at: run.events[event].at })
 }
 

@@ -133,7 +133,7 @@ impl Results {
         };
         let path = Path::new(&grade.submission).join(name);
         self.ledger.write_report(&path, contents, fingerprint, || {
-            // A file from a shard may have been edited there, in which case it counts as new contents.
+            // If `contents` were edited in a shard, we cannot render them in an older wording, so treat them as changed.
             let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
                 return Vec::new();
             };

@@ -55,7 +55,7 @@ pub(crate) struct NoWorkspace {
 /// The crates that a search looks for.
 struct Wanted<'a> {
     crates: Vec<&'a str>,
-    /// A submission must have one of these.
+    /// The crates that identify a submission: it must contain at least one of them.
     first: Vec<&'a str>,
     /// The crates of the labs that are not being graded.
     other_crates: Vec<&'a str>,

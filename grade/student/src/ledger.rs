@@ -24,7 +24,8 @@ const STAMPS: &str = ".written-by-grade";
 /// The extension added to stamps, so that globs such as `**/junit.xml` do not match them.
 const ENDING: &str = "sum";
 
-/// The start of a stamp's fingerprint line, with the version of the stamp's format.
+/// The start of a stamp's fingerprint line, with the version of the stamp's format. Raise it if reports come to state
+/// different facts about the same data, such as a corrected late penalty.
 const RESULTS: &str = "v2 results";
 
 /// The maximum number of files to list in an error.

@@ -107,7 +107,7 @@ impl FromStr for DetectionRate {
                 DetectionRate { failures: failures.parse().ok()?, seeds: seeds.parse().ok()? };
             (detection_rate.failures.max(1) <= detection_rate.seeds).then_some(detection_rate)
         };
-        parse().with_context(|| format!("`{text}` is not a share such as `9 of 30`"))
+        parse().with_context(|| format!("`{text}` is not a rate such as `9 of 30`"))
     }
 }
 

@@ -98,7 +98,7 @@ struct IllegalReturn {
     place: u64,
     /// An order that explains everything before it.
     prefix: Vec<OpId>,
-    /// `false` if the budget ran out before an earlier illegal return could be ruled out.
+    /// `true` if this is known to be the earliest illegal return. The search may run out of budget before proving that.
     is_first: bool,
 }
 

@@ -23,7 +23,7 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    /// Creates a requirement. `test` is a filter that selects a test which [enforces](World::insist_on) it.
+    /// Creates a requirement. `test` is a filter that selects a test which [enforces](World::enforce) it.
     #[doc(hidden)]
     pub const fn new(name: &'static str, test: &'static str) -> Requirement {
         Requirement { name, test }
