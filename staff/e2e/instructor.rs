@@ -136,6 +136,20 @@ fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
         "{GRADE} panics --tests raft_3B::basic_agree --policy grade.toml --out graded"
     ));
     Output(home.read("graded/panics/feedback/report.txt")).has(&stack);
+
+    // A binary that contains the staff's Raft must never be readable, so it has no stack to show.
+    home.ok("rm -r graded && mkdir panics/kvraft && cp -r staff/kvraft/src panics/kvraft");
+    let get = "pub fn get(&mut self, key: &str) -> String {";
+    home.replace("panics/kvraft/src/clerk.rs", get, &format!("{get} assert!(key.is_empty());"))
+        .keep();
+    home.write("reference.toml", "seeds = 1\nlimits.wall_seconds = 60\nreference = ['raft']\n");
+    home.ok(&format!(
+        "{GRADE} panics --tests kvraft_4A::basic --policy reference.toml --out graded"
+    ));
+    home.ok("ls graded/panics/feedback").has(".html");
+    Output(home.read("graded/panics/feedback/report.txt"))
+        .has("kvraft/src/clerk.rs:")
+        .lacks("in get");
 }
 
 #[test]

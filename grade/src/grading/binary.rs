@@ -7,7 +7,7 @@ use std::{env, fs};
 use anyhow::{Context as _, Result};
 
 use super::real;
-use crate::files::scratch::{Scratch, set_mode};
+use crate::files::scratch::{Scratch, create_folder, secret, set_mode};
 use crate::sandbox::{Sandbox, user};
 
 /// A copy of a test binary, in a separate folder.
@@ -28,7 +28,8 @@ impl Binary {
     /// Makes a copy that can read its own symbols. It opens itself by its absolute path, so it cannot be in the private
     /// build folder.
     pub(crate) fn readable(built: &Path) -> Result<Binary> {
-        let cover = Scratch::new(&env::temp_dir())?;
+        let cover = Scratch(env::temp_dir().join(format!("raftlab-grade-{}", secret()?)));
+        create_folder(&cover.0, 0o711)?;
         let Binary { folder, .. } = Binary::take(built, &cover.0)?;
         set_mode(&folder.0.join("lab"), 0o755)?;
         Ok(Binary { folder, cover: Some(cover) })

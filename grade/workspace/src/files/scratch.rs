@@ -1,6 +1,6 @@
 //! Temporary folders for a grading run.
 //!
-//! They live in the run's build folder rather than `/tmp`, so that the next run can clean up after one that was killed.
+//! Most live in the run's build folder rather than `/tmp`, so that the next run can clean up after one that was killed.
 
 use std::fs::{self, File};
 use std::io;
