@@ -128,9 +128,9 @@ impl Ledger {
                         || earlier().into_iter().any(|text| *last == checksum(text.as_bytes()))
                 });
                 if is_current && results.is_some() {
-                    // Keep the old checksums, in case the user undoes the edit.
-                    lines.retain(|line| !line.starts_with(RESULTS) && *line != new);
-                    self.stamp(name, results.into_iter().chain(lines).chain([new]))?;
+                    // The checksums stay, because they describe the text that the user edited.
+                    lines.retain(|line| !line.starts_with(RESULTS));
+                    self.stamp(name, results.into_iter().chain(lines))?;
                 }
                 let kept = if is_current { Kept::Current } else { Kept::Outdated };
                 self.kept.lock().insert(name.to_owned(), kept);
