@@ -3,7 +3,7 @@
 //! Times are in microseconds of virtual time since the start of the run. Servers are numbered from 0, and other message
 //! senders follow them in [`Run::peers`].
 
-mod raft;
+mod describe;
 
 use serde::{Deserialize, Serialize};
 
