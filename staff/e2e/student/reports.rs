@@ -246,6 +246,21 @@ fn reports_match_their_snapshots() {
     assert!(changed.is_empty(), "these reports have changed: {changed:?}");
 }
 
+#[test]
+#[ignore = "end to end"]
+fn a_task_that_ends_by_design_does_not_displace_the_real_hint() {
+    let labs = my_labs();
+    let timer = r#"shared.spawn("timer""#;
+    let task = r#"shared.spawn("announce", |shared| while !shared.state.lock().is_leader() {
+        labrt::thread::sleep(std::time::Duration::from_millis(20));
+    });"#;
+    let _task = labs.replace("raft/src/raft.rs", timer, &format!("{task} {timer}"));
+    let is_old = "prev.index <= follower.match_index";
+    let _bug = labs.replace("raft/src/replication.rs", is_old, &format!("{is_old} || true"));
+    let report = labs.fails("LAB_RUNS=1 LAB_SHRINK=no LAB_WHEN=no cargo test raft_3B::backup");
+    report.has("the task 'announce'").has("hint check what a follower says").lacks("earlier on S");
+}
+
 /// Panics from the second election on. The optimizer may merge the two calls into one that has no line.
 const MERGED_CALLS: &str = "if args.term.0 == 2 {
     std::hint::black_box(1_u8);

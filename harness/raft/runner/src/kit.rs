@@ -170,6 +170,10 @@ impl Analysis for Analysed {
         }
         let outranks_check = self.explanation.outranks_check(&self.recording);
         let Some(verdict) = &mut self.recording.verdict else { return Blame::default() };
+        if self.explanation.diagnosis.is_some() {
+            // An exited task, which no hint quotes, does not explain a wrong message.
+            record.earlier.take_if(|earlier| !verdict.hint.contains(&earlier.text));
+        }
         if outranks_check {
             verdict.hint.clear();
         }

@@ -22,6 +22,9 @@ const RECENTLY: Micros = 2_000_000;
 /// A task that exits this soon after its server starts may have been meant only for startup.
 const STARTUP: Micros = 1_000;
 
+/// The maximum number of a server's exited tasks to name.
+const NAMED_EXITS: usize = 3;
+
 /// Substrings of the reply names that mean that a group does not serve a shard.
 const WRONG_GROUP: [&str; 6] =
     ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
@@ -48,7 +51,8 @@ pub struct Contradiction {
     pub at: Micros,
     /// What was observed, as a sentence without its final period.
     pub text: String,
-    /// Where to look, completing a sentence that starts with "check".
+    /// Where to look, completing a sentence that starts with "check". Empty for an exited task, which may have ended by
+    /// design.
     pub hint: &'static str,
 }
 
@@ -103,19 +107,26 @@ fn noted<'a>(group: &Group<'a>, wanted: &'a str) -> impl Iterator<Item = (&'a Ev
     })
 }
 
-/// Finds a background task that has exited on a server involved in the failure.
+/// Finds the background tasks that have exited on a server involved in the failure.
 fn exited_task(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
     subject.groups.iter().find_map(|group| {
         let is_at_startup = |exit: &Event| {
             let mut own = group.run.events.iter().filter(|event| event.server == exit.server);
             own.any(|event| event.what == EventKind::Started && event.at + STARTUP > exit.at)
         };
-        let (exit, text) = noted(group, EXITED).find(|(exit, _)| {
-            group.holds(exit) && !is_at_startup(exit) && !keeps_working(subject, group, all, exit)
-        })?;
-        let node = group.peer(exit.server?);
-        let hint = "why that task ended, and whether anything still does its work";
-        Some(Contradiction { text: format!("on {node}, {text}"), node, at: exit.at, hint })
+        let exits = || {
+            noted(group, EXITED).filter(|(exit, _)| {
+                group.holds(exit)
+                    && !is_at_startup(exit)
+                    && !keeps_working(subject, group, all, exit)
+            })
+        };
+        let (first, _) = exits().next()?;
+        let node = group.peer(first.server?);
+        // The first may be harmless, and the last a mere consequence, so name several.
+        let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
+        let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
+        Some(Contradiction { text, node, at: first.at, hint: "" })
     })
 }
 

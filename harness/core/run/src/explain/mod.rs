@@ -215,8 +215,8 @@ impl TestCase {
     }
 }
 
-/// Adds the service's first contradiction to the report, and returns where it happened. This is direct evidence, so it
-/// replaces the hint from the failed check, which only saw the symptom.
+/// Adds the service's first contradiction to the report, and returns where it happened. This is direct evidence, so its
+/// hint replaces the one from the failed check, which only saw the symptom.
 fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
     let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
     let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
@@ -224,8 +224,10 @@ fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Opti
     if !matches!(verdict.kind, Verdict::Safety | Verdict::Liveness) {
         return None;
     }
-    verdict.hint = format!("check {hint}; the run shows: {text}");
-    report.hint.clone_from(&verdict.hint);
+    if !hint.is_empty() {
+        verdict.hint = format!("check {hint}; the run shows: {text}");
+        report.hint.clone_from(&verdict.hint);
+    }
     record.earlier =
         Some(EarlierViolation { virtual_seconds: Duration::from_micros(at).as_secs_f64(), text });
     Some(Stop { node, at })
