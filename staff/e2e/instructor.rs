@@ -117,13 +117,15 @@ fn a_first_run_as_an_ordinary_user_gives_the_same_feedback() {
 fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
     let home = course();
     let staff = home.join("staff");
-    let line = "let on_majority = stored[stored.len() - self.quorum()];";
+    let line = "|voter| followers[&voter].match_index);";
     let bug = staff.replace(
         "raft/src/replication.rs",
         line,
         &format!("{line} self.log.entries_from(on_majority);"),
     );
-    let stack = staff.fails("LAB_SHRINK=no cargo test raft_3B::basic_agree").field("hint");
+    let report = staff.fails("LAB_SHRINK=no cargo test raft_3B::basic_agree").0;
+    let (_, hint) = report.rsplit_once("  hint  ").unwrap();
+    let stack = testkit::words(hint.split_once("  rerun  ").unwrap().0);
     assert!(stack.contains("in entries_from called from advance_commit"), "{stack}");
     home.ok("rm -rf graded panics && mkdir -p panics/raft && cp -r staff/raft/src panics/raft");
     drop(bug);
@@ -133,7 +135,7 @@ fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
     let module = "// hidden: from here\n#[path = \"../hidden/secret.rs\"]\nmod secret;\n// hidden: to here\n";
     let _module = staff.append("tests/lab/main.rs", module);
     home.ok(&format!(
-        "{GRADE} panics --tests raft_3B::basic_agree --policy grade.toml --out graded"
+        "{GRADE} panics --tests raft_3B::basic_agree --policy grade.toml --secret e2e --out graded"
     ));
     Output(home.read("graded/panics/feedback/report.txt")).has(&stack);
 
@@ -144,7 +146,7 @@ fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
         .keep();
     home.write("reference.toml", "seeds = 1\nlimits.wall_seconds = 60\nreference = ['raft']\n");
     home.ok(&format!(
-        "{GRADE} panics --tests kvraft_4A::basic --policy reference.toml --out graded"
+        "{GRADE} panics --tests kvraft_4A::basic --policy reference.toml --secret e2e --out graded"
     ));
     home.ok("ls graded/panics/feedback").has(".html");
     Output(home.read("graded/panics/feedback/report.txt"))
