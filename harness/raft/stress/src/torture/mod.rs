@@ -5,7 +5,7 @@
 //! a majority, which must make progress by a deadline, and then for all servers. Finally, `kill()` must stop every
 //! server.
 //!
-//! - [`raft`] and [`kv`] are the scenarios of the two stress tests.
+//! - `raft` and `kv` are the scenarios of the two stress tests.
 //! - The environment, including the cluster size, depends only on the seed. It is printed in the log and in failure
 //!   reports.
 //! - [`Coverage`](labtester::coverage::Coverage) counts the situations that occurred, for the run's record.
@@ -28,13 +28,13 @@ pub use raft::raft;
 /// The virtual time limit. It covers the faults, recovery of a majority and then of all servers, and an idle period.
 const TIME_LIMIT: Duration = Duration::from_mins(4);
 
-/// Lets the seed choose the cluster for a test whose scenario is [`raft`].
+/// Lets the seed choose the cluster for a test whose scenario is `raft`.
 pub const fn raft_setup(lab: Lab) -> Lab {
     lab.time_limit(TIME_LIMIT)
         .setup_by_seed(|setup, seed| environment::setup(setup.system, seed, environment::RAFT))
 }
 
-/// Lets the seed choose the cluster for a test whose scenario is [`kv`].
+/// Lets the seed choose the cluster for a test whose scenario is `kv`.
 pub const fn kv_setup(lab: Lab) -> Lab {
     lab.kv(None)
         .time_limit(TIME_LIMIT)
