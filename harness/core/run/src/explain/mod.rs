@@ -203,6 +203,8 @@ impl TestCase {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
+        // The analysis may have dismissed an exited task.
+        let contradiction = contradiction.filter(|_| record.earlier.is_some());
         record.stop =
             stops.and_then(|stops| stops.best(analysis.earlier_violation().or(contradiction)));
         let samples = when::samples(self, seed, options, run);
