@@ -28,8 +28,8 @@ pub(crate) const fn lab(
     title: &'static str,
     solution: &'static [&'static str],
 ) -> Test {
-    // Long enough for an operation that takes two minutes, which the Go tests allow, and for a
-    // thousand operations of a Raft that sends entries only with its heartbeats.
+    // Allow for one two-minute operation, as the Go tests do, and for a thousand operations that each wait for a
+    // heartbeat.
     let test = Test::new(part, title).time_limit(Duration::from_mins(10));
     test.solution(solution).guarded().kit(&labrunner::RAFT)
 }

@@ -21,7 +21,7 @@ use rand::RngExt as _;
 /// Time for a leader's entries to reach all servers that it can reach: messages take half a millisecond at most.
 const SETTLED: Duration = Duration::from_millis(300);
 
-/// How many leaders a script tries, since each may be deposed just before the script uses it.
+/// The maximum number of attempts. A script retries if the leader is deposed just before it is needed.
 const TRIES: u32 = 20;
 
 /// Declares a test with five servers.

@@ -35,7 +35,7 @@ enum Topic {
     Excuse,
     /// Whether the student can get a grade.
     Eligibility,
-    /// An unrecognized column in which most rows contain `no` or 0.
+    /// An unrecognized column that is mostly `no` or 0, so any other value marks a special case.
     Exception,
     /// A school's profile field in Moodle's gradebook that most rows fill in, so a value says nothing special about a
     /// student.

@@ -98,7 +98,7 @@ fn caveat(lab: &Lab, name: &str, is_replaced: bool) -> String {
 
 /// Reads and assesses these crates together. Returns `None` if they are clean.
 fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(Work, Assessment)> {
-    // The compiler has just read these files. If that fails now, the tests' results still matter more.
+    // The compiler has just read these files, so an error is unlikely. If one occurs, skip the scan and run the tests.
     let (sources, _) =
         Work::read_sources(&course.root, crates).ok().filter(|_| !crates.is_empty())?;
 

@@ -23,7 +23,7 @@ pub(crate) enum Kind {
     Install,
 }
 
-/// A request from one server to another, and its response. A conjunct about an unknown (`None`) field counts as true.
+/// A request between two servers, and its response. Any condition on an unknown (`None`) field is assumed to hold.
 pub(crate) struct Message<'a> {
     pub(crate) call: &'a Call,
     pub(crate) kind: Kind,

@@ -210,7 +210,7 @@ fn outrun_absent_servers(cluster: &ExtCluster) {
     }
 }
 
-/// A change is completed although its leader crashes at any step of it (4.3).
+/// A membership change completes even if the leader crashes, at whichever step (4.3).
 #[test]
 fn a_change_survives_its_leader() {
     let lab = lab("6D", "the leader crashes during a change").worth(2, &[NEW_VOTERS_DECIDE]);

@@ -76,7 +76,7 @@ impl<'a> Statics<'a> {
             match meaning {
                 Meaning::Type(own) => _ = possible.insert(self.of_own(own, search)),
                 Meaning::Library(item) | Meaning::Reported(item) => {
-                    // With a `mod log`, `log::Entry` also seems to be in the crate `log`.
+                    // With a local `mod log`, `log::Entry` matches the `log` crate too. That is not an unknown type.
                     let name = last_name(item);
                     let unknown = (!is_own(name)).then_some(Contents::Unknown);
                     possible.extend(library::contents(name).or(unknown));

@@ -81,7 +81,7 @@ const UNCERTAIN: [Design; 4] = [
         entry: r#"{"term":$t,"data":"x"}"#,
         offset: -1,
     },
-    // The length of a log with a dummy entry, and the next index.
+    // Sends the log's length (with a dummy entry) instead of its last index, and the next index instead of the previous.
     Design {
         vote: r#"{"term":$t,"log_len":$i,"log_term":$j}"#,
         granted: r#"{"term":$t,"ok":true}"#,

@@ -17,11 +17,11 @@ const REIGNS: usize = 30;
 
 /// The probability of each event in a run. The rates vary between runs, because one kind of event can mask another.
 struct Rates {
-    /// For each hop: the leader gets a command.
+    /// The probability, per message hop, that the leader gets a command.
     command: f64,
-    /// For each hop: a server takes a snapshot.
+    /// The probability, per message hop, that a server takes a snapshot.
     snapshot: f64,
-    /// For each server, after each reign: it restarts.
+    /// The probability that a given server restarts after a reign.
     restart: f64,
     /// For each reign: its last messages stay in flight, and arrive during a later one.
     stragglers: f64,

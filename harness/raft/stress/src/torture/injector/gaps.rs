@@ -77,8 +77,8 @@ impl Traps {
 }
 
 impl FaultInjector {
-    /// Returns traps that catch tasks at half of the gaps and at the fraction `wakeups` of wake-ups, or `None` if the
-    /// environment does not pause tasks.
+    /// Returns traps that pause a task between critical sections with probability 0.5, and when it wakes up with
+    /// probability `wakeups`. Returns `None` if the environment does not pause tasks.
     pub(crate) fn traps(&self, wakeups: f64) -> Option<Traps> {
         let stops_tasks = self.shared.environment.stopping_gaps > 0.0;
         stops_tasks.then(|| Traps { shared: Arc::clone(&self.shared), wakeups })
