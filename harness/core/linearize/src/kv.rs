@@ -41,10 +41,11 @@ impl KvOp {
 
 impl Display for KvOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = if self.key().is_empty() { "\"\"" } else { self.key() };
         match self {
-            Self::Get(key) => write!(f, "get {key}"),
-            Self::Put(key, value) => write!(f, "put {key} {value:?}"),
-            Self::Append(key, value) => write!(f, "append {key} {value:?}"),
+            Self::Get(_) => write!(f, "get {key}"),
+            Self::Put(_, value) => write!(f, "put {key} {value:?}"),
+            Self::Append(_, value) => write!(f, "append {key} {value:?}"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Violations with their explanations, and histories that cannot be read.
 
-use linearize::{Budget, CheckResult, check, format};
+use linearize::{Budget, CheckResult, KvOp, check, format};
 
 /// The tests in `properties` check by brute force that the correct operations are blamed.
 #[test]
@@ -87,4 +87,10 @@ fn calls_may_fail_or_have_an_unknown_outcome() {
     assert!(!is_linearizable(&read_after("ok", "?")));
     assert!(is_linearizable(&(first.clone() + &read_after("ok", "?"))));
     assert!(!is_linearizable(&(first + &read_after("ok", "\"?\""))));
+}
+
+#[test]
+fn an_empty_key_is_printed_in_quotes() {
+    assert_eq!(KvOp::get("").to_string(), r#"get """#);
+    assert_eq!(KvOp::put("k", "").to_string(), r#"put k """#);
 }
