@@ -50,6 +50,11 @@ pub fn attach(observer: Arc<dyn Observer>) {
     drop(kernel::with(|kernel| kernel.debugger.replace(observer)));
 }
 
+/// Returns the [serial number](TaskInfo::serial) of the running task. Call this only from an [`Observer`].
+pub fn current_task() -> Option<u64> {
+    kernel::with(|kernel| Some(kernel.current_mut()?.serial))
+}
+
 /// Returns the observer of this simulation, if it has one.
 #[inline]
 pub(crate) fn observer() -> Option<Hook> {

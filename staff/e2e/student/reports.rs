@@ -261,6 +261,19 @@ fn a_task_that_ends_by_design_does_not_displace_the_real_hint() {
     report.has("the task 'announce'").has("hint check what a follower says").lacks("earlier on S");
 }
 
+#[test]
+#[ignore = "end to end"]
+fn the_debugger_stops_in_the_task_that_exits() {
+    let labs = my_labs();
+    let deadline = "state.timer_deadline = state.deadline();";
+    let exit = "if !state.is_leader() && state.leader().is_some() { return; }";
+    let _bug = labs.replace("raft/src/raft.rs", deadline, &format!("{deadline} {exit}"));
+    let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3A::re_election");
+    report.has("earlier on S").has("the task 'timer'");
+    let debug = report.field("debug").replace("cargo debug", "cargo debug --ex backtrace");
+    labs.ok(&debug).has("run_timer");
+}
+
 /// Panics from the second election on. The optimizer may merge the two calls into one that has no line.
 const MERGED_CALLS: &str = "if args.term.0 == 2 {
     std::hint::black_box(1_u8);

@@ -64,6 +64,11 @@ pub trait Analysis {
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
+    /// Discards the findings that rest on something that a server failed to do, because the run shows another reason
+    /// for that, such as an exited task.
+    #[doc(hidden)]
+    fn discard_omissions(&mut self) {}
+
     /// Adds the findings to the run's record, and returns the suspected cause. Implementations must preserve what the
     /// failed check observed, but may replace its hint if the run shows another cause.
     fn explain(&mut self, _record: &mut Record) -> Blame {
@@ -91,7 +96,7 @@ impl Analysis for Run {
 /// The suspected cause of a failure, according to an [`Analysis`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Blame {
-    /// The rule that was broken. It has no effect on reports.
+    /// The rule that was probably broken, or `None` if the analysis found no cause.
     pub rule: Option<&'static str>,
     /// `true` if the report already identifies the lock that blocked a task.
     pub names_lock: bool,

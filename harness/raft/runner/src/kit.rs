@@ -163,17 +163,14 @@ impl Analysis for Analysed {
         self.explanation.add_beginning(&record());
     }
 
+    fn discard_omissions(&mut self) {
+        self.explanation.discard_omissions();
+    }
+
     /// Adds the explanation to the report, both in the timeline page and in the run's record.
     fn explain(&mut self, record: &mut Record) -> Blame {
-        if record.earlier.is_some() {
-            self.explanation.defer_to_contradiction();
-        }
         let outranks_check = self.explanation.outranks_check(&self.recording);
         let Some(verdict) = &mut self.recording.verdict else { return Blame::default() };
-        if self.explanation.diagnosis.is_some() {
-            // An exited task, which no hint quotes, does not explain a wrong message.
-            record.earlier.take_if(|earlier| !verdict.hint.contains(&earlier.text));
-        }
         if outranks_check {
             verdict.hint.clear();
         }
@@ -190,7 +187,7 @@ impl Analysis for Analysed {
                 text: finding.text.clone(),
             });
         }
-        Blame { rule: None, names_lock: self.explanation.lock.is_some() }
+        Blame { rule: self.explanation.cause(), names_lock: self.explanation.lock.is_some() }
     }
 
     fn earlier_violation(&self) -> Option<Stop> {

@@ -65,10 +65,10 @@ impl Explanation {
         Explanation::of(beginning, &lasting).violation.map(|found| found.hint)
     }
 
-    /// Drops every conclusion drawn from something that a server failed to do. Called when the service has a
-    /// contradiction, such as a task that has exited, which can explain such omissions.
+    /// Drops every conclusion drawn from something that a server failed to do. Called when an exited task or a
+    /// bug in the service can explain such omissions.
     #[doc(hidden)]
-    pub fn defer_to_contradiction(&mut self) {
+    pub fn discard_omissions(&mut self) {
         self.earlier.take_if(|found| found.rule.is_about_timing() || found.act == Act::Answer);
         self.diagnosis.take_if(|found| found.hint.cause.is_about_timing());
     }

@@ -73,12 +73,9 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
 
 /// Names the background tasks that have exited.
 fn exits(group: &Group<'_>) -> impl Iterator<Item = String> {
-    group.run.events.iter().filter_map(|event| match &event.what {
-        EventKind::Log { topic, text } if topic == EXITED => {
-            Some(format!("on {}, {text}", group.peer(event.server?)))
-        }
-        _ => None,
-    })
+    group
+        .logged(EXITED)
+        .filter_map(|(exit, text)| Some(format!("on {}, {text}", group.peer(exit.server?))))
 }
 
 fn is_up(subject: &Subject<'_>, group: &Group<'_>, server: usize) -> bool {

@@ -5,42 +5,18 @@
 
 use std::cmp::Reverse;
 
-use labrecord::model::{Event, EventKind, Micros, Operation, Run, seconds};
+use labrecord::model::{Micros, Operation, Run, seconds};
 use labrecord::words::list;
 
 use super::calls::grouped;
-use super::content::{Gist, gist};
-use super::exchange::{Exchange, SLOW};
-use super::{EXITED, Group, Subject, UNAPPLIED};
+use super::exchange::Exchange;
+use super::replies::{
+    ERRORS, Meaning, WRONG_GROUP, answer, has_arrived, has_name, meaning, replied, request,
+};
+use super::{RECENTLY, Subject, UNAPPLIED};
 
 /// This many refusals cannot be explained by a change of leader.
 const MANY: usize = 8;
-
-/// A clerk or server counts as still active if it made a call within this time before the failure.
-const RECENTLY: Micros = 2_000_000;
-
-/// A task that exits this soon after its server starts may have been meant only for startup.
-const STARTUP: Micros = 1_000;
-
-/// The maximum number of a server's exited tasks to name.
-const NAMED_EXITS: usize = 3;
-
-/// Substrings of the reply names that mean that a group does not serve a shard.
-const WRONG_GROUP: [&str; 6] =
-    ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
-
-/// Substrings of the other reply names that mean that a server has no result.
-const ERRORS: [&str; 9] = [
-    "wrongleader",
-    "notleader",
-    "lostleader",
-    "leaderchange",
-    "timeout",
-    "timedout",
-    "unknown",
-    "retry",
-    "tryagain",
-];
 
 /// A step that is incorrect regardless of what else the solution does.
 #[derive(Debug)]
@@ -51,8 +27,7 @@ pub struct Contradiction {
     pub at: Micros,
     /// What was observed, as a sentence without its final period.
     pub text: String,
-    /// Where to look, completing a sentence that starts with "check". Empty for an exited task, which may have ended by
-    /// design.
+    /// Where to look, completing a sentence that starts with "check".
     pub hint: &'static str,
 }
 
@@ -93,92 +68,13 @@ pub fn first(run: &Run) -> Option<Contradiction> {
             on_key.filter(has_result).filter_map(|op| result_after_error(op, &attempts(op))),
         );
     }
-    found
-        .into_iter()
-        .min_by_key(|contradiction| contradiction.at)
-        .or_else(|| exited_task(&subject, &all))
-}
-
-/// Returns the events that the recorder logged under a topic in this group, each with its text.
-fn noted<'a>(group: &Group<'a>, wanted: &'a str) -> impl Iterator<Item = (&'a Event, &'a str)> {
-    group.run.events.iter().filter_map(move |event| match &event.what {
-        EventKind::Log { topic, text } if topic == wanted => Some((event, &**text)),
-        _ => None,
-    })
-}
-
-/// Finds the background tasks that have exited on a server involved in the failure.
-fn exited_task(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
-    subject.groups.iter().find_map(|group| {
-        let is_at_startup = |exit: &Event| {
-            let mut own = group.run.events.iter().filter(|event| event.server == exit.server);
-            own.any(|event| event.what == EventKind::Started && event.at + STARTUP > exit.at)
-        };
-        let exits = || {
-            noted(group, EXITED).filter(|(exit, _)| {
-                group.holds(exit)
-                    && !is_at_startup(exit)
-                    && !keeps_working(subject, group, all, exit)
-            })
-        };
-        let (first, _) = exits().next()?;
-        let node = group.peer(first.server?);
-        // The first may be harmless, and the last a mere consequence, so name several.
-        let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
-        let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
-        Some(Contradiction { text, node, at: first.at, hint: "" })
-    })
-}
-
-/// Returns `true` if a server has done all of its usual work since one of its tasks exited. Such a task may have ended
-/// by design, like an election timer that stops when its server becomes leader.
-fn keeps_working(
-    subject: &Subject<'_>,
-    group: &Group<'_>,
-    all: &[Exchange<'_>],
-    exit: &Event,
-) -> bool {
-    let (run, Some(server)) = (group.run, exit.server) else { return false };
-    let since =
-        || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
-
-    // It must be either the only one that calls its peers, or accepting calls without making any.
-    let recent = || {
-        since()
-            .filter(|later| later.call.from < run.servers && later.sent() + RECENTLY > subject.end)
-    };
-    let calls = |peer| recent().any(|later| (later.call.from, later.call.to) == (server, peer));
-    let mut peers = (0..run.servers).filter(|peer| *peer != server);
-    let received =
-        recent().rfind(|later| later.call.to == server && later.call.request.arrived.is_some());
-    let has_role = match received {
-        None => peers.all(calls),
-        Some(last) => meaning(last) == Meaning::Success && !peers.any(calls),
-    };
-    // A task's last requests may be sent just after it exits.
-    let has_called =
-        since().any(|later| later.call.from == server && later.sent() > exit.at + SLOW);
-
-    let has_commands =
-        run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
-    let has_applied = run.events.iter().any(|event| {
-        event.server == exit.server
-            && event.at > exit.at
-            && matches!(event.what, EventKind::Applied { .. })
-    });
-
-    let last_request =
-        since().rfind(|later| later.call.from >= run.servers && later.call.to == server);
-    let serves = last_request
-        .is_none_or(|last| last.call.reply.is_some() && meaning(last) != Meaning::Error);
-
-    has_called && has_role && (has_applied || !has_commands) && serves
+    found.into_iter().min_by_key(|contradiction| contradiction.at)
 }
 
 /// Finds a write that returned although no server had applied it.
 fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
     subject.groups.iter().find_map(|group| {
-        let (event, text) = noted(group, UNAPPLIED).find(|(event, _)| event.at <= subject.end)?;
+        let (event, text) = group.logged(UNAPPLIED).find(|(event, _)| event.at <= subject.end)?;
         let node = group.peer(event.server?);
         // If the reply was an error, the server has acknowledged nothing, and the clerk is to blame.
         let mut replies = all.iter().filter(|reply| replied(reply) == event.at && reply.callee() == node);
@@ -273,57 +169,4 @@ fn refused_by_owner(
     let hint = "whether a controller installed the shard in that group before it published the configuration. If so, \
         check the state that the install, a later step or a snapshot has left there";
     Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
-}
-
-/// What a reply says about its request.
-#[derive(PartialEq)]
-enum Meaning {
-    /// The server has no result, so the clerk must try again.
-    Error,
-    /// The result of a put whose version does not match.
-    Rejection,
-    Success,
-    Unclear,
-}
-
-fn meaning(exchange: &Exchange<'_>) -> Meaning {
-    let Gist { text, agrees } = gist(reply(exchange));
-    if has_name(&text, &["version", "nokey", "unknownkey"]) {
-        Meaning::Rejection
-    } else if has_name(&text, &ERRORS) || has_name(&text, &WRONG_GROUP) {
-        Meaning::Error
-    } else if agrees {
-        Meaning::Success
-    } else {
-        Meaning::Unclear
-    }
-}
-
-/// Returns `true` if an answer has a variant or a true flag whose name contains one of these words.
-fn has_name(answer: &str, words: &[&str]) -> bool {
-    let answer = answer.to_lowercase().replace('_', "");
-    let mut names = answer.split([' ', '(', ')']).filter(|name| !name.ends_with(":false"));
-    names.any(|name| words.iter().any(|word| name.contains(word)))
-}
-
-fn answer(exchange: &Exchange<'_>) -> String {
-    Some(gist(reply(exchange)).text)
-        .filter(|text| !text.is_empty())
-        .unwrap_or_else(|| "data".to_owned())
-}
-
-fn reply<'a>(exchange: &Exchange<'a>) -> &'a str {
-    exchange.call.reply.as_ref().map_or("", |reply| exchange.content(reply))
-}
-
-fn request<'a>(exchange: &Exchange<'a>) -> &'a str {
-    exchange.content(&exchange.call.request)
-}
-
-fn replied(exchange: &Exchange<'_>) -> Micros {
-    exchange.call.reply.as_ref().map_or(0, |reply| reply.sent)
-}
-
-fn has_arrived(exchange: &Exchange<'_>) -> bool {
-    exchange.call.reply.as_ref().is_some_and(|reply| reply.arrived.is_some())
 }

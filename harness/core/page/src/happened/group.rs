@@ -73,6 +73,14 @@ impl<'a> Group<'a> {
         event.server.is_some_and(|server| self.holders.contains(&server))
     }
 
+    /// Returns the events that the recorder logged under this topic, each with its text.
+    pub(super) fn logged(&self, wanted: &'a str) -> impl Iterator<Item = (&'a Event, &'a str)> {
+        self.run.events.iter().filter_map(move |event| match &event.what {
+            EventKind::Log { topic, text } if topic == wanted => Some((event, &**text)),
+            _ => None,
+        })
+    }
+
     /// Creates a step for this server or client.
     pub fn step(&self, peer: usize, at: Micros, weight: Weight, text: String) -> Step {
         Step { peer: self.name.is_empty().then_some(peer), ..Step::new(at, weight, text) }

@@ -13,7 +13,8 @@
 //!   protocol-specific steps.
 //! - `activity` summarizes what each server did and did not do before a liveness or budget failure.
 //! - `exchange` describes a call in words, and `content` shortens its messages.
-//! - `contradictions` finds the step that a report shows as `earlier` for a service.
+//! - `contradictions` and `exits` find the step that a report shows as `earlier`. Both use `replies` to interpret a
+//!   service's replies.
 
 mod activity;
 mod calls;
@@ -21,8 +22,10 @@ mod content;
 pub mod contradictions;
 mod events;
 mod exchange;
+pub mod exits;
 mod faults;
 mod group;
+mod replies;
 mod stop;
 mod subject;
 
@@ -52,6 +55,9 @@ pub const UNAPPLIED: &str = "not applied";
 
 /// The suffix that a recording appends to the description of a wait that has no timeout.
 pub const NO_TIMEOUT: &str = " without a timeout";
+
+/// A clerk or server counts as still active if it made a call within this time before the failure.
+const RECENTLY: Micros = 2_000_000;
 
 /// Maximum number of terminal rows for the quoted steps.
 const ROWS: usize = 20;

@@ -358,11 +358,11 @@ fn only_the_refusals_of_the_owner_are_a_contradiction() {
         let operations = own.operations.clone();
         let groups = vec![Group { name: "G2".to_owned(), run: Run { verdict: None, ..own } }];
         let run = Run { servers: 0, groups, operations, ..failed(&["C1", owner]) };
-        contradictions::first(&run).map(|found| (found.text, !found.hint.is_empty()))
+        contradictions::first(&run).map(|found| found.text)
     };
     let refused = r#"{"Ok":{"Err":"WrongGroup"}}"#;
     let text = "G2 owns the shard, but refused C1's put in every reply: 8 with Ok(Err(WrongGroup))";
-    assert_eq!(found("G2", &[refused; 8]), Some((text.to_owned(), true)));
+    assert_eq!(found("G2", &[refused; 8]), Some(text.to_owned()));
     assert_eq!(found("G1", &[refused; 8]), None);
     assert_eq!(found("G2", &[r#""NotLeader""#; 8]), None, "it may have no leader");
     assert_eq!(found("G2", &[&[r#""NotLeader""#; 7][..], &[refused]].concat()), None);
@@ -376,7 +376,7 @@ fn a_task_that_ends_at_startup_or_on_another_server_is_not_blamed() {
         let mut run = failed(&[]);
         run.events =
             vec![event(1, Some(server), EventKind::Started), event(second, Some(server), exit)];
-        contradictions::first(&run).is_some()
+        exits::first(&run).is_some()
     };
     assert_eq!([is_blamed(2, 1), is_blamed(1, 1), is_blamed(2, 0)], [true, false, false]);
 }
@@ -386,7 +386,7 @@ fn an_exited_task_is_blamed_only_if_its_server_neglects_some_work() {
     let is_blamed = |calls: &[Call], events: &[Event]| {
         let exit = EventKind::Log { topic: EXITED.to_owned(), text: "a task exited".to_owned() };
         let events = [&[event(2, Some(1), exit)], events].concat();
-        contradictions::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).is_some()
+        exits::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).is_some()
     };
     let received = |from| Call { to: 1, ..call(8, from) };
     assert!(!is_blamed(&[call(8, 1)], &[]), "it still sends heartbeats");

@@ -13,8 +13,8 @@ mod when;
 use std::panic::{self, AssertUnwindSafe};
 
 use lablog::lines::Forwarding;
-use labpage::happened::{self, Stops, contradictions};
-use labrecord::model::{self, FailureReport, micros};
+use labpage::happened::{self, Stops, contradictions, exits};
+use labrecord::model::{self, FailureReport, Micros, micros};
 use labrecord::shell::{self, MAKE};
 use labrecord::words::clip;
 use labrecord::{
@@ -26,7 +26,7 @@ use labsupervisor::worker;
 use labworld::report::Attachment;
 
 use self::shrink::{Smaller, shrink};
-use crate::kit::Analysis;
+use crate::kit::{Analysis, Blame};
 use crate::method::Method;
 use crate::output::artefacts;
 use crate::run::{Run, RunOptions, TestCase, budget};
@@ -183,6 +183,7 @@ impl TestCase {
         let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
         let contradiction =
             has_lab_rules.then(|| add_contradiction(&mut recording, record)).flatten();
+        let exits = has_lab_rules.then(|| exits::first(&recording)).flatten();
 
         // Only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
@@ -199,14 +200,22 @@ impl TestCase {
             analysis.add_beginning(&|| self.recording(seed, &beginning, trace, verdict.as_ref()));
             analysis
         };
-        if !run.is_vacuous && analysis.explain(record).names_lock {
+        if contradiction.is_some() || exits.is_some() {
+            analysis.discard_omissions();
+        }
+        let blame = if run.is_vacuous { Blame::default() } else { analysis.explain(record) };
+        if blame.names_lock {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // The analysis may have dismissed an exited task.
-        let contradiction = contradiction.filter(|_| record.earlier.is_some());
-        record.stop =
-            stops.and_then(|stops| stops.best(analysis.earlier_violation().or(contradiction)));
+        // A task may end by design, so any other explanation is better.
+        if let Some(exits) = exits.filter(|_| blame.rule.is_none() && record.earlier.is_none()) {
+            record.earlier = Some(earlier(exits.stop.at, exits.text));
+            record.stop = stops.and(Some(exits.stop));
+        } else {
+            let violation = analysis.earlier_violation().or(contradiction);
+            record.stop = stops.and_then(|stops| stops.best(violation));
+        }
         let samples = when::samples(self, seed, options, run);
         let has_moment = when::has_moment(&samples);
         let text = analysis.draw(samples, record);
@@ -226,13 +235,14 @@ fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Opti
     if !matches!(verdict.kind, Verdict::Safety | Verdict::Liveness) {
         return None;
     }
-    if !hint.is_empty() {
-        verdict.hint = format!("check {hint}; the run shows: {text}");
-        report.hint.clone_from(&verdict.hint);
-    }
-    record.earlier =
-        Some(EarlierViolation { virtual_seconds: Duration::from_micros(at).as_secs_f64(), text });
+    verdict.hint = format!("check {hint}; the run shows: {text}");
+    report.hint.clone_from(&verdict.hint);
+    record.earlier = Some(earlier(at, text));
     Some(Stop { node, at })
+}
+
+fn earlier(at: Micros, text: String) -> EarlierViolation {
+    EarlierViolation { virtual_seconds: Duration::from_micros(at).as_secs_f64(), text }
 }
 
 /// Runs one analysis step and catches any panic, keeping what the step already added to the record. Servers can send

@@ -1,10 +1,11 @@
 //! Finds background tasks that have exited. Nothing else in a recording shows that a server has lost its ticker.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use labpage::happened::EXITED;
 use labrecord::model::{Event, EventKind, Micros, Run, micros, seconds};
-use labrt::debugger::Observer;
+use labrt::debugger::{self, Observer, Point};
 use labrt::place::file_line;
 use labrt::sim::{self, TaskInfo};
 use labworld::names;
@@ -16,32 +17,46 @@ use super::{is_under_test, label};
 /// single RPC or election.
 const STARTUP: Micros = 1_000;
 
+/// A step this shortly before a task's exit counts as part of the exit. Other tasks may run in between, when it releases
+/// its locks.
+const FINAL_STEP: Micros = 1_000;
+
 pub(super) struct Exits {
     solution: &'static [&'static str],
     all: Mutex<Vec<Exit>>,
+    /// The time of each running task's latest step in the solution's code, keyed by the task's serial number.
+    latest_steps: Mutex<BTreeMap<u64, Micros>>,
 }
 
 struct Exit {
     task: TaskInfo,
     began: Micros,
+    /// The time of the task's final step, so that a debugger stops in this task and not in the next one to run.
     ended: Micros,
 }
 
 impl Observer for Exits {
+    fn point(&self, point: Point) {
+        if let Some(task) = debugger::current_task()
+            && is_under_test(self.solution, point.place)
+        {
+            self.latest_steps.lock().insert(task, micros(sim::elapsed()));
+        }
+    }
+
     fn returned(&self, task: TaskInfo, began: Duration) {
+        let now = micros(sim::elapsed());
+        let latest_step = self.latest_steps.lock().remove(&task.serial);
         if is_under_test(self.solution, task.spawned_at) {
-            self.all.lock().push(Exit {
-                task,
-                began: micros(began),
-                ended: micros(sim::elapsed()),
-            });
+            let ended = latest_step.filter(|step| step + FINAL_STEP > now).unwrap_or(now);
+            self.all.lock().push(Exit { task, began: micros(began), ended });
         }
     }
 }
 
 impl Exits {
     pub(super) fn new(solution: &'static [&'static str]) -> Exits {
-        Exits { solution, all: Mutex::default() }
+        Exits { solution, all: Mutex::default(), latest_steps: Mutex::default() }
     }
 
     /// Adds an event for each background task that exited on a running server in this group.

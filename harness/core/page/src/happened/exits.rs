@@ -1,0 +1,97 @@
+//! Finds exited background tasks that may explain a liveness failure. A report shows them as `earlier`.
+//!
+//! A task may end by design, so an exit is reported as a plain fact, without a hint.
+
+use labrecord::Stop;
+use labrecord::model::{Event, EventKind, Micros, Run};
+use labrecord::words::list;
+
+use super::exchange::{Exchange, SLOW};
+use super::replies::{Meaning, meaning};
+use super::{EXITED, Group, RECENTLY, Subject};
+
+/// A task that exits this soon after its server starts may have been meant only for startup.
+const STARTUP: Micros = 1_000;
+
+/// The maximum number of a server's exited tasks to name.
+const NAMED_EXITS: usize = 3;
+
+/// The background tasks that one server has lost.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Exits {
+    /// The server, and the time of the first task's last step.
+    pub stop: Stop,
+    /// Which tasks exited and when, as a sentence without its final period.
+    pub text: String,
+}
+
+/// Returns the exits on the first server that is involved in the failure and has neglected some work since.
+pub fn first(run: &Run) -> Option<Exits> {
+    let subject = &Subject::of(run, &())?;
+    let all = &subject.exchanges();
+    subject.groups.iter().find_map(|group| {
+        let is_at_startup = |exit: &Event| {
+            let mut own = group.run.events.iter().filter(|event| event.server == exit.server);
+            own.any(|event| event.what == EventKind::Started && event.at + STARTUP > exit.at)
+        };
+        let exits = || {
+            group.logged(EXITED).filter(|(exit, _)| {
+                group.holds(exit)
+                    && !is_at_startup(exit)
+                    && !keeps_working(subject, group, all, exit)
+            })
+        };
+        let (first, _) = exits().next()?;
+        let node = group.peer(first.server?);
+        // The first may be harmless, and the last a mere consequence, so name several.
+        let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
+        let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
+        Some(Exits { stop: Stop { node, at: first.at }, text })
+    })
+}
+
+/// Returns `true` if a server has done all of its usual work since one of its tasks exited. Such a task may have ended
+/// by design, like an election timer that stops when its server becomes leader.
+fn keeps_working(
+    subject: &Subject<'_>,
+    group: &Group<'_>,
+    all: &[Exchange<'_>],
+    exit: &Event,
+) -> bool {
+    let (run, Some(server)) = (group.run, exit.server) else { return false };
+    let since =
+        || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
+
+    // It must be either the only one that calls its peers, or accepting calls without making any.
+    let recent = || {
+        since()
+            .filter(|later| later.call.from < run.servers && later.sent() + RECENTLY > subject.end)
+    };
+    let calls = |peer| recent().any(|later| (later.call.from, later.call.to) == (server, peer));
+    let mut peers = (0..run.servers).filter(|peer| *peer != server);
+    let received =
+        recent().rfind(|later| later.call.to == server && later.call.request.arrived.is_some());
+    let has_role = match received {
+        None => peers.all(calls),
+        Some(last) => meaning(last) == Meaning::Success && !peers.any(calls),
+    };
+    // A task's last requests may be sent just after it exits.
+    let has_called =
+        since().any(|later| later.call.from == server && later.sent() > exit.at + SLOW);
+
+    let has_commands =
+        run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
+    let has_applied = run.events.iter().any(|event| {
+        event.server == exit.server
+            && event.at > exit.at
+            && matches!(event.what, EventKind::Applied { .. })
+    });
+
+    let last_request =
+        since().rfind(|later| later.call.from >= run.servers && later.call.to == server);
+    let serves = last_request
+        .is_none_or(|last| last.call.reply.is_some() && meaning(last) != Meaning::Error);
+
+    has_called && has_role && (has_applied || !has_commands) && serves
+}

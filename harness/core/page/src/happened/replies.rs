@@ -1,0 +1,76 @@
+//! Interprets a service's replies by the names of their variants, since each solution defines its own reply types.
+
+use labrecord::model::Micros;
+
+use super::content::{Gist, gist};
+use super::exchange::Exchange;
+
+/// Substrings of the reply names that mean that a group does not serve a shard.
+pub(super) const WRONG_GROUP: [&str; 6] =
+    ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
+
+/// Substrings of the other reply names that mean that a server has no result.
+pub(super) const ERRORS: [&str; 9] = [
+    "wrongleader",
+    "notleader",
+    "lostleader",
+    "leaderchange",
+    "timeout",
+    "timedout",
+    "unknown",
+    "retry",
+    "tryagain",
+];
+
+/// What a reply says about its request.
+#[derive(PartialEq)]
+pub(super) enum Meaning {
+    /// The server has no result, so the clerk must try again.
+    Error,
+    /// The result of a put whose version does not match.
+    Rejection,
+    Success,
+    Unclear,
+}
+
+pub(super) fn meaning(exchange: &Exchange<'_>) -> Meaning {
+    let Gist { text, agrees } = gist(reply(exchange));
+    if has_name(&text, &["version", "nokey", "unknownkey"]) {
+        Meaning::Rejection
+    } else if has_name(&text, &ERRORS) || has_name(&text, &WRONG_GROUP) {
+        Meaning::Error
+    } else if agrees {
+        Meaning::Success
+    } else {
+        Meaning::Unclear
+    }
+}
+
+/// Returns `true` if an answer has a variant or a true flag whose name contains one of these words.
+pub(super) fn has_name(answer: &str, words: &[&str]) -> bool {
+    let answer = answer.to_lowercase().replace('_', "");
+    let mut names = answer.split([' ', '(', ')']).filter(|name| !name.ends_with(":false"));
+    names.any(|name| words.iter().any(|word| name.contains(word)))
+}
+
+pub(super) fn answer(exchange: &Exchange<'_>) -> String {
+    Some(gist(reply(exchange)).text)
+        .filter(|text| !text.is_empty())
+        .unwrap_or_else(|| "data".to_owned())
+}
+
+fn reply<'a>(exchange: &Exchange<'a>) -> &'a str {
+    exchange.call.reply.as_ref().map_or("", |reply| exchange.content(reply))
+}
+
+pub(super) fn request<'a>(exchange: &Exchange<'a>) -> &'a str {
+    exchange.content(&exchange.call.request)
+}
+
+pub(super) fn replied(exchange: &Exchange<'_>) -> Micros {
+    exchange.call.reply.as_ref().map_or(0, |reply| reply.sent)
+}
+
+pub(super) fn has_arrived(exchange: &Exchange<'_>) -> bool {
+    exchange.call.reply.as_ref().is_some_and(|reply| reply.arrived.is_some())
+}
