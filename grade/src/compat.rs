@@ -1,5 +1,6 @@
 //! Code that exists only for earlier releases: their paths, and the wording of their output files.
 
+pub(crate) mod adopt;
 pub(crate) mod wording;
 
 pub use crate::class::grade;

@@ -14,7 +14,7 @@ pub fn results(grade: &Grade) -> Result<String> {
 }
 
 /// Like [`results`], but lists these findings in the staff-only data.
-pub(super) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
+pub(crate) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
     let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;
         json!({

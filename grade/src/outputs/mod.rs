@@ -3,7 +3,6 @@
 //! `results` manages the output folder. It writes through a `Ledger`, which leaves other people's files alone. The
 //! summary and the `page` both show an `overview` of the gradebook, with the `details` of each grade.
 
-mod adopt;
 pub mod classroom50;
 pub mod csv;
 pub(crate) mod details;
@@ -83,7 +82,7 @@ impl Formats {
     }
 
     /// Renders a grade in every format. `preface` goes into the student's report.
-    fn of(&self, grade: &Grade, preface: &str) -> Result<Vec<Output<'_>>> {
+    pub(crate) fn of(&self, grade: &Grade, preface: &str) -> Result<Vec<Output<'_>>> {
         let output = |name, also, text| Output { name, also, text };
         let mut outputs = vec![
             output("results.json", self.gradescope.as_ref(), gradescope::results(grade)?),
@@ -100,12 +99,12 @@ impl Formats {
 }
 
 /// A grade in one format.
-struct Output<'a> {
+pub(crate) struct Output<'a> {
     /// The path within the submission's results folder.
-    name: &'static str,
+    pub(crate) name: &'static str,
     /// An additional path to write it to.
     also: Option<&'a PathBuf>,
-    text: String,
+    pub(crate) text: String,
 }
 
 /// Returns `true` if a file is empty or contains results in a known format. A platform may create placeholder results.

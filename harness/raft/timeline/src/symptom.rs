@@ -1,7 +1,7 @@
 //! Classifies the failures that need special handling when they are explained.
 
 use crate::model::FailureReport;
-use crate::titles;
+use crate::{compat, titles};
 
 /// The kind of failure, in as much detail as its explanation needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,8 +28,7 @@ impl Symptom {
             | titles::SNAPSHOT_NOT_SAVED
             | titles::ENTRY_NOT_ON_DISKS
             | titles::VOTE_NOT_ON_DISKS
-            // The title that earlier releases used.
-            | "an applied entry is not on the disks of a majority" => Symptom::NotSaved,
+            | compat::ENTRY_NOT_ON_DISKS => Symptom::NotSaved,
             _ => Symptom::Other,
         }
     }

@@ -5,24 +5,24 @@ use std::path::Path;
 
 use anyhow::Result;
 
-use super::details::{AllDetails, Details};
-use super::overview::Overview;
-use super::results::{GRADE, class_files};
-use super::{FEEDBACK, Formats, csv, gradescope, stem};
+use super::wording::{as_released, with_released_layout};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
 use crate::class::gradebook::{FINDINGS, Gradebook};
 use crate::class::reserved::{GRADEBOOK, SUMMARY};
 use crate::class::spreadsheet;
-use crate::compat::wording::{as_released, with_released_layout};
 use crate::files::ledger::Ledger;
 use crate::files::read_json;
+use crate::outputs::details::{AllDetails, Details};
+use crate::outputs::overview::Overview;
+use crate::outputs::results::{GRADE, class_files};
+use crate::outputs::{FEEDBACK, Formats, csv, gradescope, stem};
 
 /// Recognizes the class-wide files in a folder that has no checksums, because it comes from an earlier release or was
 /// copied without hidden files.
 ///
 /// A file counts as unedited if it can be regenerated from the gradebook and the grades.
-pub(super) fn adopt_class(
+pub(crate) fn adopt_class(
     ledger: &Ledger,
     book: &Gradebook,
     circumstances: &Circumstances,
@@ -84,7 +84,7 @@ fn with_commas(summary: &str) -> String {
 }
 
 /// Like [`adopt_class`], for a submission's folder. Replays cannot be regenerated, so they are recognized by name.
-pub(super) fn adopt_submission(
+pub(crate) fn adopt_submission(
     ledger: &Ledger,
     folder: &Path,
     grade: &Grade,
