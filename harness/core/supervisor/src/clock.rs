@@ -1,4 +1,5 @@
-//! Clocks that ignore the time during which this process was suspended: wall time for deadlines, and CPU time.
+//! Measures wall time and CPU time, excluding periods in which this process was suspended (for example by Ctrl-Z), so
+//! that a suspension does not cause a timeout.
 
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
@@ -11,7 +12,8 @@ pub use crate::system::cpu_time;
 /// seconds.
 pub const LONGEST_SEED: Duration = Duration::from_mins(5);
 
-/// A supervisor reads the clock many times per second, so a longer gap means that it was suspended.
+/// The most time that is counted between two readings of the clock. A supervisor reads the clock many times per second,
+/// so a longer interval means that the process was suspended.
 const LONGEST_GAP: Duration = Duration::from_secs(1);
 
 struct Clock {

@@ -1,7 +1,8 @@
 //! Asks a test binary for the titles and points of its tests.
 //!
-//! A test describes itself when its function starts a scenario, so each function has to be called. A student's plain
-//! `#[test]` has no scenario, and runs in full. If it crashes or hangs, the other tests must still be described.
+//! A test reports its description when it starts its scenario, so every test function has to be called. A plain
+//! `#[test]` written by a student has no scenario, so calling it runs the whole test. Even if such a test crashes or
+//! hangs, the other tests must still be described.
 
 use std::io;
 use std::process::Command;
@@ -18,19 +19,21 @@ use crate::terminal;
 /// How long to wait for the next description, which normally takes microseconds.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// Returns descriptions for the tests that have a scenario. `command` runs their binary.
+/// Returns the descriptions of those `tests` that have a scenario. `command` creates a command that runs their binary.
 pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<Vec<About>> {
-    // Without a name, a worker would run all tests.
+    // A worker that is given no test names would run all tests.
     if tests.is_empty() {
         return Ok(Vec::new());
     }
     let (mut abouts, end) = ask(command(), tests)?;
-    // A binary runs its tests in alphabetical order, so any that were cut off follow the last description.
+    // The worker may have ended early. A binary runs its tests in alphabetical order, so the tests that it did not
+    // reach are those that sort after the last test it described.
     let last = abouts.last().map(|about| about.test.clone()).unwrap_or_default();
     let mut rest: Vec<&String> = tests.iter().filter(|test| **test > last).collect();
     rest.retain(|test| abouts.iter().all(|about| about.test != **test));
     rest.sort();
-    // The first of these has already been called, so skip it unless the worker was killed or timed out.
+    // The first remaining test has already been called and gave no description. Call it again only if the worker was
+    // killed from outside or timed out.
     let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
     if let Some(test) = rest.first().filter(|_| end == End::OutOfTime) {
         terminal::err(&terminal::fit(&format!(
@@ -49,7 +52,8 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     Ok(abouts)
 }
 
-/// Runs one worker, and returns its descriptions and how it ended. The job has no seeds, so no scenario runs.
+/// Starts a worker for `tests`, and returns the descriptions that it sent and how it ended. The worker is given no
+/// seeds, so it does not run any scenario.
 fn ask(mut command: Command, tests: &[String]) -> io::Result<(Vec<About>, End)> {
     command.env("LAB_SUPERVISOR", "stdin");
     let limits = Limits { wall: PATIENCE, print: 1, stop: &AtomicBool::new(false) };

@@ -1,11 +1,13 @@
-//! The messages between `cargo test` and its workers. Both sides are the same binary, so the format is not versioned.
+//! The messages exchanged between the supervisor and its workers under `cargo test`. Both sides are the same binary, so
+//! the format is not versioned.
 
 use std::io;
 
 use labrecord::{DoesNotRepeat, Order, RunRecord, Seed, Shrunk, ViewViolation};
 use serde::{Deserialize, Serialize};
 
-/// The request that a worker reads at startup, as one line. Without a session, it is a plain [`Order`].
+/// The request that a worker reads at startup, as one line of JSON. If `session` is `None`, the job has the same format
+/// as a plain [`Order`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Job {
     #[serde(flatten)]
@@ -15,8 +17,10 @@ pub struct Job {
 }
 
 impl Job {
-    /// Creates a job with a fresh token. In a session, passing a seed requests an explanation of its failure, and
-    /// passing none requests the test's verdict.
+    /// Creates a job with a new secret token.
+    ///
+    /// With a `session`, an empty `seeds` asks the worker to run the test and report its verdict, while a single seed
+    /// asks it to explain the failure on that seed.
     pub fn new(seeds: Vec<Seed>, session: Option<Session>) -> io::Result<Job> {
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(io::Error::other)?;
@@ -34,13 +38,13 @@ pub struct Session {
     pub filters: Vec<String>,
     /// `true` if the user passed `--include-ignored`.
     pub includes_ignored: bool,
-    /// `true` if the filters select only this test.
+    /// `true` if the filters select only this worker's test.
     pub is_alone: bool,
-    /// `false` if the worker prints directly to the user.
+    /// `true` if the supervisor captures the worker's output, and `false` if the output goes straight to the user.
     pub is_captured: bool,
     /// The number of extra cores on which the test may run seeds.
     pub spare_cores: usize,
-    /// The terminal's width, if there is a terminal.
+    /// The terminal's width in columns, or `None` if the output does not go to a terminal.
     pub columns: Option<usize>,
     pub has_colours: bool,
 }
@@ -51,13 +55,13 @@ pub enum Event {
     Began(Box<RunRecord>),
     /// The solution is about to run on this seed.
     Seed(Running),
-    /// The scenario passed on all seeds. Contains its line of measurements.
+    /// The scenario passed on all seeds. Contains the result line to print, which includes the measurements.
     Passed(String),
     /// The mean CPU time per seed, in seconds.
     SecondsPerSeed(f64),
     /// The scenario failed. This is sent again once the failure has been explained.
     Failed(Box<Failed>),
-    /// The smallest run so far that reproduces the failure, and the command that replays it.
+    /// Reports the smallest run found so far that reproduces the failure. `replay` is the command that replays it.
     Shrunk {
         shrunk: Shrunk,
         replay: String,
@@ -66,11 +70,11 @@ pub enum Event {
     Progress(String),
     /// The scenario ended, and the process survived.
     Ended,
-    /// The test was skipped for this reason.
+    /// The test was skipped. Contains the reason.
     Skipped(String),
     Habit(Remark),
     Violation(ViewViolation),
-    /// Text to show to the user. Only the first text with a given key is printed.
+    /// Text to show to the user. If several texts have the same `key`, only the first is printed.
     Said {
         text: String,
         key: Option<String>,
@@ -88,9 +92,9 @@ pub struct Running {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Failed {
-    /// The record, with the seed of the run that actually failed.
+    /// The record of the failure. Its seed is the seed of the run that actually failed.
     pub record: RunRecord,
-    /// The variable that reproduces the run, such as `LAB_SEED=0x5eed`.
+    /// The environment variable setting that reproduces the run, such as `LAB_SEED=0x5eed`.
     pub which: String,
     /// Where the test's code begins, as `file:line`.
     pub place: Option<String>,
@@ -102,14 +106,16 @@ pub struct Failed {
 /// Follow-up work on a failure, which is left to another worker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Pending {
-    /// A task appeared stuck, but this needs confirming: the timeout was short, or the task may have been blocked by a
-    /// slow reader of its output.
+    /// A task appeared to be stuck, and a rerun must confirm it. Either the short step timeout was in use, or the task
+    /// may only have been blocked while printing to a slow reader.
     Confirmation,
-    /// The failure can be explained. The warning is shown if rerunning the seed produces a different run.
+    /// The failure has yet to be explained. Contains the warning to show if rerunning the seed produces a different
+    /// run.
     Explanation(DoesNotRepeat),
 }
 
-/// A warning about a pattern that makes a solution slow. Only the most expensive one in each part is printed.
+/// A warning about a coding pattern that makes a solution slow. For each part of a lab, only the warning with the
+/// highest cost is printed.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Remark {
     /// The pattern's cost, as a percentage of the warning threshold.

@@ -6,8 +6,9 @@
 //!   sweep, the grader)         ◀─ output ──    the solution
 //! ```
 //!
-//! - [`process`] spawns a worker, reads its messages, and terminates it. [`loops`] limits the time lost to infinite loops.
-//! - [`pinned`] and [`clock`] keep a rebuilt binary or a suspended process from affecting a verdict.
+//! - [`process`] spawns a worker, reads its messages, and terminates it.
+//! - [`loops`] limits the time lost to infinite loops.
+//! - [`pinned`] and [`clock`] ensure that rebuilding the binary or suspending the process does not affect a verdict.
 //! - [`describe`] asks a test binary for the titles and points of its tests.
 //! - [`worker`] implements the worker's side of the connection.
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under

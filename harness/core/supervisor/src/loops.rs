@@ -1,10 +1,11 @@
-//! Prevents one infinite loop from costing three seconds in every test of a submission.
+//! Detects known infinite loops early, so that one loop does not cost three seconds in every test of a submission.
 //!
-//! Each run starts with a short timeout per step, a twelfth of the usual one. If a step exceeds it, the result is
-//! discarded and the run is retried with the usual timeout. If it gets stuck again, that location is recorded as an
-//! infinite loop, and later runs that exceed the short timeout at the same location are not retried.
+//! A task counts as stuck if one of its steps exceeds a timeout. Each run starts with a short timeout, a twelfth of the
+//! usual one. If a step exceeds it, the result is discarded and the run is retried with the usual timeout. If the retry
+//! gets stuck too, that location is recorded as an infinite loop, and later runs that exceed the short timeout at the
+//! same location are not retried.
 //!
-//! A submission whose steps all finish within the usual timeout therefore gets the same results as with that timeout.
+//! The short timeout therefore never changes the results of a submission whose steps all finish within the usual one.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -12,24 +13,25 @@ use std::process::Command;
 use labrecord::{Order, RunRecord, TOO_MUCH_MEMORY, Verdict};
 use parking_lot::Mutex;
 
-/// The short timeout. A correct server's steps take microseconds.
+/// The short step timeout, in milliseconds. This is ample for a correct server, whose steps take microseconds.
 const SHORT_MS: u64 = 250;
 
-/// The locations at which a submission has exceeded the short timeout. Each is identified by the stuck run's signature.
+/// The code locations at which a submission has exceeded the short timeout. A location is identified by the failure
+/// signature of the run that got stuck there.
 #[derive(Debug, Default)]
 pub struct Loops {
     endless: Mutex<BTreeSet<Option<String>>>,
-    /// Locations where a long step did eventually finish.
+    /// The locations where a run exceeded the short timeout, but did not get stuck again with the usual timeout.
     slow: Mutex<BTreeSet<Option<String>>>,
 }
 
 /// Decides which of a test's runs to retry with the usual timeout.
 pub struct Watch<'a> {
-    /// `None` if every run gets the usual timeout.
+    /// The submission's known loops. If `None`, every run gets the usual timeout.
     loops: Option<&'a Loops>,
-    /// `true` if the current process uses the short timeout.
+    /// `true` if the most recently prepared worker process uses the short timeout.
     is_short: bool,
-    /// The discarded result, kept until its run has been retried.
+    /// The record of a run that exceeded the short timeout. It is kept until that run has been retried.
     suspect: Option<RunRecord>,
 }
 
@@ -38,7 +40,7 @@ impl<'a> Watch<'a> {
         Watch { loops, is_short: false, suspect: None }
     }
 
-    /// Sets the step timeout for the next process.
+    /// Sets the step timeout for the worker process that `command` will start.
     pub fn prepare(&mut self, command: &mut Command) {
         self.is_short = self.loops.is_some() && self.suspect.is_none();
         if self.is_short {
@@ -48,7 +50,7 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Returns `false` if the run must be retried in a new process.
+    /// Returns `true` if `record` is the run's final result, and `false` if the run must be retried in a new process.
     pub fn accepts(&mut self, record: &RunRecord) -> bool {
         let Some(Loops { endless, slow }) = self.loops else { return true };
         if let Some(suspect) = self.suspect.take() {
@@ -72,8 +74,8 @@ impl<'a> Watch<'a> {
         is_known
     }
 
-    /// Confirms the suspected loop after the retry ran out of memory. A loop that allocates can do so before the usual
-    /// timeout expires.
+    /// Records the suspected location as an infinite loop. Call this if the retry ran out of memory, since a loop that
+    /// allocates can exhaust memory before the usual timeout expires.
     pub fn confirm(&mut self) {
         if let Some((loops, suspect)) = self.loops.zip(self.suspect.take()) {
             loops.endless.lock().insert(suspect.base.signature);

@@ -12,30 +12,32 @@ pub enum Status {
     Passed,
     #[default]
     Failed,
-    /// The test was ignored. The reason may be empty.
+    /// The test was ignored. Contains the reason, which may be empty.
     Ignored(String),
 }
 
 #[derive(Debug, Default)]
 pub struct Outcome {
     pub name: String,
-    /// The result of the test function, which may expect its scenario to fail, or have no scenario at all.
+    /// The result of the test function. This is not always the scenario's verdict: a test may expect its scenario to
+    /// fail, or have no scenario at all.
     pub status: Status,
-    /// The test's description, once its scenario has started.
+    /// The test's description, or `None` if no scenario has started yet.
     pub about: Option<RunRecord>,
-    /// The seed on which the solution is running.
+    /// The run that is in progress, if any.
     pub running: Option<Running>,
-    /// One line of measurements for each scenario that passed.
+    /// The result lines of the scenarios that passed, one per scenario, including their measurements.
     pub passes: String,
     pub failed: Option<Failed>,
-    /// `true` from the start of a scenario until its verdict. If it is still set at the end, the harness failed.
+    /// `true` if a scenario has started but has no verdict yet. If this is still set when the test ends, the harness
+    /// has failed.
     pub lacks_verdict: bool,
     pub habit: Option<Remark>,
     pub violation: Option<ViewViolation>,
-    /// The tail of the output. If a scenario failed, only the output of its last run.
+    /// The last part of the worker's output. If a scenario failed, this covers only its last run.
     pub printed: String,
     pub took: Duration,
-    /// The mean CPU time per seed, if the test passed.
+    /// The mean CPU time per seed, in seconds. It is 0 unless a scenario passed.
     pub seconds_per_seed: f64,
 }
 
@@ -77,7 +79,8 @@ impl Outcome {
         }
     }
 
-    /// Returns a failure for the run that was in progress when the process died, if any. `how` describes the death.
+    /// Builds a failure for the run that was in progress when the worker died, or returns `None` if no run was in
+    /// progress. `how` describes how the process ended.
     pub fn death(&self, how: &str, culprit: Culprit) -> Option<Failed> {
         let Running { seed, rerun, .. } = self.running.as_ref()?;
         let mut record = self.about.clone()?;
@@ -104,15 +107,16 @@ impl Outcome {
     }
 }
 
-/// Who is responsible for a worker that ended without a verdict.
+/// The party to blame when a worker ends without a verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Culprit {
     Solution,
-    /// Another program killed it, or it could not start its test.
+    /// Another program killed the worker, or the worker could not start its test.
     Environment,
 }
 
-/// Fills in a blank record for a run whose process died. `how` describes the death.
+/// Fills in the verdict and report of a blank record, for a run whose process died. `how` describes how the process
+/// ended.
 pub fn mark_missing(record: &mut RunRecord, how: &str, culprit: Culprit, rerun: &str) {
     let hint = match culprit {
         Culprit::Solution => {

@@ -1,4 +1,4 @@
-//! Keeps one build of a test binary available while cargo replaces it.
+//! Keeps the current build of a test binary available, even if cargo rebuilds it while the tests are running.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -7,12 +7,13 @@ use std::{io, process};
 
 /// A hard link to a binary, removed on drop. Workers start from the link, so that they all test the same build.
 ///
-/// The link has the binary's name and is placed under its directory, because a test locates the target directory from
-/// its own path.
+/// The link has the same file name as the binary and is placed below the binary's directory, because a test finds the
+/// target directory from the path of its executable.
 #[derive(Debug)]
 pub struct Pinned {
     path: PathBuf,
-    /// A shared lock that tells other processes that the links are in use. `None` if `path` is the original.
+    /// A shared file lock, which keeps other processes from cleaning up the link while it is in use. `None` if no link
+    /// could be created and `path` is the original binary.
     lock: Option<File>,
 }
 
@@ -20,7 +21,7 @@ impl Pinned {
     pub fn new(binary: &Path) -> io::Result<Pinned> {
         use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
         match Pinned::link(binary) {
-            // If the directory is not writable, the user cannot rebuild the binary either.
+            // A read-only directory needs no link, because the user cannot rebuild the binary there either.
             Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
                 Ok(Pinned { path: binary.to_owned(), lock: None })
             }
@@ -53,7 +54,7 @@ impl Pinned {
             }
         };
         let path = folder.join(binary.file_name().unwrap_or_default());
-        // Linkers on Windows may overwrite a file in place.
+        // Always copy on Windows, where a linker may overwrite the binary in place, which would change a hard link too.
         if cfg!(windows) || fs::hard_link(binary, &path).is_err() {
             fs::copy(binary, &path)?;
         }

@@ -18,24 +18,24 @@ use crate::event::Job;
 use crate::system;
 pub use crate::system::is_debugged;
 
-/// How often to poll a silent process.
+/// How often to check on a process while it sends nothing.
 const POLL: Duration = Duration::from_millis(20);
 
 /// How often to poll a process that has closed its streams, which usually means that it is about to exit.
 const CLOSED_POLL: Duration = Duration::from_micros(500);
 
-/// How long to wait for a process's streams to close after it exits. A child process may keep them open.
+/// How long to wait for a process's streams to close after it exits. They can stay open if it has left a child running.
 const LINGER: Duration = Duration::from_secs(5);
 
-/// The maximum length of an answer, in bytes. Reports are long if there are many tasks.
+/// The maximum length of an answer, in bytes. It is generous because a report on a run with many tasks can be long.
 const LONGEST_LINE: u64 = 1 << 20;
 
 /// The limits that the supervisor enforces by killing a process. The grader's sandbox adds operating system limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
     pub wall: Duration,
-    /// How many bytes to keep from the end of the output. If 0, the output is not captured: in a session it is relayed
-    /// to the user, and otherwise it goes wherever the command directs it.
+    /// The number of bytes to keep from the end of the output. If 0, the output is not captured. It is then relayed to
+    /// the user if the job has a session, and otherwise goes wherever the `Command` directs it.
     pub print: u64,
     pub stop: &'a AtomicBool,
 }
@@ -46,7 +46,7 @@ pub enum End {
     /// grade.
     Ended(ExitStatus),
     OutOfTime,
-    /// Never happens, since output has no limit.
+    /// Unused: a process is never killed for printing too much.
     TooMuchPrinted,
     /// The process sent a message that cannot have come from the tester.
     Forged(String),
@@ -84,13 +84,15 @@ impl End {
     }
 }
 
-/// A process that runs tests. It is killed on drop, and exits by itself if its supervisor dies.
+/// A handle to a worker process, which runs tests. Dropping the handle kills the process, and the process exits by
+/// itself if its supervisor dies.
 pub struct Worker<'a> {
     process: Process,
-    /// Kept open because the worker exits when this closes.
+    /// The stream on which the job was sent. It is kept open because the worker exits when it closes.
     _orders: Box<dyn io::Write>,
     token: String,
-    /// Disconnects once both the answers and the output have been read to the end.
+    /// The worker's answers, one line each. The channel disconnects once both the answers and the output have been read
+    /// to the end.
     lines: mpsc::Receiver<Vec<u8>>,
     output: Output,
     time_left: Duration,
@@ -116,7 +118,7 @@ impl<'a> Worker<'a> {
         }
         let (mut orders, answers) = system::connect(&mut command)?;
         let process = Process(system::spawn(&mut command)?);
-        // Closes our copies of its streams, so that we notice when it closes them.
+        // Close our copies of the worker's streams. Otherwise we would not see end-of-file when the worker closes them.
         drop(command);
         thread::Builder::new().spawn(move || forward_lines(answers, &sender))?;
 
@@ -138,7 +140,7 @@ impl<'a> Worker<'a> {
         self.time_left = time;
     }
 
-    /// Waits for the next answer. If there is none, the error says why.
+    /// Waits for the worker's next answer. If no valid answer arrives, returns the reason as the error.
     pub fn receive<T: DeserializeOwned>(&mut self) -> Result<T, End> {
         loop {
             if self.stop.load(Ordering::Relaxed) {
@@ -162,7 +164,7 @@ impl<'a> Worker<'a> {
             }
 
             match received {
-                // On Windows, libtest's first lines arrive among the answers.
+                // On Windows, answers arrive on standard output, so skip the lines that libtest prints there first.
                 Ok(line) if cfg!(windows) && !line.starts_with(self.token.as_bytes()) => {}
                 Ok(line) => return self.parse(&line),
                 Err(_) if self.time_left.is_zero() => {
@@ -189,8 +191,8 @@ impl<'a> Worker<'a> {
     }
 }
 
-/// Forwards each line to the channel, or only its start if it is too long. A partial line left by a dying process is
-/// dropped.
+/// Sends each line of `answers` to the channel. A line that is too long is cut off at `LONGEST_LINE` bytes. An
+/// incomplete last line, left by a process that died while writing it, is dropped.
 fn forward_lines(answers: impl Read, sender: &SyncSender<Vec<u8>>) {
     let mut answers = BufReader::new(answers);
     loop {
@@ -247,7 +249,7 @@ pub fn stop_after(time: Option<Duration>, stop: &Arc<AtomicBool>) {
     });
 }
 
-/// A running process. It is killed with its children when this is dropped.
+/// A running process. Dropping it kills the process and, on Unix, its children.
 struct Process(Child);
 
 impl Drop for Process {

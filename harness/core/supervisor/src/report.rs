@@ -8,7 +8,7 @@ use crate::event::Failed;
 /// The maximum number of characters quoted from one line of output.
 const LONGEST_PRINTED: usize = 200;
 
-/// Returns a report whose conclusion has at most `rows` lines.
+/// Renders the report for a failure. If `rows` is given, the report's conclusion is limited to that many lines.
 pub fn of(Failed { record, place, replay, .. }: &Failed, rows: Option<usize>) -> Rendered {
     record.render(RenderOptions { place: place.as_deref(), replay: replay.as_deref(), rows })
 }

@@ -1,4 +1,4 @@
-//! Prints to the user, wrapping text to the terminal's width and keeping it clear of the progress line.
+//! Prints messages for the user, wrapping them to the terminal's width and erasing the progress line first.
 //!
 //! Unlike `println!`, these functions are not captured by libtest, and never panic. [`finish`] reports write errors.
 
@@ -23,13 +23,14 @@ static KEYS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 /// The first write error other than a broken pipe.
 static ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// Set when Ctrl-C has killed cargo, so that the shell prints its prompt while this process is still running.
+/// Whether Ctrl-C has killed cargo. If so, the shell prints its prompt while this process is still running.
 static IS_ORPHANED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
-/// How long a shell is given to print its prompt.
+/// How long to wait after Ctrl-C for the shell to print its prompt, before printing anything more.
 const PROMPT_DELAY: Duration = Duration::from_millis(300);
 
-/// Detects whether standard output is a terminal, and fits reports to it. Only the first call has any effect.
+/// Detects whether standard output is a terminal, and if so, sets the width of reports to match it. Only the first call
+/// has any effect.
 pub fn detect(has_colours: Option<bool>) {
     let size = Term::stdout().size_checked();
     adopt(size.map(|(_rows, columns)| columns.into()), has_colours);
@@ -49,7 +50,7 @@ pub(crate) fn adopt(columns: Option<usize>, has_colours: Option<bool>) {
     }
 }
 
-/// Returns the width of the terminal, or `None` for a pipe or a file.
+/// Returns the terminal's width in columns, or `None` if standard output is a pipe or a file.
 pub fn columns() -> Option<usize> {
     COLUMNS.get().copied().flatten()
 }
@@ -59,7 +60,8 @@ pub fn has_colours() -> bool {
     console::colors_enabled_stderr()
 }
 
-/// Wraps plain text to the terminal's width. Without a terminal, lines are left intact for scripts.
+/// Wraps plain text to the terminal's width. Without a terminal, the text is left unwrapped, so that scripts can parse
+/// it.
 pub fn fit(text: &str) -> String {
     if columns().is_none() {
         return text.to_owned();
@@ -75,7 +77,7 @@ pub fn err(text: &str) {
     write(io::stderr(), text.as_bytes());
 }
 
-/// Like [`err`], but prints only the first text with each key.
+/// Like [`err`], but prints nothing if a remark with the same `key` has already been printed.
 pub fn remark(text: &str, key: Option<&str>) {
     if key.is_none_or(|key| KEYS.lock().insert(key.to_owned())) {
         err(text);
@@ -105,12 +107,14 @@ pub(crate) fn write(mut stream: impl Write, bytes: &[u8]) {
     }
 }
 
-/// Returns the stream that the user is most likely to see. With `| tee`, Ctrl-C also kills the reader of stdout.
+/// Returns the stream that the user is most likely to see: standard output if it is a terminal, and standard error
+/// otherwise. Output piped to a program such as `tee` would be lost after Ctrl-C, which kills that program too.
 fn screen() -> Term {
     if columns().is_some() { Term::stdout() } else { Term::stderr() }
 }
 
-/// Makes the output after Ctrl-C start below the shell's prompt. `cargo test` exits without waiting for its tests.
+/// Arranges for any output after Ctrl-C to start on a new line below the shell's prompt. The prompt appears early
+/// because an interrupted `cargo test` exits without waiting for its tests.
 pub fn expect_prompt_at_interrupt() -> io::Result<()> {
     if screen().is_term() {
         signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::clone(&IS_ORPHANED))?;

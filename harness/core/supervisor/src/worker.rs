@@ -42,8 +42,8 @@ pub fn set_ignored(is_ignored: bool) {
     IS_IGNORED.store(is_ignored, Relaxed);
 }
 
-/// Returns `true` if the running test may be marked `#[ignore]`. Under libtest, this can only be inferred from the
-/// options.
+/// Returns `true` if the running test might be marked `#[ignore]`. Under `labmain` the answer is exact. Under libtest,
+/// it is `true` whenever the command line has `--ignored` or `--include-ignored`.
 pub fn may_be_ignored() -> bool {
     if IS_EXCLUSIVE.load(Relaxed) {
         return IS_IGNORED.load(Relaxed);
@@ -56,7 +56,7 @@ type Scorer = Box<dyn Fn(&Outcome) -> (f64, f64) + Send + Sync>;
 
 static SCORER: OnceLock<Scorer> = OnceLock::new();
 
-/// Makes [`points`] follow a course's rubric.
+/// Sets the function that [`points`] uses to score a test, so that scores follow a course's rubric.
 pub fn score_with(scorer: Scorer) {
     SCORER.get_or_init(|| scorer);
 }
@@ -98,7 +98,8 @@ impl Link {
             terminal::adopt(session.columns, Some(session.has_colours));
         }
 
-        // Exit when the supervisor does. The operating system closes its end of the connection even after SIGKILL.
+        // Exit when the connection closes, which means that the supervisor is gone. The operating system closes the
+        // supervisor's end even if it is killed with SIGKILL.
         thread::Builder::new().name("supervisor".to_owned()).spawn(move || {
             let _ = io::copy(&mut orders, &mut io::sink());
             system::die()
@@ -124,12 +125,13 @@ pub fn say(text: &str, key: Option<&str>) {
         Some((link, session)) if session.is_captured || key.is_some() => {
             link.send(&Event::Said { text: text.to_owned(), key: key.map(str::to_owned) });
         }
-        // This keeps log lines in order with the solution's own output.
+        // Printing directly keeps log lines in order with the solution's own output.
         _ => terminal::remark(text, key),
     }
 }
 
-/// Keeps a worker running while its supervisor is suspended. Otherwise a wall-clock test would miss its deadlines.
+/// Makes a worker ignore Ctrl-Z, so that it keeps running while its supervisor is suspended. A test that runs on the
+/// wall clock would miss its deadlines if it were suspended.
 pub fn ignore_suspensions() {
     if LINK.get().is_some() {
         system::ignore_suspensions();
@@ -144,7 +146,7 @@ pub fn progress(line: &str) {
     }
 }
 
-/// Reports a test as ignored. libtest cannot ignore a test that has already started, so there this only prints a
+/// Reports a test as ignored. Under libtest, which cannot ignore a test that has already started, this only prints a
 /// message.
 pub fn skip(test: &str, reason: &str) {
     match session() {
@@ -166,7 +168,8 @@ pub fn patience() -> Option<Duration> {
     env::var(Order::PATIENCE_MS).ok()?.parse().ok().map(Duration::from_millis)
 }
 
-/// Prints the token as a separator between runs, so that a report can quote only the last run's output.
+/// Prints the job's token to mark the boundary between two runs in the captured output, so that a report can quote only
+/// the last run's output.
 pub fn separate_output() {
     if let Some((link, Session { is_captured: true, .. })) = session() {
         let _ = io::stdout().flush();
@@ -174,7 +177,8 @@ pub fn separate_output() {
     }
 }
 
-/// Discards this worker's output until the returned guard is dropped. Explaining a failure reruns it hundreds of times.
+/// Discards this worker's output until the returned guard is dropped. This is used while explaining a failure, which
+/// reruns it hundreds of times.
 pub fn mute() -> Option<impl Drop> {
     struct Originals {
         stdout: File,

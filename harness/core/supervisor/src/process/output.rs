@@ -11,7 +11,8 @@ use parking_lot::Mutex;
 
 use crate::{system, terminal};
 
-/// Held by each thread that reads from a worker, so that the channel disconnects once everything has been read.
+/// A sender on the answer channel, which each thread that reads a worker's output holds without using it. The channel
+/// therefore disconnects only once all output has been read.
 type Reading = SyncSender<Vec<u8>>;
 
 #[derive(Default)]
@@ -42,8 +43,10 @@ impl Output {
         Ok(())
     }
 
-    /// Relays the output to the user. The worker must not inherit a pipe or a file, because the solution's `println!`
-    /// would panic if the reader quit or the disk filled up.
+    /// Relays the worker's output to the user, unless it can go directly to a terminal.
+    ///
+    /// If our output is a pipe or a file, the worker must not inherit it, because the solution's `println!` would panic
+    /// if the reader quit or the disk filled up.
     pub(super) fn relay(&self, command: &mut Command, reading: &Reading) -> io::Result<()> {
         let relay_to = |write: fn(&[u8])| {
             let writers = Arc::clone(&self.writers);
@@ -56,7 +59,7 @@ impl Output {
         if !io::stderr().is_terminal() {
             let pipe = relay_to(|bytes| terminal::write(io::stderr(), bytes))?;
             command.stderr(pipe.try_clone()?);
-            // After `2>&1`, a single pipe keeps the lines in order.
+            // If both streams have the same destination, as with `2>&1`, share one pipe to keep the lines in order.
             if system::is_output_merged() {
                 command.stdout(pipe);
                 return Ok(());
@@ -77,7 +80,7 @@ impl Output {
     }
 }
 
-/// Returns a pipe whose contents a new thread passes to `sink`.
+/// Creates a pipe and returns its write end. A new thread reads from the pipe and passes the data to `sink`.
 fn pipe_into(reading: &Reading, sink: impl Fn(&[u8]) + Send + 'static) -> io::Result<PipeWriter> {
     let (mut reader, writer) = io::pipe()?;
     let reading = reading.clone();

@@ -1,4 +1,4 @@
-//! Unix support. Each worker runs in a separate process group, with a socket as its standard input.
+//! Process control on Unix. Each worker runs in a separate process group, with a socket as its standard input.
 
 #![expect(unsafe_code, reason = "std can neither replace a standard stream nor kill a group")]
 
@@ -23,7 +23,8 @@ static GROUPS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
 pub(crate) const NOWHERE: &str = "/dev/null";
 
-/// Connects a worker. Returns the supervisor's streams for writing the order and reading the answers.
+/// Sets up `command` so that the worker is connected to this process. Returns the supervisor's streams for writing the
+/// order and reading the answers.
 pub(crate) fn connect(
     command: &mut Command,
 ) -> io::Result<(impl Write + use<>, impl Read + use<>)> {
@@ -32,10 +33,11 @@ pub(crate) fn connect(
     Ok((ours.try_clone()?, ours))
 }
 
-/// Returns the worker's streams for the order and the answers, and detaches them from standard input.
+/// Returns the worker's streams for reading the order and writing the answers. Standard input is redirected to
+/// `/dev/null`, so that it no longer gives access to them.
 pub(crate) fn accept() -> io::Result<(File, File)> {
-    // A worker's group is in the background, so `stty tostop` would stop it when it prints.
-    // SAFETY: no handler is installed.
+    // A worker is in a background process group, so with `stty tostop` set, SIGTTOU would stop it when it prints.
+    // SAFETY: ignoring a signal installs no handler.
     unsafe { libc::signal(libc::SIGTTOU, libc::SIG_IGN) };
     let socket = copy(&io::stdin())?;
     redirect(&io::stdin(), &File::open(NOWHERE)?)?;
@@ -70,13 +72,14 @@ pub(crate) fn is_output_merged() -> bool {
     identity(copy(&io::stdout())) == identity(copy(&io::stderr()))
 }
 
-/// Starts a process that Ctrl-C does not reach, but that Ctrl-Z suspends along with this one.
+/// Starts a process in a new process group. Ctrl-C does not reach it, but Ctrl-Z suspends it along with this process.
 pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
     static FORWARDING: Once = Once::new();
     // If this fails, the only effect is that workers keep running while this process is suspended.
     FORWARDING.call_once(|| _ = forward_suspensions());
-    // Ctrl-Z may reach the child just before it leaves our group. `process_group` would use posix_spawn, whose child
-    // then stops in its new group, where `fg` never resumes it. A forked child keeps our handler until it has left.
+    // Avoid `Command::process_group`, which uses `posix_spawn`. If Ctrl-Z arrived just before such a child left our
+    // group, the child would stop in its new group, where `fg` would never resume it. `pre_exec` forces a fork instead,
+    // and a forked child keeps our signal handler until after it has left the group.
     let leave_group = || {
         // SAFETY: the call takes no pointer.
         if unsafe { libc::setpgid(0, 0) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
@@ -100,7 +103,8 @@ fn forward_suspensions() -> io::Result<()> {
             let groups = GROUPS.lock();
             let signal_all = |signal| groups.iter().for_each(|group| signal_group(*group, signal));
             signal_all(libc::SIGTSTP);
-            // The shell shows a prompt as soon as cargo stops, so on a busy machine the user may already have run `fg`.
+            // Suspend only if no SIGCONT has arrived in the meantime. The shell shows a prompt as soon as cargo stops,
+            // so on a busy machine the user may already have run `fg`.
             if latest.load(Ordering::SeqCst) == SUSPENDED {
                 suspend_self();
             }
@@ -110,9 +114,10 @@ fn forward_suspensions() -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the default action for Ctrl-Z. Unlike SIGSTOP, that does nothing if there is no shell to resume this process.
+/// Suspends this process by raising SIGTSTP with its default action. Unlike SIGSTOP, this does nothing if there is no
+/// shell to resume the process.
 fn suspend_self() {
-    // SAFETY: all zeros are a valid `sigaction`, namely the default one, and the pointers point to live locals.
+    // SAFETY: a zeroed `sigaction` is valid and selects the default action, and the pointers point to live locals.
     unsafe {
         let [default, mut ours]: [libc::sigaction; 2] = mem::zeroed();
         libc::sigaction(libc::SIGTSTP, &raw const default, &raw mut ours);
@@ -123,7 +128,7 @@ fn suspend_self() {
 
 /// Makes this process and its children ignore Ctrl-Z.
 pub(crate) fn ignore_suspensions() {
-    // SAFETY: no handler is installed.
+    // SAFETY: ignoring a signal installs no handler.
     unsafe { libc::signal(libc::SIGTSTP, libc::SIG_IGN) };
 }
 
@@ -133,7 +138,7 @@ pub(crate) fn kill(child: &mut Child) {
     signal_group(child.id(), libc::SIGKILL);
 }
 
-/// Like [`kill`], for this process.
+/// Kills the current process and its whole process group, as [`kill`] does for a child.
 pub(crate) fn die() -> ! {
     signal_group(process::id(), libc::SIGKILL);
     // In the sandbox this process is not the group leader, so the signal does not reach it.
@@ -145,8 +150,8 @@ fn signal_group(leader: u32, signal: libc::c_int) {
     unsafe { libc::killpg(leader.cast_signed(), signal) };
 }
 
-/// Returns `true` if a debugger is attached. Other tracers, such as strace, do not count: they can follow child
-/// processes.
+/// Returns `true` if gdb or lldb is attached. Other tracers, such as strace, do not count, because they can follow
+/// child processes.
 #[cfg(not(target_os = "macos"))]
 pub fn is_debugged() -> bool {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Windows support. A worker reads its order from standard input, and answers on its original standard output.
-//! Everything that it prints goes to standard error.
+//! Process control on Windows. A worker reads its order from standard input, and sends its answers on its original
+//! standard output. Everything that it prints is redirected to standard error.
 
 #![expect(unsafe_code, reason = "std cannot replace a standard stream")]
 
@@ -18,7 +18,8 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, GetProcessTimes};
 
 pub(crate) const NOWHERE: &str = "NUL";
 
-/// Connects a worker. Returns the supervisor's streams for writing the order and reading the answers.
+/// Sets up `command` so that the worker is connected to this process. Returns the supervisor's streams for writing the
+/// order and reading the answers.
 pub(crate) fn connect(
     command: &mut Command,
 ) -> io::Result<(impl Write + use<>, impl Read + use<>)> {
@@ -27,9 +28,10 @@ pub(crate) fn connect(
     Ok((orders, answers))
 }
 
-/// Returns the worker's streams for the order and the answers, and detaches them from the standard streams.
+/// Returns the worker's streams for reading the order and writing the answers. Standard input and standard output are
+/// redirected, so that they no longer give access to those streams.
 pub(crate) fn accept() -> io::Result<(File, File)> {
-    // libtest may have printed a partial line.
+    // libtest may have printed a partial line. End it, so that the first answer starts on a new line.
     writeln!(io::stdout())?;
     let ends = (copy(&io::stdin())?, copy(&io::stdout())?);
     redirect(STD_INPUT_HANDLE, &File::open(NOWHERE)?)?;
@@ -70,18 +72,18 @@ pub(crate) fn is_output_merged() -> bool {
 pub(crate) fn ignore_suspensions() {}
 
 pub(crate) fn kill(child: &mut Child) {
-    // It may have ended already.
+    // Ignore the error, since the process may have exited already.
     let _ = child.kill();
 }
 
-/// Like [`kill`], for this process.
+/// Ends the current process, as [`kill`] does for a child.
 pub(crate) fn die() -> ! {
     process::exit(1)
 }
 
 /// Returns `true` if a debugger is attached.
 pub fn is_debugged() -> bool {
-    // SAFETY: it has no preconditions.
+    // SAFETY: the call has no preconditions.
     unsafe { windows_sys::Win32::System::Diagnostics::Debug::IsDebuggerPresent() != 0 }
 }
 
