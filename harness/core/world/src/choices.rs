@@ -32,16 +32,16 @@ use crate::forced::{Choice, Forced, Point, Position};
 use crate::report::{Failure, Verdict};
 use crate::world::World;
 
-/// The title of the failure that ends a run without a verdict. A run with all its faults never fails this way, so
-/// shrinking discards any candidate that does.
+/// The failure title for a run that ends without a verdict because a fault was omitted. A run that includes all its
+/// faults never fails this way, so shrinking discards any candidate that does.
 #[doc(hidden)]
 pub const FAULT_IS_MISSING: &str = "the story needs a fault that was left out";
 
-/// The virtual time that an omitted command takes, so that a scenario's retry loops still
-/// terminate.
+/// The virtual time that an omitted command takes. It is not zero, so that time still advances in a scenario's retry
+/// loops and they terminate.
 pub const LEFT_OUT: Duration = Duration::from_micros(100);
 
-/// Shrinking leaves shorter waits alone, since most of them are only polling intervals.
+/// The shortest wait that shrinking may shorten. Most waits below this length are only polling intervals.
 const LONG_WAIT: Duration = Duration::from_millis(200);
 
 /// Identifies one fault or command in a scenario, such as `crash 17`.
@@ -49,7 +49,7 @@ const LONG_WAIT: Duration = Duration::from_millis(200);
 pub struct Step {
     /// The kind of fault or command.
     pub verb: Verb,
-    /// Its sequence number among the steps of that kind, starting at 1.
+    /// The step's sequence number among the steps with the same verb, starting at 1.
     pub n: u64,
 }
 
@@ -61,7 +61,7 @@ pub enum Verb {
     Crash,
     /// A running server crashes, and restarts immediately.
     Restart,
-    /// A running server crashes right after a reply or a save, and restarts immediately.
+    /// A running server crashes right after it replies or saves its state, and restarts immediately.
     Strike,
     /// A server's links go down.
     Disconnect,
@@ -85,7 +85,7 @@ pub enum Verb {
     Agree,
     /// A client performs an operation.
     Operation,
-    /// One link, or every link from or to a server, works in one direction only.
+    /// Messages get through in only one direction, either on one link or on all of a server's links.
     OneWay,
     /// All tasks of a server are paused.
     Pause,
@@ -105,8 +105,9 @@ impl Verb {
 /// Pass it to [`World::injects`] first, so that shrinking can omit the fault. No expectation may depend on such a fault
 /// having happened.
 ///
-/// Each kind is numbered separately from the [`Verb`]s, and has its own name in replay files, as in `resend 3`. Its
-/// [`Step`] uses the closest verb, with a number higher than any that the verb itself reaches.
+/// Each kind has its own counter, separate from those of the [`Verb`]s, and its own name in replay files, as in
+/// `resend 3`. To be stored as a [`Step`], such a fault borrows the most similar verb, and gets a number from a
+/// reserved range that ordinary steps never reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScenarioFault {
     name: &'static str,
@@ -114,11 +115,11 @@ pub struct ScenarioFault {
 }
 
 impl ScenarioFault {
-    /// A client or a controller is paused.
+    /// A client or a shard controller is paused.
     #[doc(hidden)]
     pub const PAUSE_CLIENT: ScenarioFault =
         ScenarioFault { name: "pause-client", verb: Verb::Pause };
-    /// A controller is killed in the middle of a call.
+    /// A shard controller is killed in the middle of a call.
     #[doc(hidden)]
     pub const KILL_CLIENT: ScenarioFault = ScenarioFault { name: "kill-client", verb: Verb::Crash };
     /// Replies to a client are lost.
@@ -140,41 +141,44 @@ impl ScenarioFault {
     /// A disk fills up.
     #[doc(hidden)]
     pub const FULL_DISK: ScenarioFault = ScenarioFault::of_a_disk("full-disk");
-    /// A read gets an I/O error.
+    /// A file read fails with an I/O error.
     #[doc(hidden)]
     pub const READ_ERROR: ScenarioFault = ScenarioFault::of_a_disk("read-error");
     /// Modifying a file or a file name fails with an I/O error.
     #[doc(hidden)]
     pub const WRITE_ERROR: ScenarioFault = ScenarioFault::of_a_disk("write-error");
-    /// A sync fails.
+    /// Syncing to disk fails.
     #[doc(hidden)]
     pub const FAILED_SYNC: ScenarioFault = ScenarioFault::of_a_disk("failed-sync");
-    /// A read returns fewer bytes than requested.
+    /// A file read returns fewer bytes than requested.
     #[doc(hidden)]
     pub const SHORT_READ: ScenarioFault = ScenarioFault::of_a_disk("short-read");
-    /// A write stores fewer bytes than requested.
+    /// A file write stores fewer bytes than requested.
     #[doc(hidden)]
     pub const SHORT_WRITE: ScenarioFault = ScenarioFault::of_a_disk("short-write");
     /// A power loss leaves garbage in a file.
     #[doc(hidden)]
     pub const GARBAGE: ScenarioFault = ScenarioFault::of_a_disk("garbage");
-    /// A power loss preserves only part of a size change: the zeros left by a truncation, or some of the growth.
+    /// A power loss interrupts a change to a file's size. A truncation leaves zeros behind, or a file that was extended
+    /// keeps only part of its growth.
     #[doc(hidden)]
     pub const TORN_SIZE: ScenarioFault = ScenarioFault::of_a_disk("torn-size");
 
-    /// One of the scenario's long waits is cut to a tenth of its length. Unlike the other kinds, this happens only if
-    /// it is explicitly listed.
+    /// One of the scenario's long waits is cut to a tenth of its length. Unlike the other kinds, this never happens by
+    /// default: its step must be explicitly listed in `Subset::faults`.
     #[doc(hidden)]
     pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
 
-    /// A wildcard in [`Subset::faults`] that keeps every fault of all these kinds. It never occurs as a real step.
+    /// A wildcard for [`Subset::faults`] that keeps every fault that the scenario injects itself. It does not shorten
+    /// any waits, and never occurs as a real step.
     #[doc(hidden)]
     pub const ALL: Step = Step { verb: Verb::Crash, n: 0 };
 
-    /// The first step number of these kinds. No run has this many steps with one verb, so the numbers cannot collide.
+    /// The start of the step numbers that are reserved for scenario faults. No run has this many steps with one verb,
+    /// so the reserved numbers cannot collide with those of ordinary steps.
     const BASE: u64 = 1 << 62;
 
-    /// The size of the range of step numbers reserved for each kind, above [`BASE`](Self::BASE).
+    /// How many step numbers are reserved for each kind. The first kind's range starts at [`BASE`](Self::BASE).
     const SPAN: u64 = 1 << 48;
 
     // Add new kinds at the end: the position in this list determines the numbers of a kind's steps.
@@ -253,14 +257,14 @@ pub struct Subset {
     pub faults: Option<BTreeSet<Step>>,
     /// The commands and client operations to submit.
     pub commands: Option<BTreeSet<Step>>,
-    /// Messages that random faults may affect.
+    /// The messages that random network faults may affect.
     pub messages: Option<BTreeSet<MessageId>>,
     /// The choices forced by systematic exploration.
     pub forced: Forced,
 }
 
 impl Subset {
-    /// The whole run, with nothing left out.
+    /// The subset that keeps everything and forces no choices.
     pub const EVERYTHING: Subset =
         Subset { faults: None, commands: None, messages: None, forced: Forced::new() };
 }
@@ -277,7 +281,8 @@ pub struct Happened<Id = Position> {
     pub commands: Events<Step>,
     /// Messages that were lost, duplicated, late or held back.
     pub messages: Events<MessageId>,
-    /// The choice points reached during systematic exploration. These are always recorded.
+    /// The choice points reached during systematic exploration. Unlike the other fields, this is filled in even if
+    /// recording is disabled.
     pub points: Vec<Point<Id>>,
 }
 
@@ -310,7 +315,7 @@ impl Choices {
         *self.progress.lock() = Progress::default();
     }
 
-    /// Numbers the next fault of this kind, and returns whether to inject it. `about` describes it
+    /// Assigns a number to the next fault of this kind, and returns whether to inject the fault. `about` describes it
     /// for the replay file.
     pub fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
@@ -340,7 +345,8 @@ impl Choices {
         happens
     }
 
-    /// Numbers one of the scenario's waits, and returns its length in this run, which shrinking may have reduced.
+    /// Returns how long a wait of `length` lasts in this run. Long waits are numbered like faults, so that shrinking
+    /// can shorten them individually.
     pub(crate) fn wait(&self, length: Duration) -> Duration {
         let Some(listed) = self.kept.faults.as_ref().filter(|_| length >= LONG_WAIT) else {
             return length;
@@ -357,15 +363,15 @@ impl Choices {
         length
     }
 
-    /// Returns the steps that would shorten the long waits that still ran in full. These are tracked only in a run with
-    /// an explicit list of faults.
+    /// Returns a `SHORT_WAIT` step for each long wait that was not shortened in this run. Adding one of them to the
+    /// list of faults shortens that wait. The result is empty unless the run has an explicit list of faults.
     #[doc(hidden)]
     pub fn full_waits(&self) -> Vec<Step> {
         self.progress.lock().full_waits.clone()
     }
 
-    /// Numbers the next command of this kind. Returns the step to pass to [`given`](Self::given),
-    /// or `None` if the command is omitted.
+    /// Assigns a number to the next command of this kind. Returns the step to pass to [`given`](Self::given), or `None`
+    /// if the command is omitted.
     pub fn command(&self, verb: Verb) -> Option<Step> {
         let step = self.progress.lock().next(verb);
         let happens = self.kept.commands.as_ref().is_none_or(|kept| kept.contains(&step));
@@ -407,7 +413,7 @@ impl Choices {
         self.kept.forced.get(&point).copied()
     }
 
-    /// Records a point at which choices were available.
+    /// Records that the run has reached a choice point.
     pub fn met(&self, point: Point) {
         self.progress.lock().happened.points.push(point);
     }

@@ -1,8 +1,9 @@
 //! The faults that the tester can inject, and a switch for disabling one of them.
 //!
 //! A fault that stopped working would go unnoticed, since all tests would still pass. Each fault therefore has a test
-//! in `labstress` that fails if the fault has no effect. `make dead-faults` verifies those tests in turn: with the
-//! `dead-faults` feature, the fault named by `LAB_DEAD_FAULT` is disabled. Other builds do not have this switch.
+//! in `labstress` that fails if the fault has no effect. To verify that those tests really do fail, `make dead-faults`
+//! builds with the `dead-faults` feature, which disables the fault named by `LAB_DEAD_FAULT`. Other builds do not have
+//! this switch.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -15,7 +16,8 @@ use parking_lot::Mutex;
 
 /// A fault that the tester can inject.
 ///
-/// Released code matches this enum exhaustively, so do not add variants. New faults use [`is_dead`] instead.
+/// Do not add variants, because code written for earlier releases matches on this enum exhaustively. A new fault should
+/// call the [`is_dead`] function with its name instead.
 #[expect(missing_docs, reason = "the test of the same name shows what each does")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
@@ -54,7 +56,7 @@ impl Fault {
         is_dead(&format!("{self:?}"))
     }
 
-    /// Returns `false`: without the feature, every fault works.
+    /// Always returns `false`, because faults cannot be disabled without the `dead-faults` feature.
     #[cfg(not(feature = "dead-faults"))]
     pub const fn is_dead(self) -> bool {
         false
@@ -68,7 +70,7 @@ pub fn is_dead(name: &str) -> bool {
     cfg!(feature = "dead-faults") && DEAD.as_deref() == Some(name)
 }
 
-/// Returns these conditions with any disabled faults removed.
+/// Returns `conditions` without any fault that `LAB_DEAD_FAULT` has disabled.
 pub fn that_work(conditions: Conditions) -> Conditions {
     let without = Conditions::reliable();
     let source = |fault: Fault| if fault.is_dead() { &without } else { &conditions };
@@ -117,7 +119,7 @@ impl Phase {
         self.over.load(Ordering::Relaxed)
     }
 
-    /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
+    /// Sleeps for `length`, or until the phase is over. Returns `true` if the phase is still in progress.
     pub fn sleep(&self, length: Duration) -> bool {
         let deadline = Instant::now() + length;
         while !self.is_over() && Instant::now() < deadline {

@@ -1,4 +1,5 @@
-//! Faults that systematic exploration and hunts can force, and the points in a run at which they can force them.
+//! The faults that systematic exploration and hunts can force, and the *choice points* in a run at which they can be
+//! forced.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,7 +18,7 @@ use crate::text::span;
 /// The delay of a message that is forced to be late.
 pub const LATE: Duration = Duration::from_secs(1);
 
-/// A fault that can be forced at a point.
+/// A fault that can be forced at a choice point, for example when a message is about to be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Choice {
@@ -25,36 +26,39 @@ pub enum Choice {
     Lose,
     /// The message is delayed by one second, which is longer than most election timeouts.
     Delay,
-    /// The request's receiver gets no requests until it has asked for votes, so its election timer fires first.
+    /// This request is lost, and so are all later requests to the same server until it starts an election. This lets
+    /// its election timer expire.
     Deafen,
-    /// The server crashes here. It restarts when another server crashes, so that a majority is always up, or when the
-    /// cluster is quiet and all commands have been submitted.
+    /// The server crashes at this point. It restarts as soon as another server crashes, so that a majority is always
+    /// up. It also restarts once the cluster is quiet and all commands have been submitted.
     Crash,
-    /// The server crashes here, and restarts immediately.
+    /// The server crashes at this point, and restarts immediately.
     Restart,
-    /// The task sleeps until the messages in flight on a fast network have been handled.
+    /// The task is preempted, for long enough that the messages in flight on a fast network are handled first.
     Preempt,
     /// The message is delayed. The seed determines the delay for each link.
     Lag,
     /// All messages between this server and the others are lost, for a duration chosen by the seed.
     Isolate,
-    /// The server's service stops receiving, for a duration chosen by the seed.
+    /// The server's service stops receiving from its apply channel, for a duration chosen by the seed.
     Stall,
     /// A client submits its next command at this point.
     Propose,
-    /// A majority is started from copies of the servers' disks, and must have the entry that was just applied.
+    /// Checks that the entry that was just applied is durable. A majority of servers is started from copies of their
+    /// disks, and must have the entry.
     CheckDisks,
-    /// The message is lost, along with later ones in the same direction on its link, for a duration chosen by the seed.
+    /// The message is lost, and so are later messages from the same sender to the same receiver, for a duration chosen
+    /// by the seed.
     Cut,
-    /// The receiver is isolated, but its messages are held rather than lost. They arrive afterwards, starting with this
-    /// one.
+    /// The receiver is isolated, but its messages are held back rather than lost. They are delivered when the isolation
+    /// ends, starting with this message.
     Hold,
     /// The server's isolation ends at this point.
     Rejoin,
 }
 
 impl Choice {
-    /// All choices.
+    /// Every variant, in declaration order.
     pub const ALL: [Choice; 14] = {
         use Choice::{
             CheckDisks, Crash, Cut, Deafen, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose,
@@ -73,12 +77,12 @@ impl fmt::Display for Choice {
     }
 }
 
-/// A non-default choice, and the point at which it is forced.
+/// A choice, together with the choice point at which it is forced.
 ///
 /// Points are numbered from 1 within a run. The event at a given point depends only on the choices made before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ForcedChoice {
-    /// The number of the point.
+    /// The number of the choice point, starting at 1.
     pub point: u32,
     /// The choice forced at that point.
     pub choice: Choice,
@@ -111,7 +115,7 @@ pub type Forced = BTreeMap<u32, Choice>;
 pub struct Position {
     /// The term or epoch in which the entry was created.
     pub epoch: u64,
-    /// Its index.
+    /// The entry's index in the log.
     pub index: u64,
 }
 
@@ -126,9 +130,9 @@ impl fmt::Display for Position {
 pub enum Trigger<Id = Position> {
     /// A message is about to be sent.
     Message {
-        /// A request or a reply.
+        /// Whether the message is a request or a reply.
         kind: MessageKind,
-        /// The method that is called.
+        /// The name of the RPC method.
         method: &'static str,
         /// The sender.
         from: ServerId,
@@ -137,39 +141,39 @@ pub enum Trigger<Id = Position> {
     },
     /// A server has just written to its disk, and has done nothing else since.
     Saved {
-        /// The server.
+        /// The server that wrote to its disk.
         server: ServerId,
-        /// How many times its disk has changed, including this time.
+        /// The number of changes to the server's disk so far, including this one.
         times: u64,
     },
     /// A server's reply has just arrived.
     Answered {
         /// The server that sent the reply.
         server: ServerId,
-        /// The server that received it.
+        /// The server that received the reply.
         caller: ServerId,
-        /// The method that is called.
+        /// The name of the RPC method.
         method: &'static str,
     },
     /// A server has just applied an entry.
     Applied {
-        /// The server.
+        /// The server that applied the entry.
         server: ServerId,
-        /// The entry.
+        /// The id of the applied entry.
         id: Id,
     },
-    /// A task of a server is between two critical sections.
+    /// One of a server's tasks is between two critical sections.
     Gap {
-        /// The server.
+        /// The server that the task belongs to.
         server: ServerId,
-        /// The source locations on either side of the gap.
+        /// The source locations of the previous critical section and of the task's next lock or channel operation.
         gap: Gap,
     },
     /// A client's request to a leader, or the leader's reply, is about to be sent.
     Client {
-        /// A request or a reply.
+        /// Whether the message is the client's request or the leader's reply.
         kind: MessageKind,
-        /// The leader.
+        /// The leader that the client is calling.
         server: ServerId,
     },
 }
@@ -203,15 +207,16 @@ impl<Id: Default> Trigger<Id> {
 pub struct Point<Id = Position> {
     /// The time since the start of the run.
     pub at: Duration,
-    /// The event.
+    /// The event that occurs at this point.
     pub what: Trigger<Id>,
-    /// The choices that are offered.
+    /// The choices that can be forced at this point.
     pub choices: &'static [Choice],
     /// The choice that was forced, if any.
     pub chosen: Option<Choice>,
-    /// A hash of the event and the cluster's state. It covers everything observable, or only a summary in a hunt.
+    /// A hash of the event and the cluster's state. In systematic exploration it covers all observable state, and in a
+    /// hunt only a summary.
     pub state: u64,
-    /// In a hunt, a hash of the differences between the servers' logs.
+    /// A hash of how the servers' logs differ from each other. Hunts use it to recognize new states.
     pub shape: u64,
     /// Unused, and always 0.
     pub cause: u32,

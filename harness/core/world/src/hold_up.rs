@@ -12,22 +12,25 @@ use crate::choices::ScenarioFault;
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub enum Gaps {
-    /// After a task has released a lock in these files, and before it uses a lock or a channel there.
+    /// Delays a task after it releases a lock in these files, just before its next lock or channel operation in them.
     BetweenLocks(&'static str),
-    /// Before a task uses a lock or a channel in these files, even if it has just woken up or returned from Raft.
+    /// Delays a task before a lock or channel operation in these files, even if the task has just woken up or returned
+    /// from a call into Raft.
     BeforeSteps(&'static str),
 }
 
 impl World {
-    /// Delays tasks at the given gaps for the rest of the run. At each gap, the task sleeps for the duration that
-    /// `length` returns, if any. Does nothing if shrinking omits this fault. `tasks` describes the tasks in reports.
+    /// Delays tasks at the points that `gaps` selects, for the rest of the run. At each such point, the task calls
+    /// `length` and sleeps for the returned duration, if any.
+    ///
+    /// `tasks` describes the affected tasks in reports. Does nothing if shrinking omits this fault.
     #[doc(hidden)]
     pub fn hold_up(
         &self,
         tasks: &str,
         gaps: Gaps,
-        // Boxed rather than generic, so that the path search, which runs on nearly every step, is compiled with this
-        // crate's optimizations.
+        // This is boxed so that the method is not generic, and is therefore compiled with this crate's optimizations
+        // rather than the caller's. That matters because the path check below runs on nearly every step.
         length: Box<dyn FnMut() -> Option<Duration> + Send>,
     ) {
         let when = match gaps {

@@ -19,24 +19,26 @@ use crate::retries::{Burst, Retries};
 pub struct Measures {
     /// The number of servers, across all groups.
     pub servers: AtomicUsize,
-    /// Requests sent.
+    /// The number of RPC requests sent.
     pub rpcs: AtomicU64,
-    /// Bytes of requests sent and replies delivered.
+    /// The total size of the requests sent and the replies delivered, in bytes.
     pub bytes: AtomicU64,
-    /// The amount of work done. This counts client operations, unless the scenario counts something
-    /// else.
+    /// The amount of work done in the run. By default this is the number of client operations, but a scenario may count
+    /// something else, such as log entries.
     pub commands: AtomicU64,
-    /// Client operations started.
+    /// The number of client operations started.
     pub operations: AtomicU64,
-    /// How many times a server was started.
+    /// The number of times that any server was started, including restarts.
     pub lives: AtomicU64,
     /// Warnings for the report, which are printed even if the run passes.
     pub remarks: Mutex<Vec<String>>,
-    /// The usage and limit of each budget, taken from the check that came closest to the limit.
+    /// The `(usage, limit)` of each budget, keyed by name. If a budget is checked several times, the check that came
+    /// closest to the limit is kept.
     pub budgets: Mutex<BTreeMap<String, (u64, u64)>>,
     /// Notes that the scenario adds to the report.
     pub notes: Mutex<Vec<String>>,
-    /// The environment chosen by the seed, if any.
+    /// A description of the environment (such as the network conditions) that was generated from the seed. `None` if
+    /// the test does not generate one.
     pub environment: Mutex<Option<String>>,
     /// The entries of `notes` that are printed even if the run passes.
     noted: Mutex<Vec<Note>>,
@@ -88,8 +90,8 @@ impl Measures {
         self.retries.lock().longest()
     }
 
-    /// Records that a server's clock jumped ahead. Its periodic tasks ran as if that time had passed, so the time
-    /// counts towards the step budget.
+    /// Records that a server's clock jumped ahead by `time`. Its periodic tasks ran as if that time had really passed,
+    /// so the run's step budget is increased to match.
     #[doc(hidden)]
     pub fn add_skipped_time(&self, time: Duration) {
         *self.skipped.lock() += time;

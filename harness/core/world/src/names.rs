@@ -4,7 +4,7 @@ use labdisk::ServerId;
 #[doc(inline)]
 pub use labrecord::words::is_client;
 
-/// Returns the server with this name, such as `S3`.
+/// Parses a server name such as `S3`. Returns `None` for any other name.
 #[inline]
 pub fn server(name: &str) -> Option<ServerId> {
     #[cold]

@@ -7,20 +7,20 @@ use labrecord::{GRADED_ELSEWHERE, NOT_CHECKED, SHOWN_BY_VIEW};
 /// A warning that is printed even if the test passes. Its `Display` output is the text stored in the run's record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Note {
-    /// A violation that is visible only through `view`.
+    /// A rule violation that can be seen only in the internal state that a server exposes through `view`.
     ShownByView(Flaw),
     /// A violation of a [`Requirement`](crate::Requirement) that this test does not enforce.
     GradedElsewhere(Flaw),
-    /// A check that was skipped, and why.
+    /// A check was skipped. The text names the check and gives the reason.
     NotChecked(String),
-    /// What the formal specification could not check, and why.
+    /// Part of the run could not be checked against the formal specification. The text says which part, and why.
     NotCheckedBySpec(String),
 }
 
 /// A violation that does not fail the run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Flaw {
-    /// The title that it would have as a failure.
+    /// The title that the violation would have if it were reported as a failure.
     pub title: String,
     /// What was observed, and where to look.
     pub details: String,

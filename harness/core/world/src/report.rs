@@ -32,18 +32,17 @@ pub struct Failure {
     pub title: String,
     /// The rule that was broken, with its deadline or a reference to the paper.
     pub expected: String,
-    /// What was seen, with servers, terms, indexes and times.
+    /// A description of what happened instead, including the servers, terms, indexes and times involved.
     pub observed: String,
-    /// What to check, phrased to follow the word "check". It should name a rule rather than give a
-    /// fix. For a panic, this is the source location.
+    /// A hint about where to look for the bug, phrased to follow the word "check". It should name a rule rather than
+    /// give a fix. For a panic, this is the source location.
     pub hint: String,
     /// The servers, term and index involved, which guide the analysis of the run.
     pub subject: Box<Subject>,
-    /// `true` if the rule is an invariant that holds in any scenario, so that shrinking may omit
-    /// anything. Otherwise shrinking omits only faults, since that does not make the rule harder to
-    /// satisfy.
+    /// `true` if the rule is an invariant that holds in any scenario, so that shrinking may omit any part of the run.
+    /// If `false`, shrinking omits only faults, because having fewer faults does not make the rule harder to satisfy.
     pub always: bool,
-    /// Details that are too long for a terminal.
+    /// A file with details that are too long to print in the terminal, if any.
     pub attachment: Option<Box<Attachment>>,
 }
 
@@ -109,7 +108,7 @@ impl Failure {
         self
     }
 
-    /// Sets the term, epoch or round that the failure is about, if it is not about an index.
+    /// Sets the term, epoch or round that the failure is about. Use this for failures that do not concern a log index.
     pub fn term(mut self, term: impl Into<u64>) -> Failure {
         self.subject.term = Some(term.into());
         self
@@ -131,8 +130,8 @@ impl Failure {
     /// report shows its history.
     #[cold]
     pub fn about(self, name: &str) -> Failure {
-        // Adding a field to this struct would break its API. Only the recording needs the name, so send it there
-        // directly.
+        // Storing the name would need a new field, which would be a breaking change to this public struct. Only the
+        // recording needs the name, so pass it there as a tracing event.
         tracing::debug!(target: labrecord::words::SUBJECT, "{name}");
         self
     }
@@ -143,7 +142,7 @@ impl Failure {
         Failure { expected: expected.into(), ..self }
     }
 
-    /// Sets what was seen.
+    /// Sets the description of what was observed.
     #[inline(never)]
     pub fn observed(self, observed: impl fmt::Display) -> Failure {
         Failure { observed: observed.to_string(), ..self }

@@ -1,7 +1,8 @@
 //! Requirements, which cost points only in the tests dedicated to them.
 //!
-//! If every test enforced every rule, one small bug could cost a student the whole lab. In graded tests, only safety
-//! rules and checks for hollow solutions are therefore enforced everywhere. Every other rule is a [`Requirement`].
+//! If every test enforced every rule, one small bug could cost a student the whole lab. Only two kinds of rules are
+//! therefore enforced in all graded tests: safety rules, and checks that a solution does not bypass the feature being
+//! taught. Every other rule is a [`Requirement`].
 
 use std::sync::Arc;
 
@@ -13,8 +14,8 @@ use crate::{Failure, World};
 /// A rule that a solution can violate without affecting the rest of the run.
 ///
 /// In a graded test, a violation is only a warning, unless the test calls `enforce` with the requirement. One small
-/// bug therefore costs only the points of the tests dedicated to that rule. In all other tests, a violation fails the
-/// run.
+/// bug therefore costs only the points of the tests dedicated to that rule. In an ungraded test, a violation always
+/// fails the run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Requirement {
     name: &'static str,

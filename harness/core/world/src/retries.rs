@@ -1,20 +1,23 @@
 //! Detects a caller that retries failed calls in a tight loop.
 //!
-//! Only lost messages count. A call over a dead link takes tens of milliseconds to fail, which already throttles the
-//! caller.
+//! Only calls that fail because a message was lost are counted. A call over a disconnected link takes tens of
+//! milliseconds to fail, which already throttles the caller.
 
 use std::time::Duration;
 
 use labrpc::NetEvent;
 
-/// The longest gap between two losses in a burst. On a reliable network, a lost call fails within half this time, so a
-/// longer gap means that the caller paused.
+/// The longest interval between two lost messages that still belong to the same burst. On an otherwise reliable
+/// network, a call whose message is lost fails within half this time, so a longer interval means that the caller has
+/// paused.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// The minimum length of a burst. Even the requests for a thousand simultaneous commands are all sent in less time.
+/// The minimum duration of a burst that is reported. Legitimate bursts are shorter: even the requests for a thousand
+/// simultaneous commands are all sent in less time.
 pub const SHORTEST: Duration = Duration::from_millis(50);
 
-/// Consecutive failed calls from one caller to one server, with no pause and no new work for the solution in between.
+/// A series of failed calls from one caller to one server, during which the caller did not pause and the test gave the
+/// solution no new work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Burst {
@@ -35,15 +38,16 @@ impl Burst {
 
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
-    /// The bursts that the next loss could extend.
+    /// The bursts that are still in progress, and that the next lost message could extend.
     open: Vec<Burst>,
-    /// The value of the work counter at the latest loss.
+    /// The `work` argument of the latest call to `on_loss`. A different value means that the solution has new work.
     work: u64,
     longest: Option<Burst>,
 }
 
 impl Retries {
-    /// Records a lost request or reply. `work` changes whenever the test asks the solution for something new.
+    /// Records a lost request or reply. `work` is a counter that increases whenever the test gives the solution
+    /// something new to do.
     pub(crate) fn on_loss(&mut self, event: &NetEvent<'_>, work: u64) {
         let has_new_work = std::mem::replace(&mut self.work, work) != work;
         for burst in self.open.extract_if(.., |open| has_new_work || open.ended + PAUSE < event.at)

@@ -12,8 +12,8 @@ pub fn start(name: &str, task: impl FnOnce() + Send + 'static) {
     drop(started.expect("a simulation can start a task"));
 }
 
-/// Returns `true` if the task was spawned by [`start`]. This ignores the task's name, which a
-/// student's task could also use.
+/// Returns `true` if the task was spawned by [`start`]. This checks where the task was spawned rather than its name,
+/// because a student's task could use the same name.
 pub fn is_testers(task: &TaskInfo) -> bool {
     task.spawned_at.file() == file!()
 }

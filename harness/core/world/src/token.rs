@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A count of holders. Using it does not affect scheduling. Clones refer to the same token, and do not count as
-/// holders.
+/// A flag that is set while at least one `Hold` exists. Using it does not affect scheduling. Clones refer to the same
+/// token, and do not count as holders.
 #[derive(Clone, Default)]
 pub struct Token(Arc<AtomicUsize>);
 
@@ -13,7 +13,7 @@ pub struct Token(Arc<AtomicUsize>);
 pub struct Hold(Arc<AtomicUsize>);
 
 impl Token {
-    /// Adds a holder.
+    /// Returns a guard that holds the token until the guard is dropped.
     pub fn hold(&self) -> Hold {
         self.0.fetch_add(1, Ordering::Relaxed);
         Hold(Arc::clone(&self.0))

@@ -1,12 +1,12 @@
 //! The log topics that the tester uses.
 
-/// The test's own actions.
+/// The topic for the test's own actions.
 pub const TEST: &str = "test";
-/// Faults injected into the network and the servers.
+/// The topic for faults injected into the network and the servers.
 pub const FAULT: &str = "fault";
-/// Commands submitted to servers, and the results.
+/// The topic for commands submitted to servers, and their results.
 pub const START: &str = "start";
-/// The delivery or loss of messages.
+/// The topic for the delivery or loss of messages.
 pub const RPC: &str = "rpc";
-/// Client operations, and their results.
+/// The topic for client operations and their results.
 pub const CLIENT: &str = "client";

@@ -6,15 +6,15 @@ use std::sync::atomic::AtomicBool;
 /// How much of a server's `view` the tester uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ViewUse {
-    /// All of it.
+    /// Use the whole view.
     All,
-    /// Everything except the log, as with the handout's skeleton.
+    /// Use everything except the log, which the skeleton code in the handout does not expose either.
     WithoutLog,
-    /// Nothing, as if `view` returned `None`.
+    /// Ignore the view, as if `view` returned `None`.
     Nothing,
 }
 
-/// The setting for all runs in this process. Defaults to [`ViewUse::All`].
+/// The `LAB_VIEW` setting for all runs in this process. If it is unset, [`ViewUse::All`] applies.
 pub static USED: OnceLock<ViewUse> = OnceLock::new();
 
 /// Whether a violation that is visible only through `view` fails the test. Applies to all runs in this process.

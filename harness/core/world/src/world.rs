@@ -21,9 +21,9 @@ use crate::{fault, topic};
 
 /// The network conditions used by the "unreliable" tests.
 ///
-/// As in the Go tests, 10% of messages are lost and requests take up to 26 ms. In addition, 5% of
-/// requests are delivered twice and 2% arrive after the caller has given up, in both cases up to 5
-/// s later. Real networks do this too, so receivers must tolerate it.
+/// As in the Go tests, 10% of messages are lost and requests take up to 26 ms. In addition, 5% of requests are
+/// delivered twice, and 2% arrive after the caller has given up. Duplicates and late requests are delayed by up to 5 s.
+/// Real networks do this too, so receivers must tolerate it.
 pub const UNRELIABLE: Conditions =
     Conditions::unreliable().with_duplicates(0.05).with_late_requests(0.02);
 
@@ -65,7 +65,7 @@ pub(crate) struct Shared {
 
 /// The network-wide conditions.
 struct Weather {
-    /// The current conditions, not including long delays.
+    /// The current conditions, before `has_long_delays` is applied to them.
     conditions: Conditions,
     /// `false` while the scenario has asked for lost or late messages, even if shrinking omitted that fault.
     is_reliable: bool,
@@ -112,8 +112,8 @@ impl World {
 
     /// Runs a scenario, followed by the callbacks registered with [`at_end`](Self::at_end).
     pub fn play(&self, scenario: impl FnOnce(&World)) {
-        /// Drops the callbacks even if the scenario fails. They hold references to the world, which would otherwise
-        /// leak.
+        /// A guard that drops the callbacks even if the scenario fails. They hold references to the world, which would
+        /// otherwise leak.
         struct Cleanup<'a>(&'a Shared);
 
         impl Drop for Cleanup<'_> {

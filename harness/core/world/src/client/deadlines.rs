@@ -20,7 +20,7 @@ use crate::world::World;
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The minimum timeout for a clerk's first operation, when it still has to find the leader. It is long enough for a
-/// clerk that tries servers at random and pauses briefly after each refusal.
+/// clerk that tries servers at random and pauses briefly after each rejected request.
 const FIRST: Duration = Duration::from_secs(2);
 
 /// The operation timeout in tests ported from the Go lab, which limits only the test as a whole.
@@ -32,7 +32,7 @@ pub(super) struct Deadlines {
     limit: Duration,
     /// Whether timeouts are relaxed to match the Go tests.
     as_in_go: bool,
-    /// The pending operations, by number.
+    /// The pending operations, keyed by operation number.
     under_way: BTreeMap<u64, UnderWay>,
     is_watched: bool,
     /// The hint to report if an operation times out.
@@ -43,7 +43,7 @@ pub(super) struct UnderWay {
     pub(super) client: Arc<str>,
     pub(super) what: String,
     pub(super) since: Instant,
-    /// A timeout that applies even during faults.
+    /// A timeout that applies even during faults. If `None`, the operation has a deadline only in fault-free periods.
     pub(super) promise: Option<Duration>,
     pub(super) is_first: bool,
     /// `true` while the client can reach only some of the servers.
@@ -111,8 +111,8 @@ impl Deadlines {
 
 impl World {
     pub(super) fn miss_deadline(&self, overdue: Overdue) -> ! {
-        // A restricted client can reach the leader only because of the scenario's faults, so the timeout proves nothing
-        // if shrinking has omitted one.
+        // A client that is restricted to some of the servers depends on the scenario's faults to put the leader among
+        // them. If shrinking has omitted a fault, the timeout therefore proves nothing.
         if overdue.is_confined {
             self.rely_on_all_faults();
         }
@@ -148,7 +148,7 @@ impl World {
         self.shared.clients.deadlines.lock().as_in_go = true;
     }
 
-    /// Returns `true` after [`use_deadlines_of_go`](Self::use_deadlines_of_go).
+    /// Returns `true` if [`use_deadlines_of_go`](Self::use_deadlines_of_go) has been called.
     pub fn has_deadlines_of_go(&self) -> bool {
         self.shared.clients.deadlines.lock().as_in_go
     }

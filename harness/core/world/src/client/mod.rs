@@ -24,7 +24,7 @@ use crate::text::{at, span};
 use crate::topic;
 use crate::world::World;
 
-/// All clients of a world.
+/// The state of all clients in a world.
 pub(crate) struct Clients {
     nodes: Mutex<Vec<Node>>,
     disconnected: Mutex<BTreeSet<Arc<str>>>,
@@ -75,7 +75,7 @@ impl World {
         self.shared.clients.nodes.lock().len()
     }
 
-    /// Returns the node of the client with this number.
+    /// Returns the node of the client with this number, such as 0 for `C0`.
     pub fn client_node(&self, number: usize) -> Node {
         self.shared.clients.nodes.lock()[number].clone()
     }
@@ -189,8 +189,8 @@ impl Client {
         self.node.run(action).expect("nobody kills a client's node")
     }
 
-    /// Gives the next operation the same timeout as a client's first operation. Call this after
-    /// replacing the client's clerk, which has to find the leader again.
+    /// Treats the next operation as the client's first, which is allowed extra time to find the leader. Call this after
+    /// replacing the client's clerk.
     pub fn begin_anew(&self) {
         self.is_new.store(true, Ordering::Relaxed);
     }
@@ -319,8 +319,8 @@ impl<T> Begun<T> {
         self.task.join().expect("whatever goes wrong in a client's task ends the run")
     }
 
-    /// Waits for the task to finish and returns its result. Fails the run if the task is still
-    /// running at `since + limit`.
+    /// Waits for the task to finish and returns its result. Fails the run if the task is still running at
+    /// `since + limit`. `what` describes the task in the report.
     pub fn expect_done_within(self, limit: Duration, since: Instant, what: &str) -> T {
         self.expect_within(limit, since, what, "")
     }

@@ -15,9 +15,9 @@ use crate::fault::Phase;
 /// How often a fault happens, and how long it lasts.
 #[derive(Debug, Clone, Copy)]
 pub struct Every {
-    /// The mean time from the end of one fault to the next.
+    /// The mean time from the end of one fault to the start of the next.
     pub interval: Duration,
-    /// The longest duration of a fault.
+    /// The maximum duration of each fault.
     pub length: Duration,
 }
 
@@ -38,12 +38,12 @@ pub fn up_to(length: Duration, rng: &mut Rng) -> Duration {
     length.mul_f64(rng.random())
 }
 
-/// The sides of a partition.
+/// A partition of a group into two sides.
 pub struct Split {
-    /// The side of each server: 0 or 1.
+    /// The side that each server is on (0 or 1), indexed by server id.
     pub sides: Vec<usize>,
-    /// The target server, if the partition was chosen to isolate it, either alone or with a few
-    /// others.
+    /// The target server that this partition cuts off, either alone or with a few others. `None` if the sides were
+    /// chosen at random.
     pub cut_off: Option<ServerId>,
 }
 
@@ -88,7 +88,7 @@ impl Driver {
         }
     }
 
-    /// Returns the target with probability `aim`, and otherwise a random server.
+    /// Chooses a server for a fault: the driver's target with probability `aim`, and otherwise a random server.
     pub fn victim(&self, aim: f64, rng: &mut Rng) -> ServerId {
         let anybody = ServerId(rng.random_range(0..self.group.len()));
         let is_aimed = rng.random_bool(aim);

@@ -22,7 +22,8 @@ use crate::topic;
 /// The polling interval of a task that is waiting for its turn to crash or start a server.
 const TURN: Duration = Duration::from_micros(100);
 
-/// How long a crash waits for the server's `kill`. A `kill` that joins its tasks could take seconds, or never return.
+/// How long a crash waits for the server's `kill` method before it stops the server's tasks. The wait is limited
+/// because a `kill` that joins those tasks could take seconds, or never return.
 const KILL_GRACE: Duration = Duration::from_millis(1);
 
 /// Ensures that only one task at a time crashes or starts a server. Otherwise, two concurrent restarts would each
@@ -59,7 +60,7 @@ impl Incarnations {
     }
 }
 
-/// The exclusive right to crash or start a server.
+/// A guard that grants the exclusive right to crash or start one server.
 struct Change<'a> {
     incarnations: &'a Incarnations,
     server: ServerId,
@@ -76,7 +77,8 @@ impl Drop for Change<'_> {
 pub(super) struct Incarnation {
     node: Node,
     running: Arc<dyn Running>,
-    /// Keeps the handlers alive, so that their destructors cannot run before the disk is sealed.
+    /// The server's RPC handlers. Holding them here keeps their destructors from running during a crash until the
+    /// server has been cut off from its disk.
     service: Service,
 }
 
@@ -112,7 +114,7 @@ impl Group {
         }
     }
 
-    /// Crashes a server if it is up. The caller must hold its [`Change`].
+    /// Crashes a server if it is up. The caller must hold the server's [`Change`] guard.
     fn end(&self, server: ServerId) {
         let shared = &self.shared;
         {
@@ -160,7 +162,7 @@ impl Group {
         self.restart_as(server, Verb::Restart);
     }
 
-    /// Like [`restart`](Self::restart), but counts the fault under `verb` if the server is up.
+    /// Like [`restart`](Self::restart), but if the server is up, shrinking sees the restart as a fault of kind `verb`.
     pub(super) fn restart_as(&self, server: ServerId, verb: Verb) {
         let never_crashed = self.shared.skipped_crashes.set(server, false);
         let is_fault = self.shared.running.has(server) && !never_crashed;
@@ -196,14 +198,15 @@ impl Group {
         self.connect(server);
     }
 
-    /// Like [`restart`](Self::restart), for a fault that has already been counted and has killed the server's node.
+    /// Like [`restart`](Self::restart), but does not count as a new fault, so shrinking never omits it. Use this after
+    /// a fault that has already been counted has killed the server's node.
     #[doc(hidden)]
     pub fn revive(&self, server: ServerId) {
         self.revive_if(server, || true);
     }
 
     /// Waits until no other task is crashing or starting the server, then restarts it if `holds` returns `true`.
-    /// Returns whether it did. Every incarnation except the first starts here.
+    /// Returns `true` if the server was restarted. All restarts go through this method.
     #[doc(hidden)]
     pub fn revive_if(&self, server: ServerId, holds: impl FnOnce() -> bool) -> bool {
         let turn = self.shared.incarnations.change(server);
@@ -231,8 +234,8 @@ impl Group {
         self.shared.incarnations.begun.load(Ordering::Relaxed) - self.len() as u64
     }
 
-    /// Starts a server, and returns whether it is still running, since a nemesis may crash it immediately. The caller
-    /// must hold the server's [`Change`], except when the group first starts.
+    /// Starts a server. Returns `false` if a `Nemesis` crashed it again during startup. The caller must hold the
+    /// server's [`Change`] guard, except when the group first starts.
     pub(super) fn boot(&self, server: ServerId) -> bool {
         let shared = &self.shared;
         let network = shared.world.network();

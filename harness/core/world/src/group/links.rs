@@ -25,7 +25,8 @@ impl Group {
         self.link(server);
     }
 
-    /// Updates a connected server's links: up to the servers on its side of the partition, and down to the rest.
+    /// Updates a connected server's links to match the current partition. Links to the connected servers on its side
+    /// come up, and links to those on other sides go down.
     fn link(&self, server: ServerId) {
         for other in self.reachable() {
             let together = {

@@ -65,7 +65,7 @@ pub trait Running: Any + Send + Sync {
     fn kill(&self) {}
 }
 
-/// A plain service is enough for a server that the test accesses only over the network.
+/// A `Service` can be used as a server directly, if the test accesses the server only over the network.
 impl Running for Service {
     fn service(&self) -> Service {
         self.clone()
@@ -149,7 +149,7 @@ struct Server {
     connected: bool,
     /// `false` until the server is first connected.
     was_connected: bool,
-    /// The state that the scenario expects. It differs from the actual state only if shrinking omits faults.
+    /// The server's state as the scenario sees it. This differs from the actual state only if shrinking omits faults.
     belief: Belief,
     /// The server's side of the current partition.
     side: usize,
@@ -216,8 +216,8 @@ impl Group {
         self.connect_all();
     }
 
-    /// Removes the servers' handlers from the network. The handlers own client ends, which refer back to the network,
-    /// so this cycle would otherwise leak both.
+    /// Removes the servers' RPC handlers from the network. The handlers hold `ClientEnd`s, which refer back to the
+    /// network, and this reference cycle would otherwise leak both the handlers and the network.
     #[doc(hidden)]
     pub fn leave_network(&self) {
         for name in &self.shared.names {

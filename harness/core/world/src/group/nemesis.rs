@@ -1,4 +1,4 @@
-//! Crashes timed to expose persistence bugs.
+//! Crashes servers at the two moments that are most likely to expose persistence bugs:
 //!
 //! - Just after a server's reply is delivered. Anything that the reply promised or acknowledged must be on disk by
 //!   then.
@@ -36,8 +36,8 @@ impl Group {
     /// Crashes a server, with the given probability, just after one of its replies is delivered.
     /// The server restarts and reconnects immediately.
     ///
-    /// Only replies for which `strikes` returns `true` can trigger a crash. `what` is a name for
-    /// the matching requests.
+    /// Only replies for which `strikes` returns `true` can trigger a crash. `what` describes the matching requests, and
+    /// names the random stream that decides when to crash.
     pub fn crash_after_replies_to(
         &self,
         what: &str,
@@ -106,7 +106,8 @@ impl Group {
         });
     }
 
-    /// Spawns a task that calls `restart` for each server sent on the returned channel.
+    /// Spawns a task that restarts servers, and returns a channel for sending it their ids. If a server is connected,
+    /// the task calls `restart` on it and reconnects it.
     fn start_restarter(&self, restart: fn(&Group, ServerId)) -> Sender<ServerId> {
         let (victims, next_victim) = channel::unbounded::<ServerId>();
         let group = self.clone();
@@ -121,8 +122,9 @@ impl Group {
         victims
     }
 
-    /// Crashes a server at this instant, from code that must not block. Calls `then` immediately afterwards, with
-    /// `false` if another fault had already crashed the server.
+    /// Crashes a server immediately, without blocking the caller. Does nothing if the server is down.
+    ///
+    /// `then` runs right after the crash, and receives `false` if another fault killed the server's node first.
     #[doc(hidden)]
     pub fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
         let Some(Some(node)) = sim::observe(|| self.node_if_up(server)) else {

@@ -1,4 +1,4 @@
-//! Routes network events to the observers of the group that they concern.
+//! Routes each network event to the observers of the sender's group and the receiver's group.
 
 use std::sync::Arc;
 

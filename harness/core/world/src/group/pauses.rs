@@ -13,7 +13,7 @@ use crate::topic;
 pub struct Pause {
     group: Group,
     server: ServerId,
-    /// `None` if the server was down, or if shrinking omitted the fault.
+    /// The node to resume. `None` if the server was down, or if shrinking omitted the pause.
     node: Option<Node>,
 }
 
@@ -39,7 +39,7 @@ impl Group {
 
 impl Drop for Pause {
     fn drop(&mut self) {
-        // If the run has ended, there is nothing to resume.
+        // Do not resume the server if the guard is being dropped during unwinding, since the run is over.
         let Some(node) = self.node.take().filter(|_| !std::thread::panicking()) else { return };
         tracing::info!(target: topic::FAULT, "{} resumes", self.group.name_of(self.server));
         self.group.shared.monitor.resumed(self.server);

@@ -1,5 +1,5 @@
-//! Which servers are up and connected, both in reality and from the scenario's point of view. The two differ when
-//! shrinking omits a fault.
+//! Tracks which servers are up and connected, both in reality and from the scenario's point of view. The two differ
+//! when shrinking omits a fault.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -22,7 +22,7 @@ impl ServerSet {
         (self.0.load(Ordering::Relaxed) >> server.0) & 1 == 1
     }
 
-    /// Adds or removes a server. Returns `true` if it was in the set before.
+    /// Adds the server if `to` is `true`, and removes it otherwise. Returns `true` if it was in the set before.
     #[inline]
     pub fn set(&self, server: ServerId, to: bool) -> bool {
         let bit = 1 << server.0;
@@ -77,8 +77,8 @@ impl Group {
         self.shared.servers.lock()[server.0].connected
     }
 
-    /// Returns whether the server is actually running, which includes the case that shrinking
-    /// omitted its crash. This does not affect scheduling.
+    /// Returns whether the server is actually running. A server whose crash was omitted by shrinking is still running.
+    /// Calling this does not affect scheduling.
     #[inline]
     pub fn is_running(&self, server: ServerId) -> bool {
         self.shared.running.has(server)

@@ -16,7 +16,7 @@ type Addition = Box<dyn FnOnce(&mut Run) + Send>;
 
 /// The recording of one run.
 pub struct Recording {
-    /// The scenario's own events, and those of the unnamed group.
+    /// The main tape, which holds the scenario's own events and those of the group that has no name, if there is one.
     main: Tape,
     groups: Mutex<Vec<Tape>>,
     /// The named group whose servers broke a rule, if any.
@@ -31,7 +31,8 @@ impl Default for Recording {
 }
 
 impl Recording {
-    /// Creates a recording that omits messages and server activity during the first `steps` steps.
+    /// Creates a recording that starts in full only after `steps` steps. Messages and frequent server events, such as
+    /// saves, are omitted until then.
     #[doc(hidden)]
     pub fn after(steps: u64) -> Recording {
         Recording {
@@ -83,8 +84,9 @@ impl Recording {
 
     /// Assembles the recording after the run has ended.
     ///
-    /// `complete` is called with the name and recording of the scenario and of each group, before any other additions.
-    /// Among the groups, only the blamed one keeps its verdict.
+    /// `complete` is called once for each tape, with the group's name (empty for the scenario's tape) and its
+    /// recording, before any other callback adds data. The verdict is then removed from every named group except the
+    /// one that was blamed for the failure.
     pub fn finish(&self, complete: impl Fn(&str, &mut Run)) -> Run {
         let mut whole = self.main.finish(|run| complete("", run));
         let blamed = self.blamed.lock().take();
@@ -101,7 +103,8 @@ impl Recording {
         for add in additions {
             add(&mut whole);
         }
-        // With named groups, client calls are recorded in the groups, so the clients may be missing from this list.
+        // If there are named groups, a client's RPCs are recorded on their tapes, so the client may be missing from the
+        // top-level list of peers.
         for operation in &whole.operations {
             if !whole.groups.is_empty() && !whole.peers.contains(&operation.client) {
                 whole.peers.push(operation.client.clone());

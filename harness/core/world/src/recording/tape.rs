@@ -1,4 +1,4 @@
-//! A tape, which collects the events of one group while a run is being recorded.
+//! Collects the events of one group of servers on a *tape* while a run is being recorded.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ impl Tape {
         self.0.first_step
     }
 
-    /// Returns `true` once full recording has started. Before that, only the test's own actions are recorded.
+    /// Returns `true` once full recording has started. Until then, messages and frequent events such as saves and log
+    /// lines are dropped.
     #[doc(hidden)]
     pub fn has_begun(&self) -> bool {
         self.0.first_step == 0 || labrt::budget::steps() >= Some(self.0.first_step)
@@ -93,8 +94,8 @@ impl Tape {
 
     /// Records a network event.
     pub fn add_message(&self, event: &NetEvent<'_>) {
-        // If recording starts late, the network includes message contents only after the first event, so skip a request
-        // that has none.
+        // If recording starts partway through the run, the network begins to include message contents only after the
+        // first event. Skip a request that was sent without its contents.
         let is_blank = self.0.first_step > 0
             && event.kind == NetEventKind::RequestSent
             && event.content.is_none();
@@ -114,8 +115,8 @@ impl Tape {
         group.observe_messages(move |event| tape.add_message(event));
         for server in group.servers() {
             let tape = self.clone();
-            // Use an observation, because an unrecorded run does not take the group's lock here, and both runs must be
-            // scheduled identically.
+            // `persister` takes the group's lock, which an unrecorded run does not do here. Call it inside `observe`,
+            // so that recorded and unrecorded runs are scheduled identically.
             let persister = sim::observe(|| group.persister(server)).expect("the group is new");
             persister.on_save(move |disk| {
                 let (bytes, snapshot) = (disk.raft_state_size(), disk.snapshot_size());
@@ -201,7 +202,7 @@ impl Drop for Checking {
     fn drop(&mut self) {
         let check = &mut self.tape.run().checks[self.index];
         check.to = micros(sim::elapsed());
-        // A failed check raises its failure, so this guard is dropped during unwinding.
+        // A check fails by panicking, so it has failed if this guard is dropped during unwinding.
         check.ok = !std::thread::panicking();
     }
 }
