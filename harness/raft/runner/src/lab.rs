@@ -42,7 +42,7 @@ pub fn start_cluster(world: &World, name: &str, setup: &Setup, boot: Boot) -> Cl
 pub struct Lab {
     pub(crate) test: Test,
     setup: Setup,
-    /// Derives the setup from the seed, if the setup varies between seeds.
+    /// A function that derives each run's setup from `setup` and the seed. `None` if all seeds use `setup` unchanged.
     setup_of: Option<fn(Setup, u64) -> Setup>,
     is_hunted: bool,
     is_graded: bool,
@@ -80,7 +80,7 @@ impl Lab {
         Lab { setup: Setup { servers, ..self.setup }, ..self }
     }
 
-    /// Makes the network delay, lose and duplicate messages: [`UNRELIABLE`].
+    /// Makes the network delay, lose and duplicate messages, as described by [`UNRELIABLE`].
     pub const fn unreliable(self) -> Lab {
         self.conditions(UNRELIABLE)
     }
@@ -101,8 +101,10 @@ impl Lab {
         Lab { setup: Setup { service, ..self.setup }, ..self }
     }
 
-    /// Runs the key/value service, which keeps its saved Raft state within `max_raft_state` bytes; `None`
-    /// for no limit and no snapshots. Such a test is run with [`run_kv`](Self::run_kv).
+    /// Runs the key/value service on the cluster. Start such a test with [`run_kv`](Self::run_kv).
+    ///
+    /// The service must keep its saved Raft state within `max_raft_state` bytes. With `None`, there is no limit and the
+    /// service takes no snapshots.
     pub const fn kv(self, max_raft_state: Option<usize>) -> Lab {
         let service = ServiceKind::Kv { max_raft_state };
         Lab { setup: Setup { service, ..self.setup }, ..self }
@@ -113,7 +115,7 @@ impl Lab {
         Lab { test: self.test.time_limit(time_limit), ..self }
     }
 
-    /// Sets the number of seeds, unless `LAB_RUNS` or `LAB_SEED` is set.
+    /// Sets how many seeds the test runs by default. `LAB_RUNS` and `LAB_SEED` override this.
     pub const fn default_runs(self, runs: u64) -> Lab {
         Lab { test: self.test.default_runs(runs), ..self }
     }
@@ -123,7 +125,7 @@ impl Lab {
         Lab { test: self.test.runs_per_seed(runs), ..self }
     }
 
-    /// See [`Test::enumerated_cases`].
+    /// Adds one run per enumerated case to the runs of each seed. See [`Test::enumerated_cases`].
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Lab {
         Lab { test: self.test.enumerated_cases(cases), ..self }
@@ -146,13 +148,13 @@ impl Lab {
         Lab { setup_of: Some(setup_of), ..self }
     }
 
-    /// Systematically explores the choices available under the first seed, within `limits`. Environment variables can
-    /// override the limits.
+    /// Makes the test a systematic exploration, which tries combinations of forced faults on the first seed, within
+    /// `limits`. Environment variables can override the limits.
     pub const fn searched(self, limits: Limits) -> Lab {
         Lab { test: self.test.searched(limits), ..self }
     }
 
-    /// Lets a [hunt](crate::hunt) choose seeds and force choices.
+    /// Enables [hunts](crate::hunt) for this test. A hunt is a fuzzer that chooses the seeds and forces faults.
     pub const fn hunted(self) -> Lab {
         Lab { is_hunted: true, ..self }
     }
@@ -178,7 +180,7 @@ impl Lab {
         self.run_as(name_of_test::<F>(), Box::new(scenario));
     }
 
-    /// Like [`run`](Self::run), for a test of Lab 4. Panics if [`kv`](Self::kv) was not called.
+    /// Like [`run`](Self::run), but for a key/value service test (Lab 4). Panics if [`kv`](Self::kv) was not called.
     pub fn run_kv<F: Fn(&KvCluster) + Send + Sync + 'static>(self, scenario: F) {
         let scenario = move |cluster: &Cluster| {
             let kv = KvCluster::of(cluster);

@@ -1,7 +1,8 @@
 //! Decodes the state that servers have saved, using the servers' own code.
 //!
-//! To the tester, a save is opaque bytes. To read one, it starts a Raft server from those bytes in a small, separate
-//! simulation with no network. That server's view shows what a crash at the time of the save would have preserved.
+//! The tester sees a save only as opaque bytes. To decode them, it starts a Raft server from those bytes in a small,
+//! separate simulation with no network. That server's `view` then shows the state that would have survived a crash
+//! right after the save.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -19,7 +20,7 @@ use timeline::model::{EventKind, Micros};
 use super::views::difference;
 use super::{Tape, restarts};
 
-/// Raw saves, which are kept until they can be decoded after the run.
+/// The bytes that servers have saved, which are kept until they can be decoded after the run.
 #[derive(Default)]
 pub(super) struct Saves {
     kept: VecDeque<Save>,
@@ -38,7 +39,8 @@ pub(super) struct Save {
     snapshot: Arc<Vec<u8>>,
 }
 
-/// The maximum number of bytes of saved state to keep. The latest saves are kept, since they are closest to a failure.
+/// The maximum number of bytes of saved state to keep. Beyond this, the oldest saves are dropped, since the latest ones
+/// are closest to a failure.
 const MOST: usize = 64 << 20;
 
 /// The maximum number of bytes to decode if the run passed. Every save contains the whole log, so without this limit a
@@ -67,7 +69,8 @@ impl Tape {
     }
 }
 
-/// The maximum number of restarts to replay. A server that loses state does so in most restarts, so a sample is enough.
+/// The maximum number of restarts to replay. A server that fails to persist its state loses it in most restarts, so a
+/// sample is enough.
 const RESTARTS: usize = 200;
 
 impl Saves {
@@ -90,10 +93,11 @@ impl Saves {
         self.restarts.extend(last.map(|last| (at, last.clone())));
     }
 
-    /// Replays restarts to find the state that each server recovered. This is for runs in which views do not show it.
+    /// Replays the restarts to find out what state each server recovered. This is needed when the servers' views are
+    /// missing or do not include the log.
     pub(super) fn repeat_restarts(&mut self, system: System, run: &mut Run) {
-        // A safety failure can also come from checking copies of the disks without a crash, so replay a restart of each
-        // server at the time of the failure too.
+        // The tester can also detect a safety violation by checking copies of the disks, without crashing any server.
+        // To cover that case, replay a restart of each server at the time of the failure too.
         if let Some(verdict) =
             run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Safety)
         {
@@ -115,7 +119,8 @@ impl Saves {
         let (wanted, servers) = (saves.len(), run.servers);
         let views = Arc::new(Mutex::new(Vec::new()));
         let read = Arc::clone(&views);
-        // A failure of this simulation says nothing about the recorded run. Keep the saves that were decoded before it.
+        // Ignore a failure of this simulation, since it says nothing about the recorded run. The saves that were
+        // decoded before the failure are still used.
         let _ = sim::run(Config::with_seed(0), move || {
             sim::seed_std_hashers();
             for Save { server, state, snapshot, .. } in saves {
@@ -138,7 +143,8 @@ impl Saves {
         }
         let mut last = vec![RaftView::default(); servers];
         for ((event, server), view) in places.into_iter().zip(views) {
-            // The next save has no known predecessor, so it is recorded in full rather than as a difference.
+            // If a save could not be decoded, the server's next save has nothing to be compared with. Reset the
+            // baseline, so that the next save is recorded in full rather than as a difference.
             let Some(view) = view else {
                 last[server.0] = RaftView::default();
                 continue;

@@ -13,7 +13,8 @@ impl Tape {
     pub(super) fn complete(&self, system: System, run: &mut Run) {
         let hides_view = self.views.lock().hidden;
         let clients = self.history.lock().take();
-        // A student's service submits its own commands, so they are not recorded. Having clients is evidence enough.
+        // Commands that a student's service submits to Raft are not recorded, so assume that there were some if the run
+        // had clients.
         let has_commands = clients.is_some() || run.events.iter().any(is_about_a_command);
         let hides_log = !hides_view && has_commands && !run.events.iter().any(shows_log);
 
@@ -39,7 +40,7 @@ impl Tape {
             run.derived = (0..run.servers).collect();
         }
 
-        // Insert these events last, because the steps above refer to events by index.
+        // Insert the `Closed` events last. Inserting shifts later events, and the steps above refer to events by index.
         let closed = self.views.lock().blocked(run.end);
         for blocked in closed {
             let place = run.events.partition_point(|event| event.at <= blocked.since);

@@ -14,7 +14,8 @@ use super::service::Commands;
 /// The maximum number of characters to show from a result or a value.
 const SHOWN: usize = 80;
 
-/// The minimum length of a value to search for. Shorter values appear in other commands by chance.
+/// The minimum length, in bytes, of a value that is searched for in log commands. A shorter value would match unrelated
+/// commands by chance.
 const RECOGNIZABLE: usize = 2;
 
 pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
@@ -70,8 +71,8 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
 /// The log entries of each operation, as `(index, term)`.
 type Entries = BTreeMap<OpId, Vec<(u64, u64)>>;
 
-/// Returns the operations ordered by their first applied entry, which is the order in which a correct service executes
-/// them.
+/// Returns the operations in the order in which a correct service executes them: sorted by the index of each one's
+/// first applied log entry.
 fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
     let applied: BTreeSet<(u64, u64)> = run
         .events
@@ -88,14 +89,16 @@ fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
     order.into_iter().map(|(_, id)| id).collect()
 }
 
-/// Marks the write that is missing from a get's incorrect result, or that appears in it twice.
+/// If `culprit` is a get with an incorrect result, marks the write that is missing from that result or appears in it
+/// twice.
 fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTreeMap<OpId, Mark>) {
     let (KvOp::Get(key), Completion::Returned { output: KvOutput::Value(value), .. }) =
         (&history[culprit].op, &history[culprit].outcome)
     else {
         return;
     };
-    // An empty put cannot be matched to its entry, but it still erases the earlier writes, so skip those.
+    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. It still erases the
+    // key's value, so ignore the writes that were called before it.
     let is_reset =
         |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
     let before = history
@@ -104,7 +107,8 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     let reset = before.map(|(_, op)| op.called.time).max();
     let executed = executed.iter().filter(|id| Some(history[**id].called.time) >= reset);
     let executed = executed.map(|id| (*id, &history[*id].op));
-    // Matching entries by their bytes is a heuristic, so confirm any anomaly against the result itself.
+    // Operations are matched to log entries heuristically, so confirm any anomaly by counting how often the written
+    // value occurs in the get's result.
     let copies = |id: OpId| match &history[id].op {
         KvOp::Put(_, part) | KvOp::Append(_, part) => value.as_str().matches(part.as_str()).count(),
         KvOp::Get(_) => 0,

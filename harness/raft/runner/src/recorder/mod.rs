@@ -46,7 +46,8 @@ pub(crate) fn on(world: &World, group: recording::Tape, system: System) -> Arc<d
     });
     let ended = Arc::clone(&tape);
     tape.group.after_end(move |run| ended.complete(system, run));
-    // This needs the client operations, which are added to the whole run only after the groups are complete.
+    // `unapplied::add` needs the client operations, which are added to the top-level recording only after all groups
+    // are complete. It therefore cannot run in the `after_end` callback above.
     let whole = Arc::clone(&tape);
     world.record(move |run| {
         unapplied::add(&whole.deliveries.lock().commands, whole.group.group(), run);
@@ -183,13 +184,13 @@ impl Tape {
         if !self.group.has_begun() {
             return;
         }
-        // Release the lock before the observation, because a student's `view` may write to the log.
+        // Release the `views` lock before calling the student's `view` method, which may emit log messages.
         let Some(raft) = self.views.lock().rafts[server.0].clone() else { return };
         let Some(view) = sim::observe(|| labtester::views::of(&*raft)) else {
             return self.views.lock().is_closed(server, micros(sim::elapsed()));
         };
-        // Once a view has shown a sentinel entry, ignore all later views too: after a snapshot, a sentinel is
-        // indistinguishable from a real entry.
+        // A view whose log starts with a sentinel (a dummy entry from term 0) probably has all its indexes off by one.
+        // Ignore all later views too, because after a snapshot a sentinel is indistinguishable from a real entry.
         let is_wrong = view.as_ref().is_some_and(labtester::views::has_sentinel);
         let view = view.filter(|_| !is_wrong && !self.views.lock().hidden);
         if view.is_none() {
@@ -205,7 +206,8 @@ impl Tape {
         }
     }
 
-    /// Uses `get_state` to record that a server without a view has become leader in a new term.
+    /// Records an election if `get_state` shows that the server is the leader of a new term. This is the fallback for
+    /// servers that have no usable view.
     fn look_for_leader(&self, ServerId(server): ServerId, raft: &dyn RaftServer) {
         let Some((term, true)) = sim::observe(|| raft.get_state()) else { return };
         let elected = &mut self.group.run().elected;
