@@ -32,7 +32,7 @@ pub use self::tree::{Reader, staff};
 
 pub const DEFAULT_FOLDER: &str = "target/handout";
 
-/// Advice for a user who has been working in a handout inside cargo's target folder.
+/// The advice printed when a user's work is in a handout inside cargo's target folder.
 pub const MOVE_IT: &str =
     "`cargo clean` would delete it. Move the folder elsewhere, then run `make learn DIR=NEW-PATH`.";
 
@@ -43,14 +43,16 @@ pub fn folder(named: &Path) -> Result<PathBuf> {
         .with_context(|| named.display().to_string())
 }
 
-/// Returns `Lab 3`, or `Labs 3, 4`.
+/// Formats the labs' names as a title, such as `Lab 3` or `Labs 3, 4`.
 pub fn titled(labs: &[&Lab]) -> String {
     let names: Vec<&str> = labs.iter().map(|lab| &*lab.name).collect();
     format!("Lab{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
 }
 
-/// Builds the tree for `reader`, including the lock file but not the pristine copy. `course` is the README's
-/// description of the assignments, or `None` if the handout is not for a course.
+/// Builds the handout's file tree for `reader`. It includes the lock file, but not the pristine copy (the archive of
+/// the original files that later updates compare against).
+///
+/// `course` is the README section that describes the assignments, or `None` if the handout is not for a course.
 pub fn complete(
     staff: &Files,
     reader: Reader,
@@ -64,8 +66,8 @@ pub fn complete(
     Ok(tree)
 }
 
-/// Creates a lock file without the packages that only the staff's crates need. This works offline if the machine has
-/// the registry's index.
+/// Generates the handout's `Cargo.lock`, which omits the packages that only the staff's crates need. This works offline
+/// if the machine has cached the registry's index.
 fn lock_file(tree: &Files) -> Result<Vec<u8>> {
     // Blank out the sources: cargo only needs them to exist, and other users may be able to read temporary files.
     let mut outline = tree.clone();

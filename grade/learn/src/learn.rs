@@ -96,7 +96,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the folder's rubric, which an update keeps unless `--graded` changes it.
+/// Returns the rubric for the new handout: the folder's existing rubric, with `--graded` applied if it was given.
 fn rubric(handout: &Handout, options: &Options) -> Result<Rubric> {
     let text = handout.latest().get(rubric::FILE).map(|text| String::from_utf8_lossy(text));
     let mut rubric = Rubric::parse(&text.unwrap_or_default()).context(rubric::FILE)?;
@@ -139,7 +139,7 @@ fn first_steps(lab: &Lab, folder: &Path) -> String {
     )
 }
 
-/// Refuses a folder that `cargo clean` or `git clean` would delete.
+/// Fails if `folder` is in a place where `cargo clean` or `git clean` would delete it.
 fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     let advice = if folder.join(PRISTINE).exists() {
         "move it elsewhere, such as ../my-labs, and rerun with the new path"
@@ -152,8 +152,8 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Commits the changes to the handout since it was last committed, skipping files with uncommitted work. `clean` lists
-/// the files that had no uncommitted changes before the update.
+/// Commits the handout files that have changed since the last handout commit. Files that contain the learner's
+/// uncommitted work are skipped. `clean` lists the files that had no uncommitted changes before the update.
 fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<String>) -> Result<()> {
     let (committed, tree) = (git.committed_hand_out(), handout.latest());
     let mut paths = BTreeSet::from([PRISTINE.to_owned()]);

@@ -15,7 +15,7 @@ pub struct Tree {
     pub secret_lines: usize,
 }
 
-/// Returns the files of a reader's tree, without its lock file and its pristine copy.
+/// Assembles and checks the files for `reader`. The final lock file and the pristine copy are added later.
 pub(super) fn of(
     staff: &Files,
     reader: Reader,
@@ -25,8 +25,8 @@ pub(super) fn of(
 ) -> Result<Tree> {
     labs.check(staff)?;
     let reference = if reader == Reader::Grader { labs.secret_reference() } else { Vec::new() };
-    // A crate's reference solution covers every lab implemented in that crate, so it needs all their libraries. Staff
-    // submit it to try out a grader.
+    // Staff try out a grader by submitting the reference solution. A crate's reference solution covers every lab that
+    // is implemented in that crate, so the grader's tree needs the libraries of all those labs.
     let is_solved = |lab: &&Lab| {
         reader == Reader::Grader && lab.crates.iter().any(|name| labs.crates().contains(&&**name))
     };
@@ -54,7 +54,7 @@ pub(super) fn of(
         "the handout contains staff-only or outdated content:\n  {}",
         remnants.join("\n  ")
     );
-    // Add the supplied crates last, so that the checks above apply to everything else.
+    // The supplied crates are solutions and would fail the leak check above, so they are added after it.
     supplied::add(&mut handed_out, staff, reader, &included)?;
     if let Some(readme) = handed_out.get_mut("README.md") {
         let mut sections = course.unwrap_or_default().to_owned();
@@ -66,7 +66,8 @@ pub(super) fn of(
         *readme = String::from_utf8_lossy(&text).replace("{{course}}\n\n", &sections).into();
     }
     if !reference.is_empty() {
-        // As in the staff workspace, skeletons replace any crates that are missing from a submission.
+        // Include the skeleton folders. As in the staff workspace, the grader uses them in place of any crates that are
+        // missing from a submission.
         for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
             let files = workspace::below(staff, folder);
             handed_out

@@ -7,7 +7,8 @@ use labworkspace::labs::{Labs, crates_of};
 
 use super::Reader;
 
-/// The minimum length of a significant line, excluding indentation. Shorter lines often match by coincidence.
+/// The minimum length of a line that the leak check considers, in bytes and excluding indentation. Shorter lines often
+/// match by coincidence.
 const MIN_LENGTH: usize = 24;
 
 /// The number of consecutive secret lines that counts as a leak. Short lines between them are ignored.
@@ -41,7 +42,7 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     let in_skeletons = lines_in(&skeletons);
 
     let mut secrets = BTreeMap::new();
-    // Process the patches last, so that a line they quote is attributed to the solution.
+    // Process the mutants' patches last, so that a solution line that they quote is attributed to the solution.
     let mut files = Vec::from_iter(staff);
     files.sort_by_key(|(path, _)| labs.all().iter().any(|lab| path.starts_with(&lab.mutants)));
     for (path, contents) in files {
@@ -50,7 +51,7 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
             continue;
         }
         for (number, line) in lines_that_count(contents) {
-            // A hidden test may be similar to a visible one.
+            // A hidden test may share lines with a visible test, and those lines are not secret.
             let is_public = in_skeletons.contains(&line) || (is_hidden && in_tests.contains(&line));
             if !is_public {
                 secrets.entry(line).or_insert_with(|| format!("{path}:{number}"));
@@ -60,8 +61,10 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     secrets
 }
 
-/// Returns the secret lines that must not appear in the `supplied` sources. These come from all other files except the
-/// patches, which quote the supplied sources.
+/// Returns the secret lines that must not appear in the `supplied` sources, which students are allowed to see.
+///
+/// The lines are collected as in `secrets`, but not from the supplied files themselves, nor from the mutants' patches,
+/// which quote those files.
 pub(super) fn not_supplied(
     staff: &Files,
     labs: &Labs,
@@ -76,12 +79,13 @@ pub(super) fn not_supplied(
         !is_supplied && !labs.all().iter().any(|lab| path.starts_with(&lab.mutants))
     });
     let mut secrets = secrets(&others, labs, reader);
-    // Crate-level docs contain similar examples, but those only call the crates and give nothing away.
+    // Different crates have similar examples in their `//!` docs. The examples only call the crates' APIs, so they
+    // reveal nothing about a solution.
     secrets.retain(|line, _| !line.starts_with("//!"));
     secrets
 }
 
-/// Describes each leak in a tree: its location, its origin and its first line.
+/// Returns a message for each leak in `tree`, giving its location, the secret file that it matches, and its first line.
 pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<String> {
     let mut leaks = Vec::new();
     for (path, contents) in tree {
@@ -99,7 +103,8 @@ pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<Str
     leaks
 }
 
-/// Returns the significant lines, numbered from 1, with indentation and diff markers removed. Imports are skipped.
+/// Returns the lines that the leak check considers, with their 1-based line numbers. Indentation and diff markers are
+/// removed, and short lines and imports are skipped.
 fn lines_that_count(contents: &[u8]) -> Vec<(usize, String)> {
     let text = String::from_utf8_lossy(contents);
     let lines = text.lines().map(|line| line.strip_prefix(['+', '-']).unwrap_or(line).trim());

@@ -12,10 +12,11 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, Value
 
 use super::tree::{ALL_TESTS, FIRST_TESTS, SOLUTIONS};
 
-/// The test binary that forwards `cargo test` filters to the labs.
+/// The source of the test binary that forwards a filter, as in `cargo test 3A`, to the lab that has those tests.
 const PARTS: &str = "tests/parts.rs";
 
-/// Removes omitted packages from the Cargo manifests, and staff lints from the student crates.
+/// Rewrites the Cargo manifests so that they refer only to packages in the tree, and removes the staff's lints from the
+/// student crates.
 pub(super) fn adapt(tree: &mut Files) -> Result<()> {
     let folders: Vec<String> = Packages::of(tree)?.0.into_keys().collect();
     let is_there = |folder: &str| folders.iter().any(|other| other == folder);
@@ -62,7 +63,7 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
             let dev_dependencies = table(manifest.as_item_mut(), &["dev-dependencies"]);
             retain(dev_dependencies, |name, _| !missing.iter().any(|other| other == name));
             if labs.all().iter().all(|lab| lab.tests != *folder) && folder != ALL_TESTS {
-                // The sources of these targets are not handed out.
+                // Remove the benchmark, example and test targets, because their sources are not handed out.
                 manifest.retain(|key, _| !["bench", "example", "test"].contains(&key));
             }
             if crates_of(labs.all()).contains(&&**folder) {
@@ -73,7 +74,8 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
                 }
             }
             if folder == SOLUTIONS {
-                // Depend on exactly these labs' crates, even if the staff manifest does not list one of them.
+                // Make this package depend on the crates of exactly the labs in the tree, even if the staff's manifest
+                // omits one of them.
                 retain(table(manifest.as_item_mut(), &["dependencies"]), |name, _| {
                     ["lablog", "labrecord"].contains(&name)
                 });
@@ -86,7 +88,8 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
     Ok(())
 }
 
-/// Removes the test binaries whose sources are not handed out. Staff may keep private ones outside `tests/lab`.
+/// Removes the `[[test]]` targets whose sources are not handed out, such as private tests that staff keep outside
+/// `tests/lab`.
 fn retain_tests(manifest: &mut DocumentMut, is_handed_out: impl Fn(&str) -> bool) {
     if let Some(tests) = manifest.get_mut("test").and_then(Item::as_array_of_tables_mut) {
         tests.retain(|test| {
@@ -96,8 +99,10 @@ fn retain_tests(manifest: &mut DocumentMut, is_handed_out: impl Fn(&str) -> bool
     }
 }
 
-/// Keeps only the workspace members that `is_kept` accepts. A layer's heading comment is attached to its first member,
-/// so it is moved to the first member that remains.
+/// Keeps only the workspace members that `is_kept` accepts.
+///
+/// The list is divided into groups by heading comments. `toml_edit` attaches each heading to the member below it, so if
+/// that member is removed, the heading is moved to the group's first remaining member.
 fn retain_members(members: &mut Array, is_kept: impl Fn(&str) -> bool) {
     let mut heading = None;
     for member in members.iter_mut() {
@@ -114,15 +119,16 @@ fn retain_members(members: &mut Array, is_kept: impl Fn(&str) -> bool) {
     members.retain(|member| member.as_str().is_some_and(&is_kept));
 }
 
-/// Records the dependencies available during grading, so that `cargo test` can warn about any others.
+/// Lists the crate's current dependencies in its package metadata. Only these are available during grading, so
+/// `cargo test` warns if a student adds others.
 fn record_dependencies(manifest: &mut DocumentMut) {
     let graded = Array::from_iter(dependencies::declared(&manifest.to_string()));
     manifest["package"]["metadata"].or_insert(toml_edit::table())[dependencies::GRADED] =
         value(graded);
 }
 
-/// Drops the style and documentation lints from a student crate. `clippy.toml` adds the lints for code that bypasses
-/// the simulation.
+/// Adapts a student crate's manifest: drops the style and documentation lints, and removes the mention of the reference
+/// solution from the description. The lints for code that bypasses the simulation come from `clippy.toml`.
 fn for_students(manifest: &mut DocumentMut) {
     let mut lints = Table::new();
     lints["rust"]["unsafe_code"] = value("deny");
@@ -137,7 +143,8 @@ fn for_students(manifest: &mut DocumentMut) {
     }
 }
 
-/// Makes `cargo test 3A` reach the graded tests from the folder of a student's crate.
+/// Adds `file` as a test target, so that `cargo test 3A` also runs the graded tests when it is invoked inside a student
+/// crate's folder.
 fn add_filters(manifest: &mut DocumentMut, file: &str) {
     if file == PARTS {
         manifest["dev-dependencies"].or_insert(toml_edit::table())["labmain"]["workspace"] =
@@ -161,7 +168,8 @@ pub(super) fn set_defaults(tree: &mut Files, labs: &Labs) -> Result<()> {
     Ok(())
 }
 
-/// Records in each lab's manifest where to find the staff versions of its crates.
+/// Records in the lab manifests where the staff's version of each crate is, for the crates that the course supplies or
+/// replaces during grading.
 pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
     for name in labs.crates() {
         let (Some(place), [first, later @ ..]) = (labs.place_of(name), &labs.writing(name)[..])
@@ -169,13 +177,14 @@ pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
             continue;
         };
         let path = format!("{}/{MANIFEST}", first.folder);
-        // A workspace without manifests can still be graded on the reference.
+        // If only the grader has the staff's version, a missing lab manifest is not an error: such a workspace can
+        // still be graded against the reference solution.
         if place == Place::Grader && !tree.contains_key(&path) {
             continue;
         }
         edit(tree, &path, |manifest| {
             manifest["staffs"].or_insert(toml_edit::table())[name] = value(place.name());
-            // A supplied crate also depends on the libraries of the later labs.
+            // A supplied crate also depends on the libraries of the labs that extend it, so allow those too.
             for (library, items) in later.iter().flat_map(|lab| &lab.allowed) {
                 if place != Place::Grader {
                     manifest["allowed"][library].or_insert(value(items));
@@ -205,7 +214,7 @@ fn edit(tree: &mut Files, path: &str, change: impl FnOnce(&mut DocumentMut)) -> 
     Ok(())
 }
 
-/// Returns the table at a path of keys. Unlike indexing, this does not create it.
+/// Returns the nested table that `keys` lead to. Unlike indexing, this does not create a missing table.
 fn table<'a>(item: &'a mut Item, keys: &[&str]) -> Option<&'a mut dyn TableLike> {
     keys.iter()
         .try_fold(item.as_table_like_mut()?, |table, key| table.get_mut(key)?.as_table_like_mut())

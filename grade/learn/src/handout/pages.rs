@@ -1,4 +1,4 @@
-//! Adapts the book, the README and the Makefile of a tree to its labs.
+//! Adapts a handout's book, README and Makefile to the labs that it contains.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -34,7 +34,7 @@ pub(super) fn adapt(tree: &mut Files, labs: &Labs) {
     });
 }
 
-/// Replaces the names in double braces, such as `{{parts}}`.
+/// Replaces a template's placeholders, such as `{{parts}}`, with their values for these labs.
 fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let used = labs.used();
     let parts: Vec<&str> = used.iter().flat_map(|lab| &lab.parts).map(String::as_str).collect();
@@ -86,7 +86,7 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
 
 fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let is_contents = path.ends_with("/SUMMARY.md");
-    // The last column of this page's tables lists mutant IDs.
+    // The tables on this page list mutant IDs in their last column, which is removed below.
     let has_numbers = path.ends_with("debugging/symptoms.md");
     let mut lines: Vec<String> = Vec::new();
     for line in page.lines() {
@@ -102,7 +102,7 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
         {
             kept = format!("{rest}|");
         }
-        // The runs shown in the figures can only be replayed with the reference solution.
+        // Remove a figure's `data-run` attribute, because its run can only be replayed with the reference solution.
         if let Some((tag, _)) = kept.split_once(" data-run=") {
             kept = format!("{tag}>");
         }
@@ -115,14 +115,14 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
             text.split("\n# ").enumerate().filter(|(n, section)| *n == 0 || section.contains("]("));
         text = sections.map(|(_, section)| section).collect::<Vec<_>>().join("\n# ");
     }
-    // In a handout, the skeleton that a page quotes lives in the student's `src` folder.
+    // A page that quotes a skeleton must point to the student's `src` folder, where a handout keeps the skeleton.
     for (name, folder) in labs.all().iter().flat_map(|lab| &lab.skeleton) {
         text = text.replace(&format!(",from={folder}/"), &format!(",from={name}/src/"));
     }
     text
 }
 
-/// Replaces each link to a page that is not among `paths` with its text.
+/// Turns each link to a page that is not in `paths` into plain text.
 fn without_dead_links(text: &str, page: &str, paths: &BTreeSet<String>) -> String {
     with_links(text, |file| {
         let is_dead = has_extension(file, "md") && !paths.contains(&resolved(page, file));

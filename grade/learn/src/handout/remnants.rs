@@ -2,7 +2,7 @@
 
 use labworkspace::files::{Files, has_extension};
 
-/// Lists everything in the tree that is only for staff, or is no longer correct there.
+/// Returns a message for each file or line in `tree` that is meant only for staff, or that is incorrect in a handout.
 pub(super) fn remnants(tree: &Files) -> Vec<String> {
     let staff = tree.keys().filter(|path| path.starts_with("book/") && path.contains("/staff/"));
     let mut found: Vec<String> = staff.map(|path| format!("{path} is a staff-only page")).collect();
@@ -38,8 +38,8 @@ fn is_patch_number(word: &str) -> bool {
     (2..=3).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns true if `line` cites a location, such as `raft/src/raft.rs:64`, that does not point to a `todo!`, a spawned
-/// task or a test.
+/// Returns true if `line` cites a source location, such as `raft/src/raft.rs:64`, that appears to be out of date. A
+/// valid location points to a `todo!`, a `spawn` call or a test.
 fn quotes_a_changed_line(line: &str, tree: &Files) -> bool {
     let quoted = |word: &str| {
         let (file, rest) = word.split_once(".rs:")?;

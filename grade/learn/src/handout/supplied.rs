@@ -1,4 +1,4 @@
-//! Puts the supplied crates into a tree, and describes them for its README.
+//! Adds the supplied crates (finished solutions that students build on) to a handout, and describes them in its README.
 
 use std::fmt::{self, Write as _};
 
@@ -8,7 +8,7 @@ use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, Recipe, notice};
 
 use super::{Reader, leak};
 
-/// Adds the supplied crates to a tree that has the skeletons of all crates.
+/// Adds the supplied crates to `tree`, which must already contain the skeleton of every crate.
 pub(super) fn add(tree: &mut Files, staff: &Files, reader: Reader, labs: &Labs) -> Result<()> {
     let sources = labs.staffs_sources(staff, &labs.supplied())?;
     let leaks = leak::leaks(&leak::not_supplied(staff, labs, reader, &sources), &sources);
@@ -35,7 +35,8 @@ pub(super) fn add(tree: &mut Files, staff: &Files, reader: Reader, labs: &Labs) 
     Ok(())
 }
 
-/// Returns the starting code for a lab that extends a supplied crate: that crate plus the lab's skeleton.
+/// Returns the starter code for a lab that extends a supplied crate: the supplied sources plus the lab's skeleton
+/// files.
 fn extended(mut supplied: Files, tree: &Files, staff: &Files, labs: &Labs, name: &str) -> Files {
     let root = format!("{name}/src/lib.rs");
     // Students edit this copy, so remove the notice at the top of the supplied version.
@@ -46,7 +47,7 @@ fn extended(mut supplied: Files, tree: &Files, staff: &Files, labs: &Labs, name:
     for (file, _) in later.flat_map(|lab| workspace::below(staff, &lab.skeleton[name])) {
         let path = format!("{name}/src/{file}");
         let mut contents = tree.get(&path).cloned().unwrap_or_default();
-        // Keep the supplied stub for this file, because other files may still call it.
+        // If the supplied crate has a stub for this file, append it, because other files may still call the stub.
         if let Some(stand_in) = supplied.get(&path) {
             contents.extend(without_summary(stand_in));
         }
@@ -61,7 +62,8 @@ fn without_summary(source: &[u8]) -> Vec<u8> {
     lines.skip_while(|line| line.starts_with(b"//!")).flatten().copied().collect()
 }
 
-/// Returns the source of [`NOTICE`].
+/// Returns the contents of [`NOTICE`], a build script that reminds the student that the supplied version of crate
+/// `name` is in use.
 fn build_script(name: &str) -> String {
     format!(
         "//! `make use-supplied` makes this the build script, so that every build shows a reminder.\n\n\
@@ -71,7 +73,8 @@ fn build_script(name: &str) -> String {
     )
 }
 
-/// Adds the README's section about the crates that are supplied or replaced, if there are any.
+/// Appends the README section that lists the crates that are supplied, or replaced by the staff's version during
+/// grading. Does nothing if there are none.
 pub(super) fn describe(text: &mut String, labs: &Labs) -> fmt::Result {
     let recipes = labs.recipes();
     let mut rows = String::new();

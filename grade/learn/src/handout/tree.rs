@@ -1,4 +1,5 @@
-//! Creates the trees for students and for external graders: selects the files that the chosen labs need.
+//! Selects the workspace files that the chosen labs need, to build the file tree for students or for an external
+//! grader.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -38,11 +39,11 @@ const COMMON: [&str; 21] = [
     "tests/solutions/",
 ];
 
-/// The package through which `cargo check` reaches the crates of the students.
+/// The package that depends on all the student crates, so that a plain `cargo check` includes them.
 pub(super) const SOLUTIONS: &str = "tests/solutions";
 
-/// Files that are always omitted: staff pages, unit test fixtures, and systematic exploration, which needs a working
-/// Raft.
+/// The files that are never handed out: staff documentation, unit test fixtures, and the systematic exploration tests,
+/// which need a working Raft.
 const EXCLUDED: [&str; 6] = [
     "book/*/src/staff/",
     "grade/CLASS.md",
@@ -60,21 +61,24 @@ const GRADER: [&str; 2] = ["grade/clusters/", "grade/src/"];
 const NOT_BUILT: [&str; 7] =
     ["benches/", "book/", "browser/", "examples/", "mutants/", "skeleton/", "tests/"];
 
-/// The test package for Labs 3 and 4. Instructors keep their own files in it, so only its sources are handed out.
+/// The test package for Labs 3 and 4. Instructors keep their own files in this folder, so only the manifest and the
+/// labs' test sources are handed out.
 pub(super) const FIRST_TESTS: &str = "tests";
 
 /// The package that lets a single `cargo test` reach several test packages.
 pub(super) const ALL_TESTS: &str = "tests/all";
 
-/// Files in this folder are added to the tree: the README, the Makefile and [`ALL_TESTS`].
+/// The folder of handout-specific files, such as the README, the Makefile and [`ALL_TESTS`]. Its contents are copied to
+/// the root of the tree.
 const OVERLAY: &str = "staff/handout";
 
 /// The audience for which a tree is generated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reader {
-    /// Students get no hidden tests, and no solutions except the supplied crates.
+    /// A student, who gets no hidden tests, and no solutions except the supplied crates.
     Student,
-    /// An external grader, such as Gradescope. It also gets the solutions that the policy's `reference` names.
+    /// An external grader, such as Gradescope. It also gets the hidden tests, and the solutions listed in the policy's
+    /// `reference` setting.
     Grader,
 }
 
@@ -119,7 +123,7 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
         if reader == Reader::Student {
             contents = sections::without("hidden", path, &contents)?;
         }
-        // A supplied crate needs the libraries of all labs that are written in it.
+        // A supplied crate needs the libraries of every lab that is implemented in it, whether chosen or not.
         if let Some(name) = path.strip_suffix("/Cargo.toml").filter(|name| supplied.contains(name))
         {
             let names: Vec<String> =
@@ -159,7 +163,7 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
 /// Returns the folders of the packages that the chosen labs need.
 fn needed<'a>(packages: &'a Packages, labs: &Labs) -> Result<BTreeSet<&'a str>> {
     let mut needed = packages.needed_by("grade");
-    // `ALL_TESTS` needs this, even if no lab does.
+    // The `ALL_TESTS` package depends on `labmain`, even if none of the labs does.
     needed.extend(packages.needed_by("harness/core/main"));
     for lab in labs.used() {
         for folder in lab.packages.iter().chain([&lab.tests]) {
@@ -182,12 +186,13 @@ struct Selection<'a> {
     packages: &'a Packages,
     /// The folders of the packages to hand out.
     needed: BTreeSet<&'a str>,
-    /// `false` for a workspace from an earlier release, in which students need the whole `grade` crate.
+    /// Whether the overlay has a student version of `grade`'s `main.rs`. Workspaces from earlier releases do not, so
+    /// their students need the whole `grade` crate.
     has_students_main: bool,
 }
 
 impl Selection<'_> {
-    /// Returns the path of a file in the tree, or `None` if it is left out.
+    /// Maps a file's path in the workspace to its path in the handout. Returns `None` if the file is not handed out.
     fn place_of(&self, path: &str) -> Option<String> {
         let used = self.labs.used();
         let is_for_others = |lab: &Lab| !used.contains(&lab) && matches_any(&lab.files, path);
@@ -233,7 +238,7 @@ impl Selection<'_> {
     }
 
     fn is_needed_by_its_package(&self, path: &str) -> bool {
-        // Folders are sorted, so the last match is the innermost.
+        // Find the package that contains the file. The folders are sorted, so the last match is the innermost.
         let mut folders = self.packages.0.keys().rev();
         let Some((folder, file)) =
             folders.find_map(|folder| Some((&**folder, inside(folder, path)?)))

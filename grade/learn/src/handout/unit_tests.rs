@@ -1,4 +1,4 @@
-//! Removes the unit tests of the harness from a tree. Only maintainers run them.
+//! Removes the harness's unit tests from a handout, since only maintainers run them.
 
 use labworkspace::files::{Files, has_extension};
 use proc_macro2::TokenStream;
@@ -20,7 +20,8 @@ pub(super) fn remove(tree: &mut Files, is_harness: impl Fn(&str) -> bool) {
     tree.retain(|path, _| !test_files.contains(path));
 }
 
-/// Strips the test modules from a formatted source file. Also returns the names of those defined in separate files.
+/// Strips the test modules from a source file, which must be formatted with rustfmt. Returns the remaining source, and
+/// the names of the test modules that are defined in separate files.
 fn without_tests(source: &str) -> (String, Vec<String>) {
     let mut kept = String::new();
     let mut modules = Vec::new();
@@ -34,7 +35,8 @@ fn without_tests(source: &str) -> (String, Vec<String>) {
         if let Some((name, _)) = module["mod ".len()..].split_once(';') {
             modules.push(name.to_owned());
         } else {
-            // A line that looks like the end of the module may be inside a string literal.
+            // Skip to the module's closing brace. A `}` line may be inside a string literal, so it only counts if the
+            // text up to it can be tokenized.
             let mut text = module.to_owned();
             lines.find(|line| {
                 text.push_str(line);

@@ -1,7 +1,8 @@
 //! Updates a folder to a new version of the handout, without losing any of the user's work.
 //!
-//! This is a three-way merge. The *base* is the previous handout, stored in the folder's pristine copy; *theirs* is the
-//! user's file; and *ours* is the file in the new handout. Differences in line endings are ignored.
+//! This is a three-way merge. The *base* is the previous handout, which the folder keeps in an archive called the
+//! pristine copy. *Theirs* is the user's file, and *ours* is the file in the new handout. Differences in line endings
+//! are ignored.
 //!
 //! | theirs | ours has changed | ours is gone |
 //! | --- | --- | --- |
@@ -11,7 +12,8 @@
 //! | deleted | stays deleted | |
 //!
 //! A conflict remains unresolved for as long as its `FILE.upstream` exists. A crate that contains the user's work must
-//! keep compiling, so its files are never deleted, and a conflict in one file holds back changes to the others.
+//! keep compiling, so its files are never deleted, and if one of them has a conflict, the others are not updated
+//! either.
 
 mod changes;
 mod folder;
@@ -32,7 +34,8 @@ pub use self::changes::Changes;
 use self::folder::{Folder, Found};
 use self::merge::{merged, same, with_line_ends_of};
 
-/// The next pristine copy. It is written first and renamed last, so that an interrupted update can be finished.
+/// The temporary name of the new pristine copy. An update writes this archive first and renames it last, so that the
+/// next run can detect an interrupted update and finish it.
 const UNFINISHED: &str = ".handout-unfinished";
 
 /// Entries that are ignored when deciding whether a folder is empty.
@@ -49,9 +52,9 @@ pub struct Deleted {
 /// A folder that is either empty or contains a handout.
 pub struct Handout {
     folder: Folder,
-    /// The pristine copy; empty if the folder is new.
+    /// The files of the previous handout, read from the pristine copy. Empty if the folder is new.
     base: Files,
-    /// The tree that an interrupted update was writing.
+    /// The handout that an interrupted update was writing, or `None` if no update was interrupted.
     unfinished: Option<Files>,
 }
 
@@ -84,7 +87,7 @@ impl Handout {
         self.latest().is_empty()
     }
 
-    /// Returns the tree that was handed out last.
+    /// Returns the files of the most recent handout, even if the update that wrote it was interrupted.
     pub fn latest(&self) -> &Files {
         self.unfinished.as_ref().unwrap_or(&self.base)
     }
@@ -97,7 +100,7 @@ impl Handout {
         Ok(Labs::of(self.latest())?.chosen().iter().map(|lab| lab.name.clone()).collect())
     }
 
-    /// Returns the crates of labs in which the user has written code.
+    /// Returns the names of the student crates in which the user has written code.
     pub fn crates_with_work(&self) -> Result<BTreeSet<String>> {
         self.work_beside(self.latest())
     }
@@ -135,7 +138,7 @@ impl Handout {
         Ok(changes)
     }
 
-    /// Returns the crates with a source file that matches neither the base nor `tree`.
+    /// Returns the crates that contain the user's work, meaning a Rust file that matches neither the base nor `tree`.
     fn work_beside(&self, tree: &Files) -> Result<BTreeSet<String>> {
         let labs = [Labs::of(&self.base)?, Labs::of(tree)?];
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {
@@ -230,7 +233,8 @@ impl Handout {
         })
     }
 
-    /// Writes our version of a file beside theirs, and returns its path.
+    /// Writes the new handout's version of `path` next to the user's file, as `FILE.upstream` or a numbered variant.
+    /// Returns the path that was written.
     fn put_beside(&self, path: &str, tree: &Files) -> Result<String> {
         let places = self.folder.beside(path)?;
         let earlier = places.iter().find(|(_, found)| self.is_ours(path, found, tree));

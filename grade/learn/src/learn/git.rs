@@ -20,10 +20,10 @@ const IDENTITY: [(&str, &str); 4] = [
 /// The oldest supported git version: the first in which `commit` can read paths from standard input.
 const OLDEST: [u32; 2] = [2, 25];
 
-/// Disables the learner's hooks, which might reject our commit or push it.
+/// The git arguments that disable the learner's hooks, which might reject our commit or push it.
 const NO_HOOKS: [&str; 4] = ["-c", "core.hooksPath=/dev/null", "-c", "core.fsmonitor="];
 
-/// The files and folders that indicate an unfinished git operation, which a commit would disrupt.
+/// The entries in `.git` that indicate an unfinished operation, such as a merge, which a commit would disrupt.
 const IN_PROGRESS: [&str; 5] =
     ["MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "rebase-merge", "rebase-apply"];
 
@@ -51,7 +51,8 @@ impl Git<'_> {
         Ok(())
     }
 
-    /// Initializes a repository, unless the folder already is one or an enclosing repository tracks its handout.
+    /// Runs `git init`, unless the folder is already a repository or an enclosing repository tracks its handout. Fails
+    /// if a git operation is in progress or `HEAD` is detached.
     pub(super) fn init(&self) -> Result<()> {
         let is_tracked = || self.run(&["ls-files", "--error-unmatch", PRISTINE]).is_ok();
         if !self.0.join(".git").exists() && !is_tracked() {
@@ -124,7 +125,7 @@ impl Git<'_> {
         self.run_on(arguments, &BTreeSet::new())
     }
 
-    /// Runs git with a list of paths as its input, and returns what it printed.
+    /// Runs git with `paths` on its standard input, each terminated by NUL, and returns its standard output.
     fn run_on(&self, arguments: &[&str], paths: &BTreeSet<String>) -> Result<Vec<u8>> {
         let mut git = Command::new("git");
         git.args(NO_HOOKS)

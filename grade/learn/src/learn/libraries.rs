@@ -1,7 +1,7 @@
 //! Seeds a new lab folder's build cache with the libraries that were compiled for this program.
 //!
-//! The tests and the student commands share dependencies with it, such as `serde` and its macros. Without this copy, a
-//! learner would have to compile them twice.
+//! The tests and the student commands share dependencies with this program, such as `serde` and its macros. Without the
+//! copy, a learner would have to compile them twice.
 
 use std::path::Path;
 use std::{env, fs};
@@ -10,12 +10,12 @@ use anyhow::Result;
 use labworkspace::cargo;
 use labworkspace::files::scratch;
 
-/// The target folder of `make learn` and `cargo learn`. Unlike the default one, it is small and contains no compiled
-/// solution.
+/// The cargo target folder that `make learn` and `cargo learn` build in. Unlike the default target folder, it is small
+/// and contains no compiled solution.
 const BUILD: &str = "target/learn";
 
-/// Copies this program's build artifacts to a folder that has none. A failure is harmless: cargo just compiles the
-/// libraries again.
+/// Copies this program's build artifacts into the lab folder, unless that already has a target folder. Errors are
+/// ignored, because cargo then just compiles the libraries again.
 pub(super) fn pass_on(root: &Path, folder: &Path) {
     let (build, target) = (root.join(BUILD), folder.join("target"));
     let Ok(program) = env::current_exe() else { return };

@@ -18,20 +18,20 @@ pub(super) enum Change {
     Updated,
     Merged,
     Removed,
-    /// The file was removed from the handout, but is kept because it contains the user's work.
+    /// The file is not part of the new handout, but was kept because the file or its crate contains the user's work.
     Kept,
     /// The user has deleted this file.
     LeftOut,
-    /// The file is in conflict, and our version is at this path.
+    /// The file has a conflict. The new handout's version was written to this path instead.
     Beside(String),
 }
 
 #[derive(Debug, Default)]
 pub struct Changes {
     files: BTreeMap<String, Change>,
-    /// What changed upstream in each conflicting file, as the lines of a unified diff.
+    /// Maps each conflicting file to a unified diff between its old and new handout versions, split into lines.
     diffs: BTreeMap<String, Vec<String>>,
-    /// Skeleton files that no `mod` item declares.
+    /// The paths of the skeleton files that are not compiled, because no `mod` item declares them.
     uncompiled: Vec<String>,
 }
 
@@ -40,7 +40,8 @@ impl Changes {
         self.files.insert(path.to_owned(), change);
     }
 
-    /// Notes how the handout's version of a file changed. Comparing a finished file with a skeleton would not show that.
+    /// Records the diff between the old and new handout versions of a file. The user could not find these changes by
+    /// comparing their finished file with the new skeleton.
     pub(super) fn note_diff(&mut self, path: &str, old: &[u8], new: &[u8]) {
         let (Ok(old), Ok(new)) = (str::from_utf8(old), str::from_utf8(new)) else { return };
         let patch = diffy::DiffOptions::new().set_context_len(1).create_patch(old, new).to_string();
@@ -69,13 +70,13 @@ impl Changes {
         self.uncompiled.extend(work::unused(sources, &[name]).into_iter().filter(is_to_do));
     }
 
-    /// Returns `true` if the update only added, updated and removed files, and came across none of the user's changes.
+    /// Returns `true` if the update only added, updated and removed files, and encountered no changes by the user.
     pub fn is_routine(&self) -> bool {
         let routine = [Change::Added, Change::Updated, Change::Removed];
         self.uncompiled.is_empty() && self.files.values().all(|change| routine.contains(change))
     }
 
-    /// Returns the files that combine changes from both sides.
+    /// Returns the files in which the update was merged with the user's edits.
     pub fn merged(&self) -> impl Iterator<Item = &str> {
         self.of_kind(Change::Merged)
     }
@@ -132,7 +133,7 @@ impl fmt::Display for Changes {
     }
 }
 
-/// Lists the files if there are only a few. Otherwise gives their number and top-level folders.
+/// Formats a list of files for one line of the report. A long list is summarized as a count and its top-level folders.
 fn brief(paths: &[&str]) -> String {
     if paths.len() <= NAMED {
         return paths.join(", ");

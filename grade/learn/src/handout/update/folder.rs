@@ -10,7 +10,8 @@ use labworkspace::files::{Files, tarball, workspace};
 /// The temporary file that each write goes to before it is renamed into place.
 pub(super) const DRAFT: &str = ".handout-draft";
 
-/// The suffixes for our version of a conflicting file. Later ones are used if the user has edited the earlier ones.
+/// The suffixes under which the new version of a conflicting file is saved. A numbered suffix is used if the user has
+/// edited the files with the earlier suffixes.
 const ENDINGS: [&str; 4] = [".upstream", ".upstream2", ".upstream3", ".upstream4"];
 
 pub(super) struct Folder(pub(super) PathBuf);
@@ -20,7 +21,8 @@ pub(super) struct Folder(pub(super) PathBuf);
 pub(super) enum Found {
     Nothing,
     File(Vec<u8>),
-    /// The path or one of its ancestors is blocked by a link, by a folder where a file belongs, or vice versa.
+    /// Something else is in the way: the path or one of its ancestors is a symbolic link, a folder where a file is
+    /// expected, or a file where a folder is expected.
     Obstacle,
 }
 
@@ -57,8 +59,8 @@ impl Folder {
         })
     }
 
-    /// Returns the candidate paths for our version of a file, with their current contents. If the path is blocked, the
-    /// suffix is added to the component that blocks it.
+    /// Returns the paths at which the new version of a conflicting file can be saved, such as `FILE.upstream`, each
+    /// with its current contents. If an obstacle blocks `path`, the suffix is added to the blocked component.
     pub(super) fn beside(&self, path: &str) -> Result<Vec<(String, Found)>> {
         let (taken, rest) = path.split_at(self.obstacle(path).unwrap_or(path.len()));
         let places = ENDINGS.iter().map(|ending| format!("{taken}{ending}{rest}"));
@@ -84,7 +86,7 @@ impl Folder {
         Ok(files.into_iter().map(|(path, text)| (format!("{name}/src/{path}"), text)).collect())
     }
 
-    /// Returns the tree in an archive, if that exists.
+    /// Reads the files in the archive at `path`. Returns `None` if there is no such archive.
     pub(super) fn archive(&self, path: &str) -> Result<Option<Files>> {
         let tree = match self.find(path)? {
             Found::File(packed) => tarball::unpack(&packed)?,

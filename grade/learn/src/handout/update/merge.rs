@@ -1,4 +1,5 @@
-//! Three-way merges that work on lines, on a Rust file's `mod` items, or on a TOML file's keys.
+//! Three-way merges of a single file. Files are merged line by line, with special handling for the `mod` items in Rust
+//! files and the keys in TOML files.
 
 use std::collections::BTreeSet;
 
@@ -21,8 +22,9 @@ pub(super) fn with_line_ends_of(theirs: &[u8], ours: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Merges the changes from both sides, or returns `None` if they conflict. Does not add a `mod` item for any module
-/// that `is_deleted` accepts.
+/// Merges the user's changes (`theirs`) with the handout's (`ours`). Returns `None` if they conflict.
+///
+/// A new `mod` item is left out if `is_deleted` returns `true` for the module's name.
 pub(super) fn merged(
     path: &str,
     [base, theirs, ours]: [&[u8]; 3],
@@ -59,14 +61,14 @@ impl Versions<'_> {
         diffy::merge(self.base, self.theirs, self.ours).ok()
     }
 
-    /// Merges our new `mod` items separately from other lines, so that they can be added even if the user has rewritten
-    /// the file.
+    /// Merges a Rust file. The handout's new `mod` items are inserted separately from the line merge, so that they can
+    /// be added even if the user has rewritten the file.
     fn with_modules(self, is_deleted: impl Fn(&str) -> bool) -> Option<String> {
         let declares = |text: &str, name| text.lines().any(|line| module(line) == Some(name));
         let mut added = Vec::new();
         let mut others = String::new();
         for line in self.ours.split_inclusive('\n') {
-            // An attribute or a comment belongs to the item below it.
+            // A `mod` item below an attribute or a comment must stay with it, so it goes through the line merge.
             let stands_alone = !others.lines().last().unwrap_or_default().starts_with(['#', '/']);
             match module(line).filter(|_| stands_alone && line.ends_with(";\n")) {
                 Some(name) if !declares(self.base, name) => added.push((name, line)),
@@ -89,8 +91,8 @@ impl Versions<'_> {
         Some(merged)
     }
 
-    /// Merges by TOML key, which can combine changes to adjacent keys or to a single list, such as the workspace
-    /// members.
+    /// Merges a TOML file key by key. Unlike a line merge, this can combine changes to adjacent keys or to the same
+    /// list, such as the workspace members.
     fn by_keys(self) -> Option<String> {
         let parse = |text: &str| text.parse::<DocumentMut>().ok();
         let mut merged = parse(self.theirs)?;
@@ -144,7 +146,7 @@ fn merge_tables(
     Some(())
 }
 
-/// Merges lists of strings as sets.
+/// Merges lists of strings as sets: applies to `theirs` the additions and removals that `ours` made to `base`.
 fn merge_names(base: &Array, theirs: &mut Array, ours: &Array) -> Option<()> {
     fn names(list: &Array) -> Option<Vec<&str>> {
         list.iter().map(|name| name.as_str()).collect()
