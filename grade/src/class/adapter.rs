@@ -22,7 +22,7 @@ pub(super) trait Adapter {
     /// ambiguous.
     fn uploads(&self, items: Vec<Item>, hints: &Hints) -> Result<Vec<Upload>>;
 
-    /// Returns the id that identifies this row's student in downloads, if the row appears to contain one.
+    /// Returns the id that the platform's downloads use for the student in this row, if the row appears to contain one.
     fn id(&self, _table: &Table, _row: &Row) -> Option<String> {
         None
     }
@@ -47,7 +47,7 @@ pub(super) struct Upload {
     pub(super) attempt: Option<Attempt>,
 }
 
-/// Outside information that helps to parse the file names in a download.
+/// Information from the command line and the roster that helps to parse the file names in a download.
 pub(super) struct Hints {
     /// `true` if staff specified the platform explicitly.
     pub(super) is_certain: bool,
@@ -71,7 +71,8 @@ impl Hints {
     }
 }
 
-/// Returns a row's student name if it is numeric, because staff may have put the platform's id in that column.
+/// Returns the value in a row's student column if it is a number. Staff may have put the platform's id there instead of
+/// a name.
 pub(super) fn number_as_name(table: &Table, row: &Row) -> Option<String> {
     table.id(row, Column::Student).filter(|cell| is_number(cell))
 }

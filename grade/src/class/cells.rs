@@ -17,7 +17,8 @@ const MAX_COLUMNS: usize = 2_000;
 /// The maximum number of cells (rows times columns).
 pub(super) const MAX_CELLS: usize = 2_000_000;
 
-/// Longer cells are truncated to this many bytes plus one character. Exports can contain longer comments.
+/// The maximum length of a cell, in bytes. Exports can contain longer comments, so a longer cell is truncated rather
+/// than rejected. One extra character is kept, so that the truncation can be detected.
 pub(super) const MAX_CELL: usize = 500;
 
 #[derive(Clone, PartialEq)]
@@ -27,12 +28,12 @@ pub(super) struct Row {
     pub(super) cells: Vec<String>,
 }
 
-/// Returns the rows that are not empty.
+/// Splits `text` into rows, skipping the empty ones.
 pub(super) fn rows(text: &str, separator: char) -> impl Iterator<Item = Result<Row>> {
     let (mut rest, mut number, mut count) = (text, 0, 0);
     iter::from_fn(move || {
         while !rest.is_empty() {
-            // A spreadsheet may end with a million rows that have only separators.
+            // A spreadsheet export may end with a million rows that contain only separators, so skip such rows in bulk.
             let data = rest.trim_start_matches([separator, '\n']);
             let skipped = &rest[..rest.len() - data.len()];
             number += skipped.bytes().filter(|byte| *byte == b'\n').count() + 1;

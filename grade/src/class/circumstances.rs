@@ -1,4 +1,5 @@
-//! The additional fields of `gradebook.json`. They cannot be added to `Gradebook`, which is a released type.
+//! The fields of `gradebook.json` that are not in `Gradebook`. That type is part of a released API, so it cannot gain
+//! new fields.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,10 +13,10 @@ use super::unused::Unused;
 use crate::files::read_json;
 
 /// The format version of `gradebook.json`. A file with no version is version 0. Version 1 adds `deadlines`, version 2
-/// adds the other fields, and version 3 adds the kind `unknown_grade` to `unused`.
+/// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`.
 pub(super) const VERSION: u32 = 3;
 
-/// Information about a class from the download and the tables, apart from the submissions and their times.
+/// The deadlines, groups and unused input that were found in a class's download and tables.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Circumstances {

@@ -1,7 +1,7 @@
 //! Extracts per-student deadline information ("claims") from table rows.
 //!
-//! This information is never silently dropped: a cell that cannot be parsed is recorded as a doubt for staff to
-//! resolve.
+//! This information is never silently dropped. If a cell cannot be parsed, the error is stored in the entry's `doubt`
+//! field for staff to resolve.
 
 use std::collections::BTreeMap;
 
@@ -18,15 +18,15 @@ use crate::files::text::{excerpt, key};
 /// The columns that contain deadline information.
 pub(super) const COLUMNS: [Column; 3] = [Column::Due, Column::Lateness, Column::Late];
 
-/// The maximum lateness, in seconds. A larger value is treated as a mistake.
+/// The largest lateness that a cell may specify, in seconds. A larger value is treated as a mistake.
 const MOST_LATENESS: u64 = 1 << 30;
 
-/// Reads the claims of a table's rows.
+/// Reads the deadline information in each row of a table.
 pub(super) struct Claims<'a> {
     table: &'a Table,
     options: &'a Tables,
-    /// Maps each row number to the latest deadline in that row. Empty unless all of the table's deadlines could be
-    /// parsed together.
+    /// Maps each row number to the latest deadline in that row. The table's deadlines are parsed together, to infer
+    /// their date format. If that fails, this map is empty and each row is parsed separately.
     dues: BTreeMap<usize, Claim>,
     /// The indices of unrecognized columns that may be about deadlines.
     unknown: Vec<usize>,
@@ -52,8 +52,8 @@ impl<'a> Claims<'a> {
         Claims { table, options, dues, unknown }
     }
 
-    /// Adds a row's claim to the entries at `positions`. A deadline applies to all of them, but a lateness mark applies
-    /// only to the latest submission.
+    /// Adds a row's deadline information to the entries at `positions`. A deadline applies to all of these entries, but
+    /// a lateness mark applies only to the latest submission.
     pub(super) fn apply(&self, row: &Row, positions: &[usize], entries: &mut [Entry]) {
         let read = self.read(row);
         let last = positions.iter().filter_map(|n| entries[*n].time).max();
@@ -103,7 +103,8 @@ impl<'a> Claims<'a> {
                 })?));
             }
         }
-        // Gradescope also reports a lateness of 0 for a student who submitted nothing there.
+        // Gradescope reports a lateness of 0 even for a student who submitted nothing there, so ignore that value if
+        // the submission time is empty.
         if table.position("Submission Time").is_some_and(|n| row.cells[n].is_empty()) {
             marks.retain(|mark| *mark != Some(Mark::Lateness(0)));
         }

@@ -16,7 +16,7 @@ pub(super) enum Column {
     Number,
     Alias,
     CanvasId,
-    /// Moodle's `Participant 7001`.
+    /// Moodle's participant identifier, such as `Participant 7001`.
     Participant,
     /// The submission's id on Gradescope or PrairieLearn.
     SubmissionId,
@@ -31,7 +31,7 @@ pub(super) enum Column {
     Lateness,
     /// Whether the submission is late.
     Late,
-    /// PrairieLearn's percentage of credit, which is below 100 after the student's deadline.
+    /// The percentage of credit that PrairieLearn gives the submission. It is below 100 after the student's deadline.
     Credit,
 }
 
@@ -82,8 +82,8 @@ impl Column {
         self.spellings().split_whitespace().position(|spelling| spelling == key)
     }
 
-    /// Returns the canonical header, for the columns that can change a grade without any other visible sign. A table
-    /// may have at most one of each.
+    /// Returns the canonical header if this is a column that can silently change a grade, and `None` otherwise. A table
+    /// uses at most one column of each such kind.
     pub(super) fn usual(self) -> Option<&'static str> {
         match self {
             Column::Alias => Some("alias"),
@@ -94,7 +94,8 @@ impl Column {
         }
     }
 
-    /// Returns the canonical header if an unrecognized, normalized header looks like a misspelling of it.
+    /// Returns this column's canonical header if `key`, an unrecognized normalized header, looks like a misspelling of
+    /// it.
     pub(super) fn misspelt_as(self, key: &str) -> Option<&'static str> {
         let usual = self.usual().or((self == Column::Student).then_some("student"))?;
         let mistakes = if usual.len() <= 5 { 1 } else { 2 };

@@ -15,17 +15,19 @@ use crate::policy::time::Time;
 /// the end of that minute.
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// The default value matches the behavior of a version 0 gradebook.
+/// The settings and per-submission information that are needed, besides the policy, to compute lateness. The default
+/// value matches the behaviour of a version 0 gradebook.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Deadlines {
     pub(crate) clock: Clock,
-    /// If `true`, only an extension to a specific date overrides the course deadline.
+    /// Whether `--trust-policy` was given. If so, the course deadline applies even if the platform disagrees, unless
+    /// the student has an extension to a specific date.
     pub(crate) trusts_policy: bool,
-    /// Keyed by submission name.
+    /// Maps a submission's name to the deadline information that was found for it.
     pub(crate) claims: BTreeMap<String, Claim>,
 }
 
-/// What a download or a table says about the deadline of a submission.
+/// The information that a download or a table gives about a submission's deadline.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Claim {
     /// The student's own deadline.
@@ -39,7 +41,7 @@ pub(crate) struct Claim {
 pub(crate) enum Mark {
     /// Submitted exactly this long after the student's deadline, or 0 if on time.
     Lateness(u64),
-    /// Late by an amount in this range.
+    /// Late by at least `least` seconds, and by at most `most` if that is known.
     Late { least: u64, most: Option<u64> },
     /// Not marked as late. This may just mean that the platform has no deadline.
     NotLate,
@@ -50,13 +52,14 @@ pub(crate) enum Mark {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lateness {
     Days(u64),
-    /// Days late, where an extension makes this fewer than under the course deadline.
+    /// The number of days late, counted from the student's extended deadline on the platform. This is fewer than under
+    /// the course deadline.
     Extended(u64),
     /// The submission time is unknown.
     Unknown,
-    /// Marked as late, but by an unknown amount.
+    /// The platform marks the submission as late, but its time is needed to determine by how much.
     NeedsTime,
-    /// The platform and the course contradict each other.
+    /// The platform's deadline information contradicts the course deadline, or could not be parsed.
     Disputed,
 }
 

@@ -17,7 +17,7 @@ pub(crate) struct Entry {
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     pub(crate) claim: Claim,
-    /// The error from parsing this entry's deadline information in a table, if any.
+    /// The error message, if a table has deadline information for this entry that could not be parsed.
     pub(super) doubt: Option<String>,
     /// The same author's other uploads, which are not graded.
     pub(super) skipped: Vec<Fact>,
@@ -28,7 +28,7 @@ pub(crate) struct Entry {
 /// A student's or group's account on the platform that the download came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Account {
-    /// Empty for Gradescope.
+    /// The student's or group's name in the download. Empty for Gradescope, whose downloads contain no names.
     pub(super) name: String,
     /// The id used in the platform's tables. A group has its own id, except on Canvas, where it uses one member's id.
     pub(super) id: String,
@@ -39,14 +39,14 @@ pub(super) struct Account {
 pub(super) enum Attempt {
     /// A Canvas file id. Canvas downloads contain only the last attempt.
     File(String),
-    /// A date and a time of day, without a zone.
+    /// The upload's date and time of day, taken from its file name. It has no time zone.
     At(String),
     /// A submission on PrairieLearn.
     Answer { owner: String, question: String, id: String },
 }
 
 impl Entry {
-    /// Returns the timestamp from the download's file name, unless `time` has already been set.
+    /// Returns the timestamp from the download's file name if it still has to be converted into `time`.
     pub(super) fn missing_time(&self) -> Option<&str> {
         match (&self.attempt, self.time) {
             (Some(Attempt::At(text)), None) => Some(text),

@@ -1,4 +1,4 @@
-//! The files and folders of a download.
+//! Lists and names the files and folders in a download, before any platform-specific parsing.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,8 @@ pub(super) const NOBODYS: [&str; 6] =
 #[derive(Debug, Clone)]
 pub(super) struct Item {
     pub(super) path: PathBuf,
-    /// The name that identifies the student, without any archive extension.
+    /// The name from which the student is identified: the item's own name or its folder's, without any archive
+    /// extension.
     pub(super) name: String,
     /// `true` if `name` comes from the enclosing folder.
     pub(super) is_in_folder: bool,
@@ -29,7 +30,7 @@ impl Item {
         Item { name: stem(&path), path, is_in_folder: false }
     }
 
-    /// Returns the path, for messages.
+    /// Formats the path for use in a message.
     pub(super) fn show(&self) -> String {
         self.path.display().to_string()
     }

@@ -1,4 +1,4 @@
-//! Gradescope's `submission_metadata.json`.
+//! Parses Gradescope's `submission_metadata.json`, which gives a submission's time, deadlines and earlier attempts.
 
 use std::time::Duration;
 
@@ -6,7 +6,8 @@ use serde::Deserialize;
 
 use crate::policy::time::Time;
 
-/// How long a submission may wait in Gradescope's queue. A run that starts later is assumed to be a regrade.
+/// The longest time that a submission is expected to wait in Gradescope's queue. A run that starts later than this
+/// after the submission is assumed to be a regrade.
 const QUEUE: Duration = Duration::from_hours(2);
 
 #[derive(Debug, Deserialize)]

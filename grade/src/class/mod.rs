@@ -72,18 +72,20 @@ use crate::policy::{Policy, Terms};
 
 #[derive(Debug)]
 pub(crate) struct Class {
-    /// Sorted by student, then by time, then by name.
+    /// The submissions, sorted by student, then by time, then by name.
     pub(crate) entries: Vec<Entry>,
     /// Maps each student on the roster to their extension, in days.
     pub(crate) roster: BTreeMap<String, u64>,
-    /// Keyed by student.
+    /// Maps each student to the name and ids that identify them across grading runs.
     pub(crate) identities: BTreeMap<String, Identity>,
     pub(crate) sheet: Option<Sheet>,
     platform: Platform,
     unused: Unused,
-    /// The students' profile fields, which are not reported.
+    /// The students' profile fields from a Moodle gradebook. They are kept out of `unused` unless an earlier run
+    /// reported them (see `continue_from`).
     profiles: Unused,
-    /// The `Fact` subjects for the columns that show this assignment's grade in a form other than points.
+    /// The columns that show this assignment's grade as a letter, word or percentage instead of points. Each is given
+    /// as its `Fact::subject`.
     symbols: Vec<String>,
     /// Maps each student to their group.
     groups: BTreeMap<String, String>,
@@ -189,7 +191,8 @@ impl Class {
 
         let tables = || roster.map(|roster| &roster.table).into_iter().chain(times);
         let mut note = |table: &Table, rows: Vec<(&str, &table::Row)>| {
-            // The same file may be passed as both `--roster` and `--times`. A column is unused only if neither used it.
+            // The same file may be passed as both `--roster` and `--times`. Its columns then count as unused only if
+            // they were used in neither role.
             let ignored = || {
                 let copies = tables().filter(|other| other.is_copy_of(table));
                 let lists: Vec<Vec<usize>> = copies.map(Table::ignored).collect();
@@ -241,8 +244,11 @@ impl Class {
         }
     }
 
-    /// Reports profile fields and existing symbol grades only if the earlier run in the same folder did. Releases differ
-    /// in these, and a note that changes no score must not outdate a report that staff have annotated.
+    /// Keeps the notes about unused input consistent with an earlier run in the same output folder.
+    ///
+    /// Profile fields, and existing grades in a form other than points, are reported only if the earlier run reported
+    /// them. Releases differ in whether they report these. Staff may have annotated the earlier reports, so a note that
+    /// changes no score must not make those reports out of date.
     pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
         self.unused.keep(&self.profiles, &earlier.unused);
         let known = earlier.unused.subjects();
@@ -289,8 +295,8 @@ impl Class {
         }
     }
 
-    /// Warns about late students when a Canvas download has no late marks at all. Either the assignment has no deadline
-    /// on Canvas, or these students have extensions.
+    /// Warns about students who missed the policy's deadline, if this is a Canvas download in which no file is marked
+    /// late. Either the assignment has no deadline on Canvas, or these students have extensions.
     pub(crate) fn warn_of_unmarked(&self, due: Time, clock: &Clock) {
         let is_unmarked = |entry: &&Entry| {
             let extra_days = self.roster.get(&entry.student).copied().unwrap_or(0);

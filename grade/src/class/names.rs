@@ -40,7 +40,8 @@ pub(super) fn uploads(
     Ok((platform, uploads))
 }
 
-/// Returns the contents of these folders if each is a whole download rather than one student's work.
+/// Returns the contents of `folders` if each of them is a whole class's download. Returns `None` if any is not, for
+/// example because it is one student's work.
 fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<Item>>> {
     let mut all = Vec::new();
     for folder in folders {
@@ -56,8 +57,8 @@ fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<I
     Ok(Some(all))
 }
 
-/// Selects the submissions among the uploads. Each is named after its student, followed by `@` and a label if the
-/// student has several.
+/// Selects the submissions among the uploads. Each is named after its student. If a student has several, `@` and a
+/// label are appended to their names.
 pub(super) fn entries(
     platform: Platform,
     uploads: Vec<Upload>,
@@ -112,8 +113,8 @@ pub(super) fn check_unique(entries: &[Entry]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the contents of a student's folder if it holds several archives or workspaces, and otherwise the path
-/// itself.
+/// Returns the submissions at `path`. If it is a folder that holds several archives or workspaces, these are the
+/// folder's contents. Otherwise `path` itself is the only submission.
 fn submissions_at(path: &Path, labs: &Labs) -> Result<Vec<PathBuf>> {
     let is_workspace = labs.first_crates().iter().any(|name| path.join(name).join("src").exists());
     let found = if path.is_dir() && !is_workspace { children(path)? } else { Vec::new() };
@@ -122,8 +123,8 @@ fn submissions_at(path: &Path, labs: &Labs) -> Result<Vec<PathBuf>> {
     Ok(if has_several { found } else { vec![path.to_owned()] })
 }
 
-/// Skips uploads that are not work, such as a report next to an archive, so that they do not count as the last
-/// submission. If a student has nothing else, one is kept so that staff review it.
+/// Removes a student's uploads that contain no workspace, such as a report next to an archive, so that they do not
+/// count as the last submission. If that would remove all uploads, one is kept so that staff review it.
 fn skip_what_is_not_work(own: &mut Vec<Entry>, labs: &Labs) {
     let mut others: Vec<Entry> = own.extract_if(.., |entry| !is_work(&entry.path, labs)).collect();
     if own.is_empty() {
@@ -158,7 +159,7 @@ fn with_contents(path: &Path) -> String {
     format!("{} ({})", file_name(path), text::excerpt(&names.join(", ")))
 }
 
-/// Returns `true` if a path with no workspace is or contains a Rust file.
+/// Returns `true` if `path`, which has no workspace, is a Rust file or contains one.
 fn has_code(path: &Path, labs: &Labs) -> bool {
     let read = Submission::read_for(path, labs).map_err(anyhow::Error::downcast);
     has_extension(&file_name(path), "rs")

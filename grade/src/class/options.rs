@@ -42,13 +42,13 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Creates options with no tables.
+    /// Returns the default options for `platform`, with no roster and no submission times.
     pub(crate) fn of(platform: Option<Platform>) -> Tables {
         Tables { platform, ..Tables::default() }
     }
 
-    /// Parses timestamps that share a format, given as pairs of location and text. They are parsed together because one
-    /// unambiguous date can determine the field order for all of them.
+    /// Parses timestamps that share a format. Each is given as its location (for error messages) and its text. They are
+    /// parsed together because one unambiguous date can determine the order of day, month and year for all of them.
     pub(super) fn instants(&self, texts: &[(String, String)]) -> Result<Vec<Time>> {
         let parse = |(place, text): &(String, String)| Written::parse(text).context(place.clone());
         let written: Vec<Written> = texts.iter().map(parse).collect::<Result<_>>()?;
@@ -82,7 +82,7 @@ impl Tables {
 /// How to interpret a path given on the command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Layout {
-    /// A student's folder may contain several submissions.
+    /// The paths hold a class's work, and a student's folder may contain several submissions.
     Class,
     /// The whole path is one submission, as when a platform invokes the grader.
     Single,

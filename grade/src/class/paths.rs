@@ -47,12 +47,12 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
     Ok(items)
 }
 
-/// Checks that plain (non-platform) names neither merge two students into one nor mistake a course section for a
-/// student.
+/// Checks the items whose names are used directly as student names, because they follow no platform's format. Fails if
+/// that could merge two students into one, or mistake a course section's folder for a student.
 pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
     let works = || items.iter().filter(|item| item.may_be_work());
     let mut by_name: BTreeMap<&str, &Item> = BTreeMap::new();
-    // The folders whose subfolders are assumed to belong to students.
+    // The folders that are assumed to contain one subfolder per student, each with an example item for error messages.
     let mut classes: BTreeMap<Option<&Path>, &Item> = BTreeMap::new();
     for item in works().filter(|item| item.is_in_folder) {
         classes.insert(item.folder().parent(), item);
@@ -82,7 +82,8 @@ pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
     Ok(())
 }
 
-/// Returns a path without its archive extension. Unlike decoding, the escaping keeps distinct byte strings distinct.
+/// Returns a path as a string without its archive extension. Non-ASCII bytes are escaped rather than decoded, because
+/// decoding could make two different paths equal.
 fn spelling(path: &Path) -> String {
     let path = path.as_os_str().as_encoded_bytes().escape_ascii().to_string();
     without_ending(&path).unwrap_or(&path).to_owned()

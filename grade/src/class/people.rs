@@ -26,7 +26,7 @@ pub(super) const COLUMNS: [Column; 13] = [
     Column::Group,
 ];
 
-/// The columns whose values are unique to a student, ordered by how well they serve as a name.
+/// The columns whose values are unique to a student, in order of preference as a fallback for a missing name.
 const HANDLES: [Column; 7] = [
     Column::Login,
     Column::Github,
@@ -39,25 +39,30 @@ const HANDLES: [Column; 7] = [
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Person {
-    /// The file and the row, for messages.
+    /// The file name and row number that this person was read from, for use in messages.
     pub(super) place: String,
-    /// The name in the gradebook: `given`, plus an id if several students share it.
+    /// The student's name in the gradebook. This is `given`, with an id appended if several students have the same
+    /// name.
     pub(super) name: String,
+    /// The name as the table gives it, or an id or alias if the row has no name.
     pub(super) given: String,
-    /// The submission that staff explicitly assigned to this student. If set, no other evidence is tried.
+    /// The name or id of the submission that staff assigned to this student in the `alias` column. If set, it takes the
+    /// place of the student's id and names in matching.
     pub(super) alias: Option<String>,
     /// The student's id on the platform that the submissions came from, in lower case.
     pub(super) id: Option<String>,
     pub(super) group: Option<String>,
     pub(super) full_names: Vec<String>,
-    /// Logins, email addresses and student numbers.
+    /// The values that are unique to this student, such as logins, email addresses and student numbers.
     pub(super) handles: Vec<String>,
-    /// Alternative spellings of the name, and email addresses without their domain.
+    /// Further names to try for an approximate match: the name with its parts reordered, and email addresses without
+    /// their domain.
     pub(super) likenesses: Vec<String>,
 }
 
 impl Person {
-    /// Parses a row. `platform` is the submissions' platform, or `None` if the table does not contain its ids.
+    /// Parses a row. `platform` is the platform that the submissions came from, or `None` if the table does not contain
+    /// that platform's ids.
     pub(super) fn of(table: &Table, row: &Row, platform: Option<Platform>) -> Result<Person> {
         let value = |column| table.value(row, column);
         let mut full_names: Vec<String> =
@@ -88,7 +93,7 @@ impl Person {
             "{}: the name contains a line break; check for a missing closing quote",
             table.place_in(row, Column::Student)
         );
-        // With blind marking, Moodle uses this as the name in downloads.
+        // With blind marking, Moodle's downloads use the participant identifier as the student's name.
         full_names.extend(value(Column::Participant).map(str::to_owned));
         Ok(Person {
             place: table.place(row),
@@ -111,8 +116,8 @@ impl Person {
 
 /// Returns `true` if a table contains the ids used by the submissions' platform.
 ///
-/// In a table written by staff, `id` could be any number, and a few values may match by chance, so a majority must
-/// match.
+/// A table that the platform exported always does. In a table written by staff, the `id` column could hold any numbers
+/// and a few may match by chance, so a majority must match.
 pub(super) fn has_ids(table: &Table, platform: Platform, entries: &[Entry]) -> bool {
     let accounts = entries.iter().filter_map(|entry| entry.account.as_ref());
     let handed_in: BTreeSet<String> = accounts.map(|account| account.id.to_lowercase()).collect();

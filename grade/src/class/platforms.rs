@@ -78,7 +78,8 @@ pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>)
     }
 }
 
-/// Returns the platform that matches the most names.
+/// Detects the platform whose file name format matches the most items. GitHub Classroom's names have no distinctive
+/// marker, so it is detected from the roster's usernames if nothing else matches.
 fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     let count = |platform: &Platform| {
         items.iter().filter(|item| platform.adapter().has_mark(&item.name)).count()
@@ -91,11 +92,13 @@ fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     })
 }
 
-/// Rejects a suspicious mix of naming schemes. Staff may add emailed work to a download, but anything beyond that needs
-/// their decision.
+/// Fails if the names suggest a mix of downloads, or that the platform was detected wrongly. `own` are the items in
+/// `platform`'s format, and `others` are the rest.
+///
+/// A few plain names are allowed, because staff may add emailed work to a download. Any other mix needs their decision.
 fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()> {
-    // `Lab_3_20260101_attempt_` starts like a Canvas name, but its Blackboard marker is outside the part that a student
-    // controls.
+    // A Blackboard name such as `Lab_3_20260101_attempt_...` also parses as a Canvas name. Treat it as Blackboard's if
+    // the `_attempt_` marker comes before the part that a Canvas student could have chosen.
     let is_foreign = |item: &&Item| {
         platform == Platform::Canvas
             && blackboard::split(&item.name)
@@ -112,7 +115,7 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
             );
         }
     }
-    // Parsing a name as one of these two platforms' cannot attribute one student's work to another.
+    // Mistaking a name for a Moodle or Gradescope name is harmless: it cannot attribute one student's work to another.
     let is_harmless = matches!(platform, Platform::Moodle | Platform::Gradescope);
     if !is_harmless && others.len() > own.len() {
         bail!(
@@ -172,7 +175,8 @@ impl fmt::Display for Platform {
 fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints {
     let mut known = BTreeSet::new();
     if let Some(table) = roster {
-        // A row number or section number must not be taken as confirming the `1` in Canvas's `team_1` as a user id.
+        // Canvas's `team_1` may be a group name, or `team` followed by a user id. Ignore short ids in a roster that
+        // Canvas did not export, because a row or section number would wrongly confirm `1` as a user id.
         let trusts_short_ids = platform != Platform::Canvas || canvas::is_export(table);
         for row in &table.rows {
             let id = platform.id(table, row).filter(|id| id.len() > 2 || trusts_short_ids);
@@ -184,7 +188,8 @@ fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints 
     Hints { is_certain, known }
 }
 
-/// Returns the score export for the roster's platform, falling back to the submissions' platform.
+/// Returns the template for exporting scores. It is for the platform that exported the roster, or failing that, for the
+/// platform that the submissions came from.
 pub(super) fn sheet(
     platform: Platform,
     roster: Option<&Students>,
@@ -215,7 +220,7 @@ pub(super) fn sheet(
 }
 
 /// Parses a file's text as a table that may contain the `known` columns, whichever platform exported it. If the table
-/// covers several assignments, the columns of the `named` one are used.
+/// covers several assignments, `named` is the title of the assignment whose columns to use.
 pub(super) fn table(
     file: &Path,
     text: &str,
@@ -243,7 +248,7 @@ pub(super) fn assignment_title<'a>(headers: &[String], header: &'a str) -> Optio
     title.or_else(|| gradescope::is_assignment(headers, header).then_some(header))
 }
 
-/// Like [`assignment_title`], for a column that shows the grades as letters, words or percentages in place of points.
+/// Like [`assignment_title`], but for a column that shows grades as letters, words or percentages instead of points.
 pub(super) fn symbol_title(header: &str) -> Option<&str> {
     brightspace::symbol_title(header).or_else(|| moodle::symbol_title(header))
 }
@@ -251,7 +256,7 @@ pub(super) fn symbol_title(header: &str) -> Option<&str> {
 /// Returns `true` if a header names an assignment in any platform's gradebook.
 fn is_assignment(header: &str) -> bool {
     let readers = [canvas::assignment, blackboard::assignment, brightspace::assignment];
-    // Brightspace's categories and schemes, and the items of Moodle's gradebook.
+    // The header suffixes of Brightspace's grade categories and schemes, and of Moodle's grade items.
     let ends = [" Numerator", " Denominator", " Symbol", " (Real)", " (Percentage)", " (Letter)"];
     readers.iter().any(|read| read(header).is_some())
         || header.contains(" Weighted Grade")

@@ -1,4 +1,4 @@
-//! The roster: the students' names in the gradebook, their groups, and their extensions.
+//! Reads the roster, which gives each student's name in the gradebook, their group and their extension.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,7 +19,7 @@ use crate::files::text;
 
 pub(super) struct Roster {
     pub(super) table: Table,
-    /// One per table row, each with a unique name.
+    /// The students, one per table row and in the same order. Their names are unique.
     pub(super) people: Vec<Person>,
     pub(super) extra_days: BTreeMap<String, u64>,
 }
@@ -128,8 +128,8 @@ impl Roster {
                     ..entry.clone()
                 });
             }
-            // This placeholder is not on the roster, which stops students with no apparent submission from getting a
-            // zero.
+            // The group's other members are unknown, so add a placeholder entry for them. While any entry is not on the
+            // roster, students with no submission have their score withheld instead of getting a zero.
             if incomplete.contains(&*entry.student) {
                 let student = format!("others in {}", entry.student);
                 renamed.push(Entry { name: name(2), student, account: None, ..entry.clone() });

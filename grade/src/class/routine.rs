@@ -3,7 +3,7 @@
 
 use crate::files::text::key;
 
-/// Headers, normalized with [`key`].
+/// The headers of routine columns, normalized with [`key`]. Each string is a whitespace-separated list.
 const KEYS: [&str; 7] = [
     // Several platforms.
     "section sections sectionname role name middlename preferredname sortablename pronouns groups",
@@ -37,7 +37,8 @@ pub(super) fn is_total(headers: &[String], header: &str) -> bool {
         overridescore overridegrade overridestatus";
     // The header may end with a grading period in parentheses.
     let title = key(header.rsplit_once(" (").map_or(header, |(title, _)| title));
-    // In a roster that staff have written, such a column may well be about this assignment.
+    // These headers only mean a total in a Canvas export. In a roster written by staff, such a column may well be about
+    // this assignment.
     let is_canvas =
         || has(headers, "ID") && (has(headers, "Section") || has(headers, "SIS Login ID"));
     ENDS.split(' ').any(|end| title.ends_with(end)) && is_canvas()

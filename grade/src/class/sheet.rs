@@ -1,6 +1,6 @@
-//! The file that exports scores to a learning platform.
+//! Generates the file that exports scores to a learning platform.
 //!
-//! It contains only the score and the columns that identify a student, so importing it changes nothing else.
+//! The file contains only the score and the columns that identify a student, so importing it changes nothing else.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ pub(crate) const MOODLE: &str = "moodle.csv";
 pub(super) const PRAIRIELEARN: &str = "prairielearn.csv";
 pub(crate) const FILES: [&str; 5] = [BLACKBOARD, BRIGHTSPACE, CANVAS, MOODLE, PRAIRIELEARN];
 
-/// The default assignment title. On import, the platform either asks which assignment is meant or adds a column.
+/// The assignment title to use if staff gave none. On import, the platform either asks which assignment is meant or
+/// adds a column.
 pub(super) const UNNAMED: &str = "raftlab";
 
 /// The header and the cell value of the last column in a Brightspace gradebook.
@@ -29,9 +30,9 @@ pub(super) const END_OF_LINE: [&str; 2] = ["End-of-Line Indicator", "#"];
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Sheet {
     pub file: String,
-    /// The last column is for the score.
+    /// The column headers. The last one is the header of the score column.
     pub header: Vec<String>,
-    /// The cells before the score, by student.
+    /// Maps each student to the cells that precede the score in their row.
     pub rows: BTreeMap<String, Vec<String>>,
     /// The assignment's maximum points on the platform, if known.
     pub maximum: Option<f64>,
@@ -45,7 +46,7 @@ pub(super) struct Assignment<'a> {
     pub(super) points: Option<f64>,
 }
 
-/// A roster table, with the gradebook name for each row.
+/// A roster table, together with the name that the gradebook uses for the student in each row.
 pub(super) struct Students<'a> {
     pub(super) table: &'a Table,
     pub(super) names: Vec<&'a str>,
@@ -58,7 +59,8 @@ impl Students<'_> {
 }
 
 impl Sheet {
-    /// Returns the platform's maximum points if they differ from `most` and scores are not being scaled.
+    /// Returns the assignment's maximum points on the platform if they differ from the tests' total, `most`, and scores
+    /// are not being scaled.
     pub(crate) fn other_maximum(&self, most: f64) -> Option<f64> {
         self.maximum.filter(|maximum| !self.scale && (maximum - most).abs() > 0.001)
     }
@@ -109,9 +111,11 @@ impl Sheet {
         sheet
     }
 
-    /// Copies the `named` assignment's header and maximum points from a gradebook, and returns the column's index.
+    /// Finds the `named` assignment's column in a platform's gradebook, copies its header and maximum points into this
+    /// sheet, and returns its index.
     ///
-    /// Without a name, the gradebook's only assignment is used, provided that it has no scores to overwrite.
+    /// If `named` is `None` and the gradebook has only one assignment, that one is used, provided that it has no scores
+    /// that an import would overwrite.
     pub(super) fn choose_column(
         &mut self,
         table: &Table,

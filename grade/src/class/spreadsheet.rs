@@ -9,7 +9,7 @@ pub(crate) fn writer() -> Writer<Vec<u8>> {
     WriterBuilder::new().terminator(Terminator::CRLF).from_writer(Vec::new())
 }
 
-/// Returns what was written, without a byte order mark.
+/// Returns the writer's output as a string, without a byte order mark.
 pub(crate) fn text(writer: Writer<Vec<u8>>) -> Result<String> {
     Ok(String::from_utf8(writer.into_inner()?)?)
 }

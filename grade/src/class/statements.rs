@@ -13,23 +13,24 @@ const SUBMITTED: [&str; 3] = ["submitted", "graded", "ungraded"];
 const UNSUBMITTED: [&str; 5] = ["draft", "inprogress", "notsubmitted", "unsubmitted", "reopened"];
 const ABSENT: [&str; 2] = ["nosubmission", "missing"];
 
-/// What a column is about.
+/// The kind of information that a column holds.
 #[derive(Clone, Copy)]
 enum Topic {
     Status,
-    /// The grade in this assignment, which an import replaces.
+    /// The grade for this assignment, in the column that importing the scores overwrites.
     Grade,
     /// The grade for this assignment, in a column that an import does not change.
     ReadOnlyGrade,
-    /// The grade for this assignment as a letter, word or percentage. `points` is the matching points column, if any.
+    /// The grade for this assignment as a letter, word or percentage. `points` is the index of the column that shows
+    /// the same grade in points, if there is one.
     Symbol {
         points: Option<usize>,
     },
-    /// The grade in an assignment that may be this one.
+    /// The grade for an assignment that may or may not be the one being graded.
     AnyGrade,
-    /// Any other score column, when this assignment's column is unknown.
+    /// Any other score column. This is used only if the column for this assignment is unknown.
     OtherScore,
-    /// A column `grade` or `score` that staff have added.
+    /// A `grade` or `score` column that staff have added.
     OwnGrade,
     /// Whether the student is excused.
     Excuse,
@@ -37,13 +38,13 @@ enum Topic {
     Eligibility,
     /// An unrecognized column that is mostly `no` or 0, so any other value marks a special case.
     Exception,
-    /// A school's profile field in Moodle's gradebook that most rows fill in, so a value says nothing special about a
-    /// student.
+    /// A profile field in Moodle's gradebook that is filled in for most students, so a value does not mark a special
+    /// case.
     Profile,
     Unknown,
 }
 
-/// Reads the statements in a table's rows.
+/// Reads a table's statuses, existing grades and notes, and reports those that staff should know about.
 pub(super) struct Statements<'a> {
     table: &'a Table,
     /// Each column's index and topic.
@@ -113,7 +114,8 @@ impl<'a> Statements<'a> {
     pub(super) fn facts(&self, row: &Row, submissions: usize) -> Vec<Fact> {
         let fact = |(n, topic): &(usize, Topic)| {
             let topic = match *topic {
-                // A letter grade is expected next to points, but it may still explain why nothing was submitted.
+                // If the points column is filled in too, the letter grade is expected and need not be reported as an
+                // existing grade. But the cell may still explain why nothing was submitted.
                 Topic::Symbol { points: Some(points) } if !is_blank(&row.cells[points]) => {
                     Topic::AnyGrade
                 }
@@ -124,14 +126,15 @@ impl<'a> Statements<'a> {
         self.columns.iter().filter_map(fact).collect()
     }
 
-    /// Returns the profile fields of a row, as release 1782c429 reported them.
+    /// Returns a fact for each non-blank profile field in a row. Release 1782c429 reported these as unused cells, and a
+    /// run that continues its output must report them the same way.
     pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
         let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
         let filled = columns.filter(|(n, _)| !is_blank(&row.cells[*n]));
         filled.map(|(n, _)| self.fact(Kind::Cell, row, *n)).collect()
     }
 
-    /// Returns the subjects of the columns that show this assignment's grade in a form other than points.
+    /// Returns the `Fact::subject` of each column that shows this assignment's grade in a form other than points.
     pub(super) fn symbols(&self) -> impl Iterator<Item = String> {
         let columns =
             self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Symbol { .. }));
@@ -169,7 +172,7 @@ impl Topic {
             Topic::Excuse if ["yes", "y", "true", "1", "x"].contains(&&*word) => {
                 Some(Kind::Excused)
             }
-            // It may name another assignment.
+            // Any other text may be about a different assignment, so report it without excusing the student.
             Topic::Excuse => (word.is_empty() || !says_nothing(cell)).then_some(Kind::Cell),
             Topic::Grade if is_canvas && !has_work && sheet::is_unassigned(cell) => {
                 Some(Kind::Excused)
@@ -181,7 +184,7 @@ impl Topic {
                 (!has_work).then_some(Kind::Unmatched)
             }
             _ if is_among(&UNSUBMITTED) => Some(if has_work { Kind::Draft } else { Kind::Cell }),
-            // Staff may have added work that was sent by email.
+            // The platform has no submission. If we have one, staff may have added work that was sent by email.
             _ if is_among(&ABSENT) => has_work.then_some(Kind::Cell),
             Topic::Grade | Topic::Symbol { .. } => Some(Kind::Grade),
             Topic::ReadOnlyGrade => None,
@@ -206,7 +209,7 @@ fn without_score(key: &str) -> &str {
     key.trim_end_matches(|c: char| c.is_ascii_digit())
 }
 
-/// Brightspace shows a missing percentage as `-%`.
+/// Returns `true` if a cell has no value. Brightspace shows a missing percentage as `-%`.
 fn is_blank(cell: &str) -> bool {
     ["", "-", "-%", "- %"].contains(&cell)
 }

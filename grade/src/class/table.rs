@@ -13,14 +13,14 @@ use crate::files::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 
-/// The header must be within this many rows, and this many bytes, of the start of the file.
+/// The number of rows, and of bytes, at the start of a file that are searched for the header.
 const TOP: usize = 20;
 const TOP_BYTES: usize = 1 << 18;
 
 /// The maximum number of headers to list in a message.
 const MAX_NAMED: usize = 12;
 
-/// An error that exporting a different table may fix.
+/// An error that suggests that the user passed the wrong table. Advice on which table to export is appended to it.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct WrongTable(pub(super) String);
@@ -33,12 +33,13 @@ pub(super) struct Heading {
 }
 
 pub(super) struct Table {
-    /// The path of the file, for messages.
+    /// The path of the file, for use in messages.
     pub(super) name: String,
     pub(super) header: Row,
     /// The rows below the header that have data. Each has at least as many cells as the header.
     pub(super) rows: Vec<Row>,
-    /// Canvas's row of maximum points per assignment.
+    /// The `Points Possible` row of a Canvas gradebook, which holds each assignment's maximum points. `None` if the
+    /// table has no such row.
     pub(super) points_possible: Option<Row>,
     /// The headers, normalized with [`text::key`].
     keys: Vec<String>,
@@ -46,7 +47,8 @@ pub(super) struct Table {
     has_scores: Vec<bool>,
     /// The recognized columns and their indices, with the preferred spellings first.
     columns: Vec<(Column, usize)>,
-    /// The indices of the other columns that have been accessed.
+    /// The indices of the columns that were accessed directly, rather than through `columns`. They are not reported as
+    /// ignored.
     used: RefCell<BTreeSet<usize>>,
 }
 
@@ -102,7 +104,7 @@ impl Table {
         let is_comment = row.cells[0].starts_with("# ");
         // Some exports have `-` for no value, and a table in Markdown has a row of dashes.
         let is_empty = row.cells.iter().all(|cell| cell.chars().all(|c| "-:".contains(c)));
-        // Concatenated tables repeat their header.
+        // Skip rows that hold no data. That includes copies of the header, which occur in concatenated tables.
         if row.number <= self.header.number
             || is_empty
             || is_comment
@@ -130,7 +132,8 @@ impl Table {
         };
         let is_points_label = |cell: &String| cell.eq_ignore_ascii_case("Points Possible");
         if let Some(name) = row.cells.iter().position(is_points_label) {
-            // An unnamed row between the header and this one holds Canvas's posting policies, whatever its wording.
+            // If a row with no student name lies between the header and this row, it holds Canvas's grade posting
+            // policies. Drop it, whatever its wording.
             if matches!(&self.rows[..], [above] if above.cells[name].is_empty()) {
                 self.rows.clear();
             }
@@ -215,7 +218,8 @@ impl Table {
         self.used.borrow_mut().insert(position);
     }
 
-    /// Returns `true` if this is a score column in a platform's gradebook, whose header contains an arbitrary title.
+    /// Returns `true` if the column at `position` is a score column in a platform's gradebook. Such a header contains
+    /// an arbitrary title, so it must not be checked for keywords or misspellings.
     pub(super) fn is_about_scores(&self, position: usize) -> bool {
         self.has_scores[position]
             || self.points_possible.as_ref().is_some_and(|row| row.cells[position] == "(read only)")
@@ -242,7 +246,7 @@ impl Table {
         Ok(())
     }
 
-    /// Lists the first few of these columns for use in a message.
+    /// Formats the headers of the columns at `positions` for use in a message. Only the first few are listed.
     pub(super) fn headers(&self, positions: &[usize]) -> String {
         let name = |n: &usize| match &*self.header.cells[*n] {
             "" => format!("number {}", n + 1),
@@ -262,7 +266,7 @@ impl Table {
     /// Returns a row's non-empty values from all columns of the given kind.
     pub(super) fn values<'a>(&self, row: &'a Row, column: Column) -> impl Iterator<Item = &'a str> {
         let positions = self.columns.iter().filter(move |(known, _)| *known == column);
-        // Brightspace puts `#` before its keys.
+        // Brightspace prefixes usernames and student numbers with `#`.
         let mark = if matches!(column, Column::Login | Column::Number) { "#" } else { "" };
         let cells = positions.map(|(_, n)| &*row.cells[*n]);
         cells
@@ -274,7 +278,7 @@ impl Table {
         self.values(row, column).next()
     }
 
-    /// Like [`Table::value`], for an id.
+    /// Like [`Table::value`], but for an id: undoes any reformatting by a spreadsheet program.
     pub(super) fn id(&self, row: &Row, column: Column) -> Option<String> {
         self.value(row, column).map(id)
     }

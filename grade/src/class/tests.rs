@@ -32,7 +32,8 @@ fn find(paths: &[PathBuf], roster: Option<&Path>, times: Option<&Path>) -> Resul
     )
 }
 
-/// Creates empty files, and lists the class. The part of each path before `|` is what `grade run` is given.
+/// Creates an empty file at each path, and returns the listing of the class's submissions. A `|` in a path stands for
+/// `/`, and only the part before it is passed to `grade run`.
 fn listed(paths: &[&str], roster: &str) -> Result<String> {
     let folder = Scratch::new(&env::temp_dir())?;
     let files = paths.iter().map(|path| (path.replace('|', "/"), Vec::new()));
@@ -141,7 +142,8 @@ fn links_in_a_students_folder_are_not_submissions() {
     assert!(entries.len() == 1 && entries[0].path.ends_with("eve"), "{entries:?}");
 }
 
-/// Returns a gradebook with one test of 100 points. Each row has a student, a time in November, and points.
+/// Returns a gradebook with a single test worth 100 points. Each row gives a student, a submission time in November
+/// 2026, and the points earned.
 fn book(policy: &str, rows: &[(&str, &str, Option<u64>)]) -> Gradebook {
     let policy = Policy::parse(&format!("seeds = 100\ncurve.slope = {{}}\n{policy}")).unwrap();
     let rows = rows.iter().zip(1..).map(|((student, day, passed), n)| {

@@ -1,7 +1,7 @@
 //! Advice that helps students reproduce a failure on their own machines, which may differ from the grader's.
 //!
-//! The advice is stored in the record because feedback from an earlier grading run must render exactly as it did
-//! originally. Otherwise its files would appear to have been edited.
+//! The advice is stored in the record, not generated when feedback is rendered. Feedback from an earlier grading run
+//! must render exactly as it did originally, or its files would appear to have been edited.
 
 use labrecord::{Cause, Record, RunRecord, Verdict, labelled_line, shell};
 
@@ -10,7 +10,8 @@ pub(crate) fn add(record: &mut RunRecord) {
     record.at_home = Some(lines(record)).filter(|lines| !lines.is_empty());
 }
 
-/// Returns the advice to append to a report. Each line is preceded by a line break.
+/// Returns the advice stored in `record`, ready to append to a report: each line is preceded by a line break. Returns
+/// an empty string if there is none.
 pub(super) fn of(record: &Record) -> String {
     RunRecord::from(record.clone()).at_home.unwrap_or_default()
 }
@@ -19,12 +20,12 @@ fn lines(record: &RunRecord) -> String {
     let Some(report) = &record.report else { return String::new() };
     let mut lines = Vec::new();
     let portable = shell::portable(&report.rerun);
-    // Real clusters do not run on Windows.
+    // The `real::` tests use real clusters, which do not run on Windows, so they get no Windows command.
     if portable != report.rerun && !portable.contains(" real::") {
         lines.push(format!("  on Windows {portable}"));
     }
     lines.extend(why_it_may_pass(record).map(|why| labelled_line("at home", why)));
-    // Only the few failures that the grader analyses come with a stack.
+    // The grader captures a call stack only for the few failures that it analyses, so tell the student how to get one.
     if record.verdict == Verdict::Panic && !record.is_unwritten() {
         lines.push(labelled_line("at home", "`rerun` also prints the call stack of the panic"));
     }
@@ -77,7 +78,8 @@ mod tests {
         let command =
             format!("\n  on Windows cargo test raft_3A::a -- --exact LAB_SEED={}", Seed(1));
         assert_eq!(lines(Verdict::Safety, None), command);
-        // A polling loop is detected by counting, so the machine's speed does not matter.
+        // A polling loop is detected by a counter rather than a real-time limit, so the machine's speed does not
+        // matter.
         assert_eq!(lines(Verdict::Stuck, None), command);
         assert!(lines(Verdict::Stuck, Some(Cause::StuckTask)).contains("the limit is real time"));
         assert!(lines(Verdict::Panic, None).contains("also prints the call stack"));

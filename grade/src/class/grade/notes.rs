@@ -1,14 +1,14 @@
 //! Notes for the student that do not affect the score or require a review.
 //!
-//! Like remarks, they are stored in `ignored`. A finished grade from an earlier release has none, so its reports stay
-//! up to date.
+//! Like remarks, notes are stored in `Grade::ignored`. A finished grade from an earlier release has no notes, so its
+//! reports do not become out of date.
 
 use super::Grade;
 use crate::files::text::counted;
 use crate::labs::{Lab, Labs};
 use crate::submission::scan::HashOrder;
 
-/// The keys in `ignored`.
+/// The keys under which the notes are stored in `Grade::ignored`.
 const MIT_ONLY: &str = "/graded tests";
 const HASH_ORDER: &str = "/hash order";
 
@@ -22,7 +22,8 @@ impl Grade {
         self.note(MIT_ONLY)
     }
 
-    /// Notes that the policy has `graded = "mit"`. It may still give points to other tests.
+    /// Adds the note that only MIT's tests are graded, for a policy with `graded = "mit"`. Such a policy may still give
+    /// points to other tests, in which case the note says how many.
     pub(crate) fn note_mit_only(&mut self, labs: &Labs) {
         let mit: Vec<&str> = labs.all().iter().flat_map(Lab::mits_tests).collect();
         let names = self.tests.iter().map(|test| &*test.terms.about.test);
@@ -38,8 +39,9 @@ impl Grade {
         self.ignored.insert(MIT_ONLY.to_owned(), note);
     }
 
-    /// Notes where the code depends on std's hash order. This matters regardless of the grader's platform, because the
-    /// student may try to reproduce a failure on a different one.
+    /// Adds a note that says where the code depends on the iteration order of std's hash tables. This matters
+    /// regardless of the grader's operating system, because the student may try to reproduce a failure on a different
+    /// one.
     pub(crate) fn note_hash_order(&mut self, uses: &HashOrder) {
         self.ignored.extend(uses.note().map(|note| (HASH_ORDER.to_owned(), note)));
     }

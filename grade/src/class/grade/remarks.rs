@@ -1,15 +1,15 @@
 //! Remarks about individual labs in a submission: that a lab was not started, not tested, or not built on the staff's
 //! crates. Also records whether staff have reviewed the submission.
 //!
-//! [`Grade`] cannot gain new fields, so remarks are encoded in the strings of `skipped` and `ignored`. Only this module
-//! and `notes` know the encoding.
+//! [`Grade`] cannot gain new fields, so remarks are encoded in the strings of `TestGrade::skipped` and
+//! `Grade::ignored`. Only this module and `notes` know the encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::is_note;
 use super::{Finding, Grade, Problem};
 
-/// The prefix of `skipped` for a test whose lab has a problem.
+/// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.
 const NOT_RUN: &str = "not run: ";
 
 /// The prefix of the reason in `ignored` when a lab does not compile with the staff's crates.
@@ -21,8 +21,8 @@ const SKELETON: &str = "nothing was added to the skeleton";
 /// The prefix of the reason in `ignored` for failures that could not be replayed.
 const NO_REPLAY: &str = "a replay is missing, which does not affect the score";
 
-/// The key of a review in `ignored`, and the prefix of its text. The prefix is followed by the source hash, and then
-/// one line per accepted finding.
+/// The key under which a staff review is stored in `ignored`, and the prefix of the review's text. The prefix is
+/// followed by the hash of the reviewed sources, and then by one line per accepted finding.
 const SCAN: &str = "scan findings";
 const REVIEWED: &str = "reviewed by staff\n\nAccepted in the sources with hash ";
 
@@ -55,7 +55,8 @@ impl Grade {
         skipped.chain(self.remarks_on_crates()).collect()
     }
 
-    /// Returns the remarks about crates that are unchanged, or were used in place of the staff's.
+    /// Returns the remarks that are stored in `ignored`, such as that a crate is unchanged from the skeleton or was
+    /// used in place of the staff's.
     pub(super) fn remarks_on_crates(&self) -> impl Iterator<Item = Remark> {
         self.ignored.iter().filter(|(_, why)| is_remark(why)).map(|(parts, why)| {
             let (title, text) = why.split_once("\n\n").unwrap_or((why, ""));
@@ -71,7 +72,8 @@ impl Grade {
     /// Replaces the list of ignored files, keeping the remarks and notes.
     pub(crate) fn ignore(&mut self, files: BTreeMap<String, String>) {
         self.ignored.retain(|key, why| is_remark(why) || is_note(key));
-        // The student controls the paths in an archive, and must not be able to forge a note with one.
+        // Drop any path that equals a note's key. The student controls the paths in an archive, and could otherwise
+        // forge a note.
         for (path, why) in files.into_iter().filter(|(path, _)| !is_note(path)) {
             // A file name may collide with a remark's key, in which case the remark wins.
             self.ignored.entry(path).or_insert(why);
@@ -103,7 +105,8 @@ impl Grade {
         self.ignored.insert(name.to_owned(), SKELETON.to_owned());
     }
 
-    /// Notes why the feedback lacks some replays, with one line for each test.
+    /// Records why some replays are missing from the feedback, replacing any earlier reasons. `reasons` has one line
+    /// per test.
     pub(crate) fn note_missing_replays(&mut self, reasons: &[String]) {
         self.ignored.retain(|_, why| !why.starts_with(NO_REPLAY));
         if !reasons.is_empty() {
@@ -117,7 +120,7 @@ impl Grade {
         self.ignored.insert(SCAN.to_owned(), format!("{REVIEWED}{sources}"));
     }
 
-    /// Returns the source hash if staff have reviewed the submission.
+    /// Returns the hash of the sources that staff reviewed, or `None` if the submission has not been reviewed.
     pub(crate) fn reviewed_sources(&self) -> Option<&str> {
         self.ignored.get(SCAN)?.strip_prefix(REVIEWED)?.lines().next()
     }

@@ -1,5 +1,5 @@
-//! Failures that their seed does not reproduce. They cost points like any other, but staff must review the submission,
-//! because another grading run could give it a different score.
+//! Handles failures that cannot be reproduced from their seed. They cost points like any other failure, but staff must
+//! review the submission, because another grading run could give it a different score.
 
 use labrecord::{DoesNotRepeat, Record, RunRecord};
 

@@ -1,8 +1,8 @@
-//! Blackboard downloads: `Lab 3_alovelace_attempt_2026-11-25-20-00-00_lab.zip`, plus a receipt for each attempt, with
-//! `.txt` directly after the timestamp.
+//! Parses Blackboard downloads, whose files have names like `Lab 3_alovelace_attempt_2026-11-25-20-00-00_lab.zip`. Each
+//! attempt also has a receipt, whose name has `.txt` directly after the timestamp.
 //!
-//! Both the title and the username can contain underscores. Two facts help to separate them: every name starts with the
-//! title, and a receipt starts with `Name: Ada Lovelace (alovelace)`.
+//! A name starts with the assignment title and the username, both of which can contain underscores. Two facts help to
+//! separate them: the title is the same in every name, and a receipt starts with `Name: Ada Lovelace (alovelace)`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -24,13 +24,13 @@ const MARK: &str = "_attempt_";
 const STAMP: &str = "0000-00-00-00-00-00";
 
 pub(super) struct Name<'a> {
-    /// The title, `_`, and the username or the name of a group.
+    /// The part before `_attempt_`: the assignment title, an underscore, and the username or group name.
     pub(super) owner: &'a str,
     stamp: &'a str,
     is_receipt: bool,
 }
 
-/// The first line of a receipt. Later lines are not trusted, because students write some of them.
+/// The student named in the first line of a receipt. Later lines are not trusted, because students write some of them.
 struct Receipt {
     name: String,
     username: String,

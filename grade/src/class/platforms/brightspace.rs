@@ -1,5 +1,5 @@
-//! Brightspace downloads: `1815-77001 - Ada Lovelace - Nov 25, 2026 800 PM`, either as a folder or followed by ` - `
-//! and a file name.
+//! Parses Brightspace downloads, whose names look like `1815-77001 - Ada Lovelace - Nov 25, 2026 800 PM`. This is
+//! either a folder name, or is followed by ` - ` and a file name.
 //!
 //! The numbers are the user or group id and the assignment id. The gradebook has neither, so students are matched by
 //! name.
@@ -18,7 +18,8 @@ const POINTS: &str = " Points Grade";
 struct Name<'a> {
     id: &'a str,
     assignment: &'a str,
-    /// The first field before the date. A school may add more fields after it.
+    /// The student or group name, which is the first field after the ids. A school may add more fields between it and
+    /// the date.
     owner: &'a str,
     date: &'a str,
 }
@@ -73,7 +74,7 @@ impl Adapter for Brightspace {
     }
 }
 
-/// Restores the colon in `8_00 PM` and `800 PM`.
+/// Restores the colon in a time of day, which a file name writes as `8_00 PM` or `800 PM`.
 fn with_colon(date: &str) -> String {
     let date = date.replace('_', ":");
     let before_suffix = date.trim_end_matches(|c: char| !c.is_ascii_digit());
@@ -89,7 +90,7 @@ pub(super) fn is_gradebook(table: &Table) -> bool {
     table.position(END_OF_LINE[0]).is_some()
 }
 
-/// Reads a header such as `Lab 3 Points Grade <Numeric MaxPoints:35 Weight:10>`.
+/// Parses a header such as `Lab 3 Points Grade <Numeric MaxPoints:35 Weight:10>`.
 pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     let (title, rest) = header.rsplit_once(POINTS)?;
     let points = rest.split_once("MaxPoints:").and_then(|(_, rest)| rest.split([' ', '>']).next());
@@ -105,7 +106,8 @@ pub(super) fn symbol_title(header: &str) -> Option<&str> {
     (!is_total).then(|| &header[..end])
 }
 
-/// Returns the grade import file. Brightspace matches students by either of two keys, and does not accept names.
+/// Returns the grade import file. Brightspace matches students by `OrgDefinedId` or `Username`, and does not accept
+/// names.
 pub(super) fn sheet(roster: &Students, named: Option<&str>) -> Result<Sheet> {
     let mut keys = vec!["OrgDefinedId", "Username"];
     keys.retain(|header| roster.table.position(header).is_some());

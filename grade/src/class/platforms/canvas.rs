@@ -1,6 +1,7 @@
-//! Canvas downloads: `lovelaceada_LATE_1815_90210_lab.zip`, where the numbers are the user id and the file id.
+//! Parses Canvas downloads, whose files have names like `lovelaceada_LATE_1815_90210_lab.zip`. The numbers are the user
+//! id and the file id.
 //!
-//! A group's file has the group name, underscores included, and one member's id.
+//! A group's file name has the group name, which may contain underscores, and the user id of one member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,8 @@ use crate::class::item::Item;
 use crate::class::sheet::{Assignment, CANVAS, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
-/// The name used in downloads with anonymous grading. The id that follows cannot be used to import grades.
+/// The name that replaces the student's in a download with anonymous grading. The id that follows it cannot be used to
+/// import grades.
 const ANONYMOUS: &str = "anon";
 
 /// One possible parse of a file name.
@@ -21,15 +23,16 @@ const ANONYMOUS: &str = "anon";
 pub(super) struct Reading {
     user: String,
     user_id: String,
-    /// `None` for a text or link submission.
+    /// The uploaded file's id, or `None` for a text or link submission.
     file_id: Option<String>,
     is_late: bool,
 }
 
 /// Returns the possible parses of a file name.
 ///
-/// Three consecutive numbers allow two parses: the first number may end a group name, or the last may start the
-/// student's file name. Canvas never leaves a number between underscores in a group name.
+/// A name with three consecutive numbers has two parses: either the first number is the end of a group name, or the
+/// last is the start of the student's own file name. No further parses are needed, because Canvas never leaves a number
+/// between underscores inside a group name.
 pub(super) fn readings(name: &str) -> Vec<Reading> {
     let parts: Vec<&str> = name.strip_prefix("LATE_").unwrap_or(name).split('_').collect();
     let ends_name = |n: &usize| match parts[*n..] {
@@ -42,7 +45,7 @@ pub(super) fn readings(name: &str) -> Vec<Reading> {
 }
 
 impl Reading {
-    /// Returns `true` if the name contains a word that is characteristic of Canvas.
+    /// Returns `true` if the name contains a word that is characteristic of Canvas: `LATE`, `text.html` or `link.html`.
     fn is_typical(&self) -> bool {
         self.is_late || self.file_id.is_none()
     }
@@ -59,8 +62,8 @@ impl Reading {
             return None;
         }
         if user.len() > 1 {
-            // Canvas writes names in lower case without spaces. It also has more files than users, so a short file id
-            // is implausible.
+            // A name with underscores is a less certain parse, so check that it is plausible. Canvas writes names in
+            // lower case without spaces. It also has more files than users, so a file id is unlikely to be short.
             let is_small = |id: &str| id.len() < user_id.len().min(5);
             let is_odd = |c: char| c.is_uppercase() || c.is_whitespace();
             if name.contains(is_odd) || file_id.is_some_and(is_small) {
@@ -149,7 +152,8 @@ fn choose(items: &[Item], hints: &Hints) -> Result<Vec<Reading>> {
             reading.file_id.as_ref().is_none_or(|id| file_digits.contains(&id.len()));
         u8::from(user_digits.contains(&reading.user_id.len())) + u8::from(is_like_a_file)
     };
-    // `team_1` and `team_2` are numbered groups: it is implausible that every student shares a name with another.
+    // If every name appears with several numbers, as in `team_1` and `team_2`, the numbers belong to group names. They
+    // could only be user ids if every student had the same name as another.
     let are_numbered = user_digits.is_empty() && ids_by_name.values().all(|ids| ids.len() > 1);
 
     let mut chosen = Vec::new();
@@ -192,7 +196,8 @@ fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> 
             ));
         }
     }
-    // In `lab_3_20260101_ada.zip`, the student comes after the numbers.
+    // Plain names such as `lab_3_20260101_ada.zip` also parse as Canvas names, but the student comes after the numbers.
+    // The symptom is that many submissions appear to belong to few users.
     let works = items.iter().filter(|item| item.may_be_work()).count();
     let is_confirmed = readings.iter().any(Reading::is_typical)
         || users.keys().all(|user_id| hints.knows(user_id));
@@ -217,7 +222,7 @@ pub(in crate::class) fn is_export(table: &Table) -> bool {
     (is_gradebook && table.has(Column::CanvasId)) || has("canvas_user_id")
 }
 
-/// Reads a header such as `Lab 3 (551)`.
+/// Parses a header such as `Lab 3 (551)`, where the number is the assignment's id.
 pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     let (title, id) = header.strip_suffix([')', '）'])?.rsplit_once(['(', '（'])?;
     let title = title.strip_suffix(' ')?;
@@ -236,7 +241,8 @@ pub(super) fn sheet(
     let mut add = |student: &str, id: &str, section: &str| {
         sheet.rows.insert(student.to_owned(), [student, id, section].map(str::to_owned).into());
     };
-    // Work that was not matched to its row must not overwrite that row's value, which could be "excused".
+    // Submissions that were not matched to the roster are exported under their own user id. Skip the ids that the
+    // roster lists, so that such work cannot overwrite that student's grade, which could be "excused".
     let listed: BTreeSet<String> = export
         .iter()
         .flat_map(|roster| roster.rows().filter_map(|(_, row)| id(roster.table, row)))

@@ -1,4 +1,5 @@
-//! GitHub Classroom downloads: one repository per submission, named `ASSIGNMENT-USERNAME` or `ASSIGNMENT-GROUP`.
+//! Parses GitHub Classroom downloads, which have one repository per submission, named `ASSIGNMENT-USERNAME` or
+//! `ASSIGNMENT-GROUP`.
 //!
 //! Both parts can contain hyphens, so the roster's usernames are used to find where the assignment name ends.
 
@@ -13,7 +14,8 @@ use crate::class::entry::Account;
 use crate::class::item::{self, Item};
 use crate::class::table::{Row, Table};
 
-/// Returns `true` if the roster's usernames match name suffixes more often than they match whole names.
+/// Returns `true` if the items look like Classroom repositories, meaning that more names have the form
+/// `PREFIX-USERNAME`, with the same prefix, than are just a username from the roster.
 pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
     let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
     prefixes(items, hints).values().any(|count| *count > plain)
@@ -27,7 +29,8 @@ pub(super) fn is_clone(folder: &Path, items: &[Item]) -> bool {
     })
 }
 
-/// Returns each candidate assignment prefix, hyphen included, with the number of known students that follow it.
+/// Returns each candidate assignment prefix, including its final hyphen, with the number of items in which a name from
+/// the roster follows it.
 fn prefixes<'a>(items: &'a [Item], hints: &Hints) -> BTreeMap<&'a str, usize> {
     let mut counts = BTreeMap::new();
     for Item { name, .. } in items {
@@ -84,7 +87,7 @@ impl Adapter for Classroom {
 
 /// Assigns each repository to the student or group listed in the grades table. Returns `true` if any matched.
 ///
-/// A student's second repository ends in `-1`, so its name alone does not identify the owner.
+/// The table is needed because a student's second repository ends in `-1`, so its name does not identify the owner.
 pub(in crate::class) fn assign(uploads: &mut [Upload], grades: &Table) -> bool {
     let mut owners = BTreeMap::new();
     for row in &grades.rows {
@@ -97,7 +100,8 @@ pub(in crate::class) fn assign(uploads: &mut [Upload], grades: &Table) -> bool {
     for upload in uploads {
         match owner(upload) {
             Some(owner) => upload.account = Some(Account::new(owner, owner)),
-            // If the table lists a different repository for this owner, this one is not theirs.
+            // This repository is not in the table, so its owner was guessed from its name. Discard the guess if the
+            // table lists a different repository for that owner.
             None => drop(upload.account.take_if(|one| found.contains(&one.id.to_lowercase()))),
         }
     }

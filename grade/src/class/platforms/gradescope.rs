@@ -1,4 +1,5 @@
-//! Gradescope downloads: one folder per submission, such as `submission_90210`. The score export identifies the owner.
+//! Parses Gradescope downloads, which have one folder per submission, such as `submission_90210`. The names do not
+//! identify the students, so Gradescope's grade export is needed for that.
 //!
 //! A course-wide export has the columns `TITLE`, `TITLE - Max Points`, `TITLE - Submission Time` and
 //! `TITLE - Lateness (H:M:S)` for each assignment. Lateness is measured from the student's own deadline.
@@ -52,7 +53,7 @@ impl Adapter for Gradescope {
     }
 }
 
-/// Returns `true` for the text of `submission_metadata.yml`.
+/// Returns `true` if `text` looks like the contents of a download's index file, `submission_metadata.yml`.
 pub(super) fn is_index(text: &str) -> bool {
     text.lines().take(5).any(|line| line.trim() == ":submitters:")
 }
@@ -62,8 +63,10 @@ fn titles(headers: &[String]) -> Vec<&str> {
     headers.iter().filter_map(|header| header.strip_suffix(LATENESS)).collect()
 }
 
-/// Returns a table's normalized headers. In a course-wide export, the title is stripped from the time and lateness
-/// headers of the named (or only) assignment.
+/// Returns a table's normalized headers.
+///
+/// In a course-wide export, the time and lateness headers start with an assignment title. It is stripped for the
+/// `named` assignment, or for the only one, so that those two columns are recognized.
 pub(super) fn keys(headers: &[String], named: Option<&str>) -> Vec<String> {
     let mut titles = titles(headers);
     if let Some(named) = named {
@@ -79,7 +82,7 @@ pub(super) fn keys(headers: &[String], named: Option<&str>) -> Vec<String> {
     headers.iter().map(key_of).collect()
 }
 
-/// Returns `true` if `header` belongs to an assignment, a question or the total.
+/// Returns `true` if `header` names a column about the results of an assignment, a question or the whole course.
 pub(super) fn is_about_scores(headers: &[String], header: &str) -> bool {
     [LATENESS, TIME, MAXIMUM, " pts)"].iter().any(|end| header.ends_with(end))
         || header.starts_with("Total Lateness")

@@ -1,4 +1,5 @@
-//! Moodle downloads: `Ada Lovelace_1815_assignsubmission_file`, as a folder name or a file name prefix.
+//! Parses Moodle downloads, in which a folder name or file name prefix looks like
+//! `Ada Lovelace_1815_assignsubmission_file`.
 //!
 //! The number is a participant id that is specific to this assignment. Groups use the same format with a group name and
 //! id, so only the name reveals which kind of id it is.
@@ -16,7 +17,8 @@ use crate::class::item::Item;
 use crate::class::sheet::{Assignment, MOODLE, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
-/// Returns what comes before `_assignsubmission_file` or `_assignsubmission_onlinetext`.
+/// Returns the owner's name and id, which come before `_assignsubmission_file` or `_assignsubmission_onlinetext`.
+/// Returns `None` if this is not a Moodle name.
 fn split(name: &str) -> Option<&str> {
     let (owner, _) = name.split_once("_assignsubmission_")?;
     canvas::readings(owner).is_empty().then_some(owner)
@@ -37,7 +39,7 @@ impl Adapter for Moodle {
     fn uploads(&self, items: Vec<Item>, _: &Hints) -> Result<Vec<Upload>> {
         let upload = |item: Item| {
             let owner = split(&item.name).unwrap_or(&item.name);
-            // The default group has no id.
+            // Moodle's default group has no id in its file names.
             let (name, id) = owner.rsplit_once('_').unwrap_or((owner, ""));
             let (student, account) = (owner.to_owned(), Some(Account::new(name, id)));
             Upload { item, student, account, attempt: None }
@@ -94,7 +96,7 @@ pub(in crate::class) fn lateness(status: &str) -> Option<Mark> {
     Some(Mark::Late { least, most: smallest.map(|seconds| least + seconds) })
 }
 
-/// Reads a header of the gradebook, such as `Assignment: Lab 3 (Real)`.
+/// Parses a gradebook header such as `Assignment: Lab 3 (Real)`.
 pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     let item = header.strip_suffix(" (Real)").or(header.strip_suffix(" (Percentage)"))?;
     Some(Assignment { title: item.split_once(": ")?.1, points: None })
@@ -106,8 +108,8 @@ pub(super) fn symbol_title(header: &str) -> Option<&str> {
     form.eq_ignore_ascii_case("(Letter)").then_some(item.split_once(": ")?.1)
 }
 
-/// Returns the positions of the profile fields, if the table is an export of the gradebook. They come first, and end at
-/// the optional column `Suspended` or at the first grade item.
+/// Returns the column range of the students' profile fields in a gradebook export, or an empty range for any other
+/// table. These fields come first, and end before the optional `Suspended` column or the first grade item.
 pub(in crate::class) fn profile_fields(table: &Table) -> Range<usize> {
     let headers = &table.header.cells;
     let is_item = |header: &String| assignment(header).is_some() || symbol_title(header).is_some();

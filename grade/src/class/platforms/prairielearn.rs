@@ -1,7 +1,8 @@
-//! PrairieLearn downloads: `ada@example.edu_1_raft_1_2_90210_lab.zip`.
+//! Parses PrairieLearn downloads, whose files have names like `ada@example.edu_1_raft_1_2_90210_lab.zip`.
 //!
-//! The user's address or group name is followed by the assessment instance, question, variant, submission number and
-//! submission id. Files for manual grading have the user's UIN, the question and the id instead.
+//! The user's email address or group name is followed by the assessment instance, question, variant, submission number
+//! and submission id. In files for manual grading, it is followed by the user's UIN (student number), the question and
+//! the submission id instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -30,8 +31,8 @@ fn split(name: &str) -> Option<(&str, Vec<&str>)> {
     Some((owner, rest[1..].split('_').collect()))
 }
 
-/// Returns `true` for a group's file. With no email address to identify the platform, all numeric fields must be
-/// present.
+/// Returns `true` if `name` looks like a group's file. Such a name has no email address to mark it as PrairieLearn's,
+/// so all the numeric fields are required.
 fn is_of_group(name: &str) -> bool {
     let parts: Vec<&str> = name.split('_').collect();
     let [group, "1", question, rest @ ..] = &parts[..] else { return false };
@@ -112,8 +113,8 @@ impl Adapter for PrairieLearn {
     }
 }
 
-/// Returns the files with their full names restored. A question id such as `labs/raft` splits a name into a folder and
-/// a file.
+/// Replaces folders with the files inside them, and restores each file's full name. This is needed because a question
+/// id that contains a slash, such as `labs/raft`, splits a name into a folder and a file.
 fn out_of_folders(mut items: Vec<Item>) -> Result<Vec<Item>> {
     let mut whole = Vec::new();
     while let Some(item) = items.pop() {
@@ -131,10 +132,10 @@ fn out_of_folders(mut items: Vec<Item>) -> Result<Vec<Item>> {
     Ok(whole)
 }
 
-/// Finds the field that holds the submission id.
+/// Returns the index of the field that holds the submission id.
 ///
-/// A question may end with a number, and a file name may start with one. But only the id field is numeric in every
-/// name, never shared between students, and larger than the counters before it.
+/// Other fields can be numeric too: a question id may end with a number, and a file name may start with one. But only
+/// the id field is numeric in every name, never shared between students, and larger than the counters before it.
 fn position_of_id(names: &[(&str, Vec<&str>)]) -> Option<usize> {
     let least_id = |position: usize| {
         let mut owners: BTreeMap<u64, &str> = BTreeMap::new();

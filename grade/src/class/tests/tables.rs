@@ -14,8 +14,10 @@ const TIMES: &str =
 const CLEAN: &str =
     "omar +2 ruizomar_12 2026-12-01T09:00:00Z; zoë +0 brandtzoë_11 2026-11-25T20:00:00Z";
 
-/// Loads a class from these files, whose contents may follow `=`. The part of a path before `|` is what `grade run` is
-/// given. An empty table is not passed.
+/// Creates `files` and loads a class from them.
+///
+/// Each file is given as `PATH` or `PATH=CONTENTS`. If a path contains `|`, only the part before it is passed to
+/// `grade run`. An empty `roster` or `times` means that the table is not passed.
 pub(super) fn class(
     files: &[&str],
     roster: impl AsRef<[u8]>,
@@ -65,7 +67,7 @@ fn read(files: &[&str], roster: impl AsRef<[u8]>, times: &str) -> String {
     class.entries.iter().map(line).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns the score export, assuming that every submission earns 80 of 100 points.
+/// Returns the score export and the summary, assuming that every submission earns 80 of 100 points.
 pub(super) fn sheet(class: &Class) -> (String, String) {
     let policy = Policy::parse("seeds = 5\ncurve.slope = {}").unwrap();
     let mut book = class.gradebook(&policy.terms(&[about("raft_3A::a", 100)]).unwrap(), &policy);
