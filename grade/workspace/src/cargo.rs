@@ -14,7 +14,7 @@ pub fn program() -> OsString {
     env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
 }
 
-/// Runs cargo in a folder, and returns what it printed.
+/// Runs cargo in `folder` and returns its standard output. If cargo fails, the error includes everything it printed.
 pub fn run(folder: &Path, args: &[&str], env: &[(&str, &str)]) -> Result<Vec<u8>> {
     let mut cargo = Command::new(program());
     cargo.args(args).current_dir(folder).envs(env.iter().copied());

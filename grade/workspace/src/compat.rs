@@ -1,4 +1,4 @@
-//! Released items from before a course could choose its labs.
+//! Items kept for compatibility with early releases, in which a course always consisted of Labs 3 and 4.
 
 use crate::files::Files;
 use crate::labs::Labs;

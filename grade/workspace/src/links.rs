@@ -26,7 +26,8 @@ pub fn with_handout_paths(text: &str) -> String {
     text.split_inclusive(char::is_whitespace).map(moved).collect()
 }
 
-/// Rewrites a file's links so that they still work once all `files` have moved to their `place`.
+/// Rewrites a file's links so that they still work after all `files` have moved. `place` maps a file's old path to its
+/// new one.
 ///
 /// Links that do not resolve to one of `files` are left alone, because they may already be written for the page's
 /// location in the book.
@@ -36,7 +37,7 @@ pub fn relocated(
     files: &Files,
     place: impl Fn(&str) -> String,
 ) -> Vec<u8> {
-    // Failure reports cite the pages in these tables.
+    // These tables hold the advice printed in failure reports, which refers to book pages by path.
     if path.starts_with("harness/core/record/src/advice/") && has_extension(path, "tsv") {
         return with_handout_paths(&String::from_utf8_lossy(&contents)).into_bytes();
     }
@@ -52,7 +53,8 @@ pub fn relocated(
     page.into_bytes()
 }
 
-/// Replaces the target of each local link or image with the result of `change`. `None` turns the link into plain text.
+/// Replaces the target of each local link or image with the result of `change`. If `change` returns `None`, the link
+/// becomes plain text.
 pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String {
     let mut kept = String::new();
     let mut rest = text;
@@ -72,7 +74,7 @@ pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String
     kept + rest
 }
 
-/// Returns the link from a page to a file.
+/// Returns the relative link that leads from `page` to `file`.
 fn relative(page: &str, file: &str) -> String {
     let folders: Vec<&str> =
         page.split_inclusive('/').filter(|segment| segment.ends_with('/')).collect();
@@ -81,7 +83,7 @@ fn relative(page: &str, file: &str) -> String {
     "../".repeat(folders.len() - shared) + &names[shared..].concat()
 }
 
-/// Returns the path of a file to which a page links.
+/// Resolves a relative `link` on `page`, and returns the path of the file that it points to.
 pub fn resolved(page: &str, link: &str) -> String {
     let mut names: Vec<&str> = page.split('/').collect();
     names.pop();

@@ -1,4 +1,4 @@
-//! Finds and decodes `grade.toml`, which [`labscan::lenient`] parses.
+//! Finds and reads a course's policy file, `grade.toml`. The parsing itself is done by [`labscan::lenient`].
 
 use std::path::Path;
 
@@ -7,7 +7,8 @@ use serde::de::DeserializeOwned;
 
 use super::text;
 
-/// Reads the policy from `file`, or else from the workspace at `root`. Returns the default if there is no policy file.
+/// Reads the policy from `file` or, if that is `None`, from `grade.toml` in the workspace at `root`. Returns the
+/// default policy if no file was given and the workspace has none.
 pub fn find<T: Default>(
     file: Option<&Path>,
     root: &Path,

@@ -1,4 +1,4 @@
-//! Reads, writes and packs files.
+//! File helpers shared by the command-line tools: atomic writes, temporary folders, archives and text decoding.
 
 pub mod lenient;
 pub mod scratch;
@@ -24,7 +24,8 @@ pub fn has_extension(path: &str, extension: &str) -> bool {
 pub fn replace(file: &Path, contents: &[u8]) -> Result<()> {
     let name = [".".as_ref(), file.file_name().unwrap_or_default(), ".new".as_ref()];
     let new = file.with_file_name(OsString::from_iter(name));
-    // With Classroom 50, the file is in the student's checkout, where the temporary name could be a symbolic link.
+    // Remove whatever is at the temporary path rather than writing to it. With Classroom 50, this folder is the
+    // student's checkout, so the path could be a symbolic link.
     let _ = fs::remove_file(&new);
     File::create_new(&new)
         .and_then(|mut new| new.write_all(contents))

@@ -11,7 +11,7 @@ use flate2::write::GzEncoder;
 
 use super::Files;
 
-/// The limit on the total unpacked size in bytes, since a small archive can expand to a huge file.
+/// The maximum unpacked size of an archive, in bytes. A limit is needed because a small archive can expand enormously.
 pub const MAX_UNPACKED: u64 = 64 << 20;
 
 /// Packs files in name order, without timestamps or owners.

@@ -7,7 +7,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Error, Result, ensure};
 
-/// The maximum file size. A gradebook with 5,000 students and 200 assignments is about a third of this.
+/// The maximum size of a text file, in bytes. A gradebook with 5,000 students and 200 assignments is about a third of
+/// this size.
 pub const MAX_BYTES: usize = 16 << 20;
 
 /// The maximum number of characters of user input to quote in a message.
@@ -55,7 +56,7 @@ pub fn excerpt(text: &str) -> String {
 
 /// Shortens a parser error, which would otherwise quote the offending line and value in full.
 pub fn brief(error: impl Display) -> Error {
-    /// Long enough to list all the valid keys of a table.
+    /// The maximum number of characters per line. It leaves room for an error that lists all valid keys of a table.
     const LINE: usize = 500;
     const LINES: usize = 10;
     let lines: Vec<String> =
@@ -63,7 +64,7 @@ pub fn brief(error: impl Display) -> Error {
     Error::msg(lines.join("\n"))
 }
 
-/// Replaces whatever follows the first `longest` characters with `mark`.
+/// Truncates `text` to `longest` characters, and appends `mark` if anything was cut off.
 pub fn clip(text: &str, longest: usize, mark: &str) -> String {
     match text.char_indices().nth(longest) {
         Some((end, _)) => format!("{}{mark}", &text[..end]),

@@ -13,16 +13,17 @@ pub use super::Files;
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::LAB_CRATES;
 
-/// The name of a lab's manifest.
+/// The file name of a lab's manifest.
 pub const MANIFEST: &str = "lab.toml";
 
 /// The path, within a handout, of the archive that holds its original files.
 pub const PRISTINE: &str = "grade/pristine.tar.gz";
 
-/// Top-level folders that do not contain source files.
+/// The top-level folders that are skipped when a workspace is read, because they contain no source files.
 const SKIPPED: [&str; 2] = ["target", ".git"];
 
-/// Returns the workspace that contains `start`: the folder with `tests/lab/main.rs`, or with the folders of labs.
+/// Returns the root of the workspace that contains `start`. The root is the nearest folder that has either
+/// `tests/lab/main.rs`, or a `Cargo.toml` and a subfolder with a lab manifest.
 pub fn find(start: &Path) -> Result<PathBuf> {
     let start = resolved(start)?;
     let has_a_lab = |folder: &Path| {
@@ -41,7 +42,7 @@ pub fn find(start: &Path) -> Result<PathBuf> {
 pub fn resolved(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     let there = path.ancestors().find(|folder| folder.exists()).unwrap_or(Path::new("/"));
-    // On Windows, std's result begins with `\\?\`, which cargo and git do not always accept.
+    // On Windows, `fs::canonicalize` returns paths that begin with `\\?\`, which cargo and git do not always accept.
     let mut resolved = dunce::canonicalize(there)?;
     for part in path.strip_prefix(there).unwrap_or(&path).components() {
         match part {
@@ -100,7 +101,7 @@ pub fn remove(folder: &Path, file: &str) -> Result<()> {
         fs::remove_file(&path).with_context(|| path.display().to_string())?;
     }
     for parent in path.ancestors().skip(1).take_while(|parent| *parent != folder) {
-        // This fails unless the folder is empty.
+        // `remove_dir` only removes empty folders, so an error here is expected.
         let _ = fs::remove_dir(parent);
     }
     Ok(())

@@ -7,26 +7,26 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::files::lenient;
 
-/// The labs of a course.
+/// A course's choice of labs, and of the crates for which it uses the staff's version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Choice {
-    /// The labs that are handed out and graded; if empty, those whose manifests say `default = true`.
+    /// The names of the labs to hand out and grade. If empty, the labs whose manifests say `default = true` are used.
     #[serde(deserialize_with = "names")]
     pub labs: Vec<String>,
-    /// The crates for which the reference solution replaces the student's, in labs that use them but do not implement
-    /// them.
+    /// The crates for which grading uses the reference solution instead of the student's version. This applies only to
+    /// labs that build on such a crate, not to the labs that implement it.
     pub reference: Vec<String>,
-    /// The crates for which the handout includes a working implementation. As with `reference`, it replaces the
-    /// student's.
+    /// The crates for which the handout includes a working implementation. As with `reference`, later labs are graded
+    /// with that implementation instead of the student's.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub supplied: Vec<String>,
 }
 
 impl Choice {
-    /// Reads the policy from `file`, or else from the workspace at `root`. Returns the default if there is no policy
-    /// file.
+    /// Reads the choice from the policy `file` or, if that is `None`, from `grade.toml` in the workspace at `root`.
+    /// Returns the default choice if no file was given and the workspace has none.
     pub fn find(file: Option<&Path>, root: &Path) -> Result<Choice> {
         lenient::find(file, root, Choice::parse)
     }
@@ -44,7 +44,7 @@ impl Choice {
     }
 }
 
-/// Reads names with or without quotes: `[2, 3, "4CD"]`.
+/// Deserializes a list of lab names, each of which may be a number or a string: `[2, 3, "4CD"]`.
 pub fn names<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "expected the name of a lab")]

@@ -1,4 +1,4 @@
-//! The labs of a workspace, as their manifests (`*/lab.toml`) declare them, and which of them a course has chosen.
+//! Tracks which labs a workspace declares in its manifests (`*/lab.toml`), and which of them a course has chosen.
 //!
 //! `docs/adding-a-lab.md` describes the format. [`labscan::manifest`] reads it.
 
@@ -25,19 +25,19 @@ pub use self::supply::{BESIDE, NOTICE, notice};
 pub use crate::files::workspace::MANIFEST;
 use crate::files::{Files, workspace};
 
-/// The built-in manifests, by folder, for workspaces that have none.
+/// The built-in manifests of Labs 3 and 4, each with its folder. They are used for workspaces that have no manifests.
 const ORIGINAL: [(&str, &str); 2] =
     [("raft", include_str!("3.toml")), ("kvraft", include_str!("4.toml"))];
 
-/// All labs of a workspace, of which some are chosen.
+/// All the labs of a workspace, together with the course's choice among them.
 #[derive(Debug, Clone)]
 pub struct Labs {
     /// All labs, in dependency order.
     all: Vec<Lab>,
     chosen: BTreeSet<String>,
-    /// The crates for which labs use the staff version, except in the labs that implement them.
+    /// The crates for which grading uses the staff's version, except in the labs that implement them.
     reference: Vec<String>,
-    /// Like `reference`, but students get them.
+    /// The supplied crates. Grading uses the staff's version, as with `reference`, but students also receive it.
     supplied: BTreeSet<String>,
 }
 
@@ -49,7 +49,8 @@ impl Default for Labs {
 }
 
 impl Labs {
-    /// Reads the manifests of a workspace, and chooses the default labs. A workspace without any has Labs 3 and 4.
+    /// Reads the manifests of a workspace, and chooses the default labs. A workspace without manifests is assumed to
+    /// have Labs 3 and 4.
     pub fn read(root: &Path) -> Result<Labs> {
         Labs::new(labscan::manifest::read_all(root).map_err(anyhow::Error::msg)?)
     }
@@ -142,7 +143,7 @@ impl Labs {
         self
     }
 
-    /// Like [`and_named_by`](Self::and_named_by), but drops the other labs if every filter names one.
+    /// Like [`and_named_by`](Self::and_named_by), but if every filter refers to a lab, only those labs stay chosen.
     #[must_use]
     pub fn narrowed_to(mut self, filters: &[String]) -> Labs {
         let names_a_lab = |filter: &String| self.all.iter().any(|lab| lab.is_named_by(filter));
@@ -152,14 +153,14 @@ impl Labs {
         self.and_named_by(filters)
     }
 
-    /// Also chooses the labs that the chosen ones need.
+    /// Also chooses the prerequisites of the chosen labs.
     #[must_use]
     pub fn and_needed(mut self) -> Labs {
         self.chosen = self.used().iter().map(|lab| lab.name.clone()).collect();
         self
     }
 
-    /// Returns all labs in dependency order, as do the methods below.
+    /// Returns all labs in dependency order. The other methods that list labs use the same order.
     pub fn all(&self) -> &[Lab] {
         &self.all
     }
@@ -172,7 +173,7 @@ impl Labs {
         self.all.iter().filter(|lab| self.is_chosen(lab)).collect()
     }
 
-    /// Returns one chosen lab for each test binary.
+    /// Returns the chosen labs, keeping only the first of any labs that share a test binary.
     pub fn binaries(&self) -> Vec<&Lab> {
         let mut labs: Vec<&Lab> = Vec::new();
         for lab in self.chosen() {
@@ -183,17 +184,17 @@ impl Labs {
         labs
     }
 
-    /// Returns the labs whose tests are in the binary of `host`.
+    /// Returns the labs that share a test binary with `host`, including `host` itself.
     pub fn hosted_by(&self, host: &Lab) -> impl Iterator<Item = &Lab> {
         self.all.iter().filter(move |lab| lab.shares_binary_with(host))
     }
 
-    /// Returns the chosen labs and all that they need.
+    /// Returns the chosen labs and their direct and indirect prerequisites.
     pub fn used(&self) -> Vec<&Lab> {
         self.used_by(self.chosen())
     }
 
-    /// Returns these labs and all that they need.
+    /// Returns the given labs and their direct and indirect prerequisites.
     pub fn used_by<'a>(&self, labs: impl IntoIterator<Item = &'a Lab>) -> Vec<&Lab> {
         let mut names: BTreeSet<&String> = labs.into_iter().map(|lab| &lab.name).collect();
         for lab in self.all.iter().rev() {
@@ -204,7 +205,7 @@ impl Labs {
         self.all.iter().filter(|lab| names.contains(&lab.name)).collect()
     }
 
-    /// Returns the crates of the chosen labs, and of all that they need.
+    /// Returns the crates of the chosen labs and their prerequisites.
     pub fn crates(&self) -> Vec<&str> {
         crates_of(self.used())
     }
@@ -218,7 +219,7 @@ impl Labs {
         crates_of(self.used().into_iter().filter(is_first))
     }
 
-    /// Returns `true` if a lab is graded with the staff's version of a crate.
+    /// Returns `true` if `lab` is graded with the staff's version of the crate `name`.
     pub fn is_staffs(&self, name: &str, lab: &Lab) -> bool {
         let is_named =
             self.reference.iter().any(|other| other == name) || self.supplied.contains(name);
@@ -233,7 +234,7 @@ impl Labs {
         crates
     }
 
-    /// Returns what each lab allows a submission to use.
+    /// Returns each lab's exceptions to the source scan: the extra items that the lab's crates may use.
     pub fn allowances(&self) -> Vec<Allowance> {
         self.all.iter().map(Lab::allowance).collect()
     }
@@ -254,8 +255,10 @@ impl Labs {
         })
     }
 
-    /// Returns the `src` folders that students start from: the skeletons of the chosen labs, and the first skeleton of
-    /// every other crate. A handout has no separate skeletons, because they have become its sources.
+    /// Returns the skeleton: the `src` folders that students start from.
+    ///
+    /// It combines the skeletons of the chosen labs and their prerequisites. Every other crate gets the skeleton of the
+    /// first lab that provides one. A handout has no separate skeleton folders, because they have become its sources.
     pub fn skeleton(&self, workspace: &Files) -> Result<Files> {
         let mut skeleton = Files::new();
         let mut missing = None;
@@ -283,7 +286,7 @@ impl Labs {
     }
 }
 
-/// Returns the crates of these labs, each once.
+/// Returns the crates of these labs, without duplicates.
 pub fn crates_of<'a>(labs: impl IntoIterator<Item = &'a Lab>) -> Vec<&'a str> {
     let mut seen = BTreeSet::new();
     let crates = labs.into_iter().flat_map(|lab| &lab.crates).map(String::as_str);

@@ -10,7 +10,7 @@ use super::{Labs, crates_of};
 use crate::files::Files;
 use crate::files::workspace::MANIFEST;
 
-/// The members of a workspace, by folder.
+/// The member packages of a workspace, keyed by folder.
 pub struct Packages(pub BTreeMap<String, Package>);
 
 pub struct Package {
@@ -80,7 +80,7 @@ impl Packages {
     }
 }
 
-/// Returns the keys in these manifest tables, including their platform-specific variants.
+/// Returns the dependency names in the given manifest tables, including the tables' platform-specific variants.
 fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
     let platforms = manifest.get("target").and_then(Item::as_table_like);
     let mut places = vec![manifest.as_item()];

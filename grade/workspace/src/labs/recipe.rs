@@ -5,8 +5,9 @@ use labrecord::About;
 
 use super::{Lab, Labs, crates_of};
 
-/// The crates that go into one build. All other crates are replaced by skeletons, so the student's work on them cannot
-/// affect it.
+/// Describes one test build: which crates are taken from the student, and which from the staff.
+///
+/// All other lab crates are replaced by their skeletons, so the student's work on them cannot affect the build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recipe<'a> {
     pub lab: &'a Lab,
@@ -35,7 +36,7 @@ impl Labs {
         recipes
     }
 
-    /// Returns the recipe for a test of a lab.
+    /// Returns the recipe of the build in which `test`, one of the tests of `lab`, is run.
     pub fn recipe_for<'a>(&'a self, lab: &'a Lab, test: &About) -> Recipe<'a> {
         self.recipe(lab, &test.lab)
     }
@@ -72,7 +73,7 @@ impl<'a> Recipe<'a> {
             && other.staffs.iter().all(|name| self.staffs.contains(name))
     }
 
-    /// Returns this recipe with the student's version of these crates.
+    /// Returns a copy of this recipe that takes `crates` from the student instead of the staff.
     #[must_use]
     pub fn with_own(&self, crates: &[&str]) -> Recipe<'a> {
         let (mut students, staffs): (Vec<_>, _) =
@@ -81,9 +82,11 @@ impl<'a> Recipe<'a> {
         Recipe { lab: self.lab, students, staffs }
     }
 
-    /// Returns the fallback recipes to try if this one does not compile, which can happen if the student relies on
-    /// their own additions to a replaced crate. The fallbacks restore the student's version of one such crate at a
-    /// time, and then of all of them. `has_own` tells which crates were submitted.
+    /// Returns the fallback recipes to try if this one does not compile.
+    ///
+    /// The build can fail if the student's code relies on items that they added to a crate that the staff's version
+    /// replaces. The fallbacks use the student's version of one such crate at a time, and finally of all of them.
+    /// `has_own` returns `true` for the crates that the student submitted.
     pub fn alternatives(&self, has_own: impl Fn(&str) -> bool) -> Vec<Recipe<'a>> {
         let own: Vec<&str> = self.staffs.iter().copied().filter(|name| has_own(name)).collect();
         let mut recipes: Vec<_> = own.iter().rev().map(|name| self.with_own(&[name])).collect();

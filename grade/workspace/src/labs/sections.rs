@@ -1,11 +1,15 @@
-//! Removes the lines between two comments, such as `staff: from here` and `staff: to here`, from a file.
+//! Removes marked sections from files, so that each handout contains only the parts meant for its readers.
+//!
+//! A section is delimited by two comments with the same label, such as `staff: from here` and `staff: to here`.
 
 use anyhow::{Result, ensure};
 
 use super::Labs;
 
-/// Removes the `lab NAME` sections of unused labs, and only the markers from those of used labs. A `chosen NAME`
-/// section is kept only if that lab is itself chosen.
+/// Tailors a file to the chosen labs.
+///
+/// A section labelled `lab NAME` is kept if that lab is chosen or is a prerequisite of a chosen lab. A section labelled
+/// `chosen NAME` is kept only if the lab itself is chosen. The markers are always removed.
 pub fn of_labs(labs: &Labs, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     let used = labs.used();
     let mut contents = contents.to_vec();
@@ -16,7 +20,7 @@ pub fn of_labs(labs: &Labs, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     Ok(contents)
 }
 
-/// Keeps either the `course` sections or the `no course` sections.
+/// Keeps the sections labelled `course` if `is_in_a_course` is `true`, and those labelled `no course` otherwise.
 pub fn of_reader(is_in_a_course: bool, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     cut("no course", !is_in_a_course, path, &cut("course", is_in_a_course, path, contents)?)
 }

@@ -9,10 +9,10 @@ use crate::files::workspace::{self, MANIFEST};
 /// The folder, next to a crate's `src`, that holds its supplied version.
 pub const BESIDE: &str = "supplied";
 
-/// The build script that makes cargo print a reminder while the supplied version is in use.
+/// The file name of the build script that makes cargo print a reminder while a supplied crate is in use.
 pub const NOTICE: &str = "supplied-notice.rs";
 
-/// The first lines of a supplied `lib.rs`.
+/// The header that is inserted at the top of a supplied crate's `lib.rs`.
 const HEADER: &str = "\
 //! **Supplied by your course.** Grading uses this code as it was handed out, without your changes.
 //!
@@ -25,7 +25,7 @@ pub fn notice(name: &str) -> String {
 }
 
 impl Labs {
-    /// Also supplies these crates.
+    /// Adds these crates to the supplied crates. Fails if one of them is not a lab crate.
     pub fn supply(mut self, names: &[impl AsRef<str>]) -> Result<Labs> {
         let known = crates_of(&self.all).join(", ");
         for name in names.iter().map(|name| name.as_ref().trim().to_lowercase()) {
@@ -60,12 +60,13 @@ impl Labs {
         crates
     }
 
-    /// Returns the labs implemented in a crate: the one that introduces it, followed by those that extend it.
+    /// Returns the labs that students implement in the crate `name`: first the lab that introduces the crate, then the
+    /// labs that extend it.
     pub fn writing(&self, name: &str) -> Vec<&Lab> {
         self.all.iter().filter(|lab| lab.crates.iter().any(|own| own == name)).collect()
     }
 
-    /// Returns `true` if a chosen lab adds to a crate whose first lab is not chosen.
+    /// Returns `true` if a chosen lab extends the crate `name`, but the lab that introduces the crate is not chosen.
     pub fn is_extended(&self, name: &str) -> bool {
         self.writing(name).iter().position(|lab| self.is_chosen(lab)).is_some_and(|n| n > 0)
     }
@@ -79,7 +80,7 @@ impl Labs {
         self.all.iter().find_map(|lab| lab.staffs.get(name)).copied()
     }
 
-    /// Returns where the staff's version of a crate is, if the course uses it.
+    /// Returns where the staff's version of a crate is kept, or `None` if the course does not use that version.
     pub fn place_of(&self, name: &str) -> Option<Place> {
         if let Some(place) = self.recorded(name) {
             Some(place)
@@ -99,14 +100,15 @@ impl Labs {
         crates
     }
 
-    /// Returns the crates that students write: all of [`crates`](Self::crates), except those that are supplied in their `src`.
+    /// Returns the crates that students write. These are all of [`crates`](Self::crates), except those whose `src`
+    /// folder holds the supplied version.
     pub fn written(&self) -> Vec<&str> {
         let mut crates = self.crates();
         crates.retain(|name| self.place_of(name) != Some(Place::Src));
         crates
     }
 
-    /// Like [`and_needed`](Self::and_needed), but without the labs of supplied crates.
+    /// Like [`and_needed`](Self::and_needed), but does not add prerequisites that implement a supplied crate.
     #[must_use]
     pub fn and_needed_unless_supplied(&self) -> Labs {
         let supplied = self.supplied();
@@ -127,8 +129,8 @@ impl Labs {
         labs
     }
 
-    /// Returns the staff version of these crates, as files in their `src` folders. In a handout, the skeleton
-    /// substitutes for any crate that only the grader has.
+    /// Returns the staff's version of these crates, with paths in each crate's `src` folder. If `workspace` is a
+    /// handout, it lacks the crates that only the grader has, so their skeletons are returned instead.
     pub fn staffs_sources(&self, workspace: &Files, crates: &[&str]) -> Result<Files> {
         let mut sources = Files::new();
         for name in crates {
@@ -161,7 +163,7 @@ impl Labs {
         Ok(sources)
     }
 
-    /// Returns a source file without the sections of the labs that add to its crate.
+    /// Returns a source file without the marked sections that belong to the labs that extend its crate.
     pub fn without_additions(&self, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
         let name = path.split('/').next().unwrap_or(path);
         let mut contents = contents.to_vec();
@@ -188,7 +190,7 @@ impl Labs {
     }
 }
 
-/// Returns the files in `folder`, with their paths moved to the crate's `src`.
+/// Returns the files in `folder`, with their paths changed to lie in the `src` folder of the crate `name`.
 fn as_source(name: &str, workspace: &Files, folder: &str) -> Files {
     let files = workspace::below(workspace, folder);
     files.map(|(path, contents)| (format!("{name}/src/{path}"), contents.to_vec())).collect()

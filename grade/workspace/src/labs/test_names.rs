@@ -4,7 +4,8 @@ use anyhow::{Result, ensure};
 use labrecord::About;
 pub use labscan::test_names::{REAL, crate_and_part, is_graded, is_hidden, is_real};
 
-/// Sorts the tests of several binaries by part. Stress tests have none, and come last.
+/// Sorts tests by part, even if they come from several binaries. Stress tests belong to no part, and come after the
+/// graded tests.
 pub fn sort(suite: &mut [About]) {
     suite.sort_by_key(|about| (!is_graded(&about.test), about.part == REAL, about.part.clone()));
 }

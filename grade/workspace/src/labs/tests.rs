@@ -13,7 +13,7 @@ fn package(name: &str, dependencies: &[&str]) -> String {
     format!("package.name = '{name}'\n[dependencies]\n{}", lines.join("\n"))
 }
 
-/// Returns a workspace with Labs 2, 3 and 5, which needs Lab 3.
+/// Returns a workspace with Labs 2, 3 and 5. Lab 5 depends on Lab 3.
 fn workspace() -> Files {
     files([
         ("kvsrv/lab.toml", &manifest("2", "kvsrv", "")),

@@ -290,7 +290,8 @@ fn unresolvable_code_is_flagged_for_review() {
     }
 }
 
-/// After `use labrt::*`, the scan would miss a module that is on neither of its lists.
+/// Every public module of `labrt` must be listed as either allowed or forbidden. If a module is on neither list, the
+/// scan does not notice when code uses it through `use labrt::*`.
 #[test]
 fn each_module_of_labrt_is_allowed_or_forbidden() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
