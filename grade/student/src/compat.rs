@@ -1,4 +1,4 @@
-//! Released functions that return version 1 records.
+//! Functions kept for compatibility with earlier releases. They return the version 1 record type, `Record`.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ use crate::testing::suite::TestBinary;
 use crate::testing::trial::{Notes, Trial, lost_run, run_each};
 
 impl Trial<'_> {
-    /// Like `run_each`, with version 1 records.
+    /// Like `run_each`, but passes version 1 records to `record`.
     pub fn run(
         &self,
         command: impl Fn() -> Result<Command>,
@@ -26,7 +26,7 @@ pub fn run_graded(binary: &TestBinary) -> Result<Vec<Record>> {
     run_all(&process::describe(binary.command(), &binary.graded()?)?, 1, false, || binary.command())
 }
 
-/// Like `run_each`, with version 1 records.
+/// Like `run_each`, but returns version 1 records.
 pub fn run_all(
     tests: &[About],
     seeds: u64,

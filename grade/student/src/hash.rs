@@ -5,7 +5,7 @@ use labworkspace::files::Files;
 pub use labworkspace::files::scratch::secret;
 use sha2::{Digest as _, Sha256};
 
-/// Returns a hash of files, which is the same on every machine.
+/// Hashes the paths and contents of `files`. The result is the same on every machine.
 pub fn of_files(files: &Files) -> String {
     of_parts(files.iter().flat_map(|(path, contents)| [path.as_bytes(), contents]))
 }

@@ -1,12 +1,13 @@
 //! Writes output files without overwriting or deleting any that the user has edited, or that are *foreign* (not written
 //! by `grade`).
 //!
-//! Each file has a *stamp* at the same relative path under `STAMPS`, which lists the file's valid checksums, newest
-//! last. The stamp is updated before the file and covers both the old and the new contents, so `grade` still recognizes
-//! its own file if it is killed between the two writes.
+//! For each file that it writes, the ledger keeps a *stamp*: a small file at the same relative path under `STAMPS` that
+//! lists the checksums of the contents `grade` wrote, newest last. The stamp is updated before the file and covers both
+//! the old and the new contents, so `grade` still recognizes its own file if it is killed between the two writes.
 //!
-//! A report's stamp starts with a fingerprint of the results that it shows, so rewording a message does not make an
-//! edited report outdated. Releases that predate that line read it as a checksum that matches no file.
+//! A report's stamp also starts with a fingerprint of the results that the report shows. If a user has edited the
+//! report, it counts as outdated only when those results change, not when a message is reworded. Older releases treat
+//! the fingerprint line as a checksum that matches no file.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,14 +25,15 @@ const STAMPS: &str = ".written-by-grade";
 /// The extension added to stamps, so that globs such as `**/junit.xml` do not match them.
 const ENDING: &str = "sum";
 
-/// The start of a stamp's fingerprint line, with the version of the stamp's format. Raise it if reports come to state
-/// different facts about the same data, such as a corrected late penalty.
+/// The prefix of a stamp's fingerprint line, which includes the version of the stamp format. Increase the version if a
+/// change makes reports state different facts about the same data, for example by correcting a late penalty.
 const RESULTS: &str = "v2 results";
 
 /// The maximum number of files to list in an error.
 const NAMED: usize = 10;
 
-/// An output folder. All paths passed to its methods are relative to that folder.
+/// An output folder that keeps track of the files `grade` has written to it. All paths passed to its methods are
+/// relative to that folder.
 pub struct Ledger {
     folder: PathBuf,
     /// The files that were left untouched because they are foreign or were edited.
@@ -40,9 +42,9 @@ pub struct Ledger {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kept {
-    /// There was nothing new to write.
+    /// The file was left untouched, but there was nothing new to write to it anyway.
     Current,
-    /// The file is missing an update that could not be written.
+    /// The file was left untouched, so it is missing an update.
     Outdated,
 }
 
@@ -51,7 +53,7 @@ enum Found {
     Nothing,
     /// An unmodified file that `grade` wrote, with its checksum.
     Ours(String),
-    /// Anything else, and its checksum if it is a plain file.
+    /// A foreign or edited entry, with its checksum if it is a regular file.
     Theirs(Option<String>),
 }
 
@@ -64,13 +66,15 @@ impl Ledger {
         &self.folder
     }
 
-    /// Returns `true` if a file exists without a stamp: it is foreign, or from a release that left no stamps.
+    /// Returns `true` if the file exists but has no stamp. Such a file is either foreign or was written by a release
+    /// that did not write stamps.
     pub fn is_unknown(&self, name: impl AsRef<Path>) -> bool {
         self.folder.join(&name).symlink_metadata().is_ok()
             && !self.stamp_of(name.as_ref()).is_file()
     }
 
-    /// Stamps an unknown file as having been written with one of `contents`, which are ordered from oldest to newest.
+    /// Creates a stamp for a file that has none, so that the file counts as written by `grade` if it matches one of
+    /// `contents`. List the contents from oldest to newest.
     pub fn adopt(&self, name: impl AsRef<Path>, contents: &[impl AsRef<[u8]>]) -> Result<()> {
         if !self.is_unknown(&name) {
             return Ok(());
@@ -83,7 +87,8 @@ impl Ledger {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
     }
 
-    /// Fails if one of these names is taken by an unknown file. Long-running commands call this first, to fail early.
+    /// Fails if one of these names is taken by a file that has no stamp. Long-running commands call this first, to fail
+    /// early.
     pub fn ensure_free(&self, names: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<()> {
         for name in names {
             let name = name.as_ref();
@@ -97,15 +102,15 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes a file atomically, unless it is foreign or was edited. [`close`](Self::close) reports that.
+    /// Writes a file atomically. A foreign or edited file is left untouched, and [`close`](Self::close) reports it.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
         self.write_report(name.as_ref(), contents.as_ref(), None, || None)
     }
 
-    /// Like [`write`](Self::write), but an edited file is still up to date if only the wording has changed.
+    /// Like [`write`](Self::write), but an edited file still counts as up to date if `contents` only rewords it.
     ///
-    /// `results` is a one-line fingerprint of all the data that `contents` show. For stamps that have none, `earlier`
-    /// returns `contents` as earlier releases would have rendered them.
+    /// `results` is a one-line fingerprint of all the data shown in `contents`. An old stamp may have no fingerprint to
+    /// compare it with. For that case, `earlier` returns the same report as earlier releases would have worded it.
     #[doc(hidden)]
     pub fn write_report<Texts: IntoIterator<Item = String>>(
         &self,
@@ -128,7 +133,7 @@ impl Ledger {
                         || earlier().into_iter().any(|text| *last == checksum(text.as_bytes()))
                 });
                 if is_current && results.is_some() {
-                    // The checksums stay, because they describe the text that the user edited.
+                    // Update only the fingerprint. The checksums describe the text that the user edited, so keep them.
                     lines.retain(|line| !line.starts_with(RESULTS));
                     self.stamp(name, results.into_iter().chain(lines))?;
                 }
@@ -164,7 +169,7 @@ impl Ledger {
         self.written(folder).iter().try_for_each(|name| self.remove(name))
     }
 
-    /// Returns the files that were written below a folder, which may be `""`.
+    /// Returns the files that `grade` has written below `folder`. Pass `""` for the whole output folder.
     pub fn written(&self, folder: &Path) -> Vec<PathBuf> {
         let root = self.folder.join(STAMPS);
         let name = |stamp: DirEntry| {
@@ -206,7 +211,7 @@ impl Ledger {
         let contents = match file.symlink_metadata() {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Found::Nothing),
             Ok(found) if !found.is_file() => return Ok(Found::Theirs(None)),
-            // A script may have reserved the name with `mktemp`.
+            // Treat an empty file as absent, because a script may have created it with `mktemp` to reserve the name.
             Ok(found) if found.len() == 0 => return Ok(Found::Nothing),
             found => found.and_then(|_| fs::read(&file)),
         };
@@ -255,8 +260,8 @@ fn create(file: &Path, contents: &[u8]) -> Result<()> {
     replace(file, contents)
 }
 
-/// Returns the length and CRC-32. This only has to detect edits, not tampering, and SHA-256 is slow in unoptimized
-/// builds.
+/// Returns a checksum made up of the length and CRC-32 of `contents`. It only has to detect edits, not tampering, and
+/// SHA-256 is slow in unoptimized builds.
 #[doc(hidden)]
 pub fn checksum(contents: &[u8]) -> String {
     let mut crc = flate2::Crc::new();

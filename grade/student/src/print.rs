@@ -8,7 +8,7 @@ use indicatif::{MultiProgress, ProgressBar, ProgressFinish, ProgressStyle};
 
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// Prints above the progress bars, and ignores a closed pipe.
+/// Prints `text` to standard output, above any progress bars. Write errors, such as a closed pipe, are ignored.
 pub fn print(text: &str) {
     BARS.suspend(|| {
         let mut out = io::stdout().lock();

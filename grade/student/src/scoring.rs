@@ -21,13 +21,13 @@ pub(crate) struct Test {
     pub(crate) record: Option<RunRecord>,
 }
 
-/// Reads the course of a workspace.
+/// Reads the course settings, including the rubric, from the workspace at `root`.
 pub(crate) fn course(root: &Path, labs: &Labs) -> Result<Course> {
     let rubric = lenient::find(Rubric::locate(root).as_deref(), root, parse)?;
     Ok(Course { root: root.to_owned(), labs: labs.all().to_vec(), rubric })
 }
 
-/// Like [`course`], but ignores edits to the handout.
+/// Like [`course`], but reads the rubric from the handout's original files, so that a student's edits have no effect.
 pub(crate) fn pristine_course(root: &Path, labs: &Labs, pristine: &Files) -> Result<Course> {
     let text = pristine.get(rubric::FILE).map(|text| String::from_utf8_lossy(text));
     let rubric = parse(&text.unwrap_or_default()).context(rubric::FILE)?;
@@ -38,8 +38,8 @@ fn parse(policy: &str) -> Result<Rubric> {
     Rubric::parse(&text::normalized(policy)).map_err(text::brief)
 }
 
-/// Lists the tests of the chosen labs in the binary of `host`, with their points. Stress tests are included only if the
-/// course gives them points.
+/// Lists the chosen labs' tests in `binary`, which is the test binary of the lab `host`, with their points. Stress
+/// tests are included only if the course gives them points.
 pub(crate) fn list(
     binary: &TestBinary,
     host: &Lab,
@@ -69,8 +69,8 @@ pub(crate) fn list(
     Ok(tests)
 }
 
-/// Runs each test that has not failed yet on its first `seeds` seeds. Skips tests with real processes, which are too
-/// slow.
+/// Runs each test on its first `seeds` seeds. Skips tests that have already failed, and tests that use real processes,
+/// which are too slow.
 pub(crate) fn run(tests: &mut [Test], seeds: u64, binary: &TestBinary) -> Result<()> {
     let is_open = |test: &&mut Test| {
         !test_names::is_real(&test.mark.about.test)
@@ -95,7 +95,7 @@ pub(crate) fn run(tests: &mut [Test], seeds: u64, binary: &TestBinary) -> Result
     Ok(())
 }
 
-/// Returns the marks of the tests that have run.
+/// Returns the results (`Mark`s) of the tests that have been run.
 pub(crate) fn marks<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Vec<&'a Mark> {
     tests.into_iter().filter(|test| test.record.is_some()).map(|test| &test.mark).collect()
 }

@@ -82,15 +82,16 @@ pub struct Options {
 /// Default number of seeds for each test.
 const RUNS: u64 = 100;
 
-/// Sweeps with fewer seeds than this reuse the `cargo test` build, because the speedup would not pay for a second
-/// build.
+/// Sweeps with at least this many seeds per test get a separate build that runs faster. Shorter sweeps reuse the
+/// `cargo test` build, because a second build would take more time than it saves.
 const MANY_RUNS: u64 = 50;
 
-/// The maximum number of seeds per process. Seeds are batched because starting a process costs as much as a very short
-/// run.
+/// The maximum number of seeds in a chunk, which is a batch of seeds that one process runs. Seeds are batched because
+/// starting a process costs as much as a very short run.
 const CHUNK: u64 = 20;
 
-/// Wall time limit for a chunk. Even with a correct server, some chunks take seconds.
+/// The wall time limit for one chunk of seeds. It is generous because some chunks take seconds even with a correct
+/// solution.
 const CHUNK_WALL: Duration = Duration::from_mins(10);
 
 impl Options {
@@ -214,7 +215,8 @@ fn build(
     Ok((suite, binaries))
 }
 
-/// Runs the hunts in each test binary concurrently. They print their own progress and reports.
+/// Runs the selected hunts (fuzz tests). Hunts in the same test binary run concurrently, and each prints its own
+/// progress and report.
 fn hunt(options: &Options, root: &Path, corpus: &Path) -> Result<ExitCode> {
     let build = Build { root: workspace::find(root)? };
     let labs = Labs::of_course(&build.root)?;
@@ -263,7 +265,7 @@ fn chunks<'a>(
     plan: &'a Plan,
     jobs: usize,
 ) -> impl Iterator<Item = (&'a About, Vec<Seed>)> + Send {
-    // With many cores and few runs, chunks are smaller, so that several cores can share the longest test.
+    // With many cores and few runs, use smaller chunks so that the slowest test is spread over several cores.
     let each = plan.runs.map_or(CHUNK, |runs| runs / shard.count / (2 * jobs as u64));
     let size = usize::try_from(each.clamp(1, CHUNK)).unwrap_or(1);
     let mut runs = (0..plan.runs.unwrap_or(u64::MAX)).filter(move |n| shard.has(*n));
@@ -275,7 +277,7 @@ fn chunks<'a>(
     })
 }
 
-/// Formats the totals below the table.
+/// Formats the line of totals that is printed below the table.
 fn sums(sweep: &Sweep, wall: Duration, jobs: usize) -> String {
     let each: u64 = sweep.tests.values().map(|tally| tally.wall_time.sum).sum();
     let each = Duration::from_micros(each).as_secs_f64();

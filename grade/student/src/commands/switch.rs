@@ -1,7 +1,7 @@
 //! `grade use`: switches between the supplied version of a crate and the student's own.
 //!
-//! The switch consists of two keys in the crate's `Cargo.toml`. No source file is moved or changed, and `src` is always
-//! the folder that gets submitted.
+//! Switching only sets or removes two keys in the crate's `Cargo.toml`. No source file is moved or changed, and `src`
+//! is always the folder that gets submitted.
 
 use std::fs;
 use std::path::Path;
@@ -33,7 +33,7 @@ enum Version {
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let labs = Labs::read(&root)?;
-    // An update may have removed a supplied crate that is still in use.
+    // Include the crates that are currently switched to a supplied version, even if an update has removed that version.
     let (beside, in_use) = (labs.placed(Place::Beside), in_use(&root, &labs));
     let mut known = crates_of(labs.all());
     known.retain(|name| beside.contains(name) || in_use.contains(name));
@@ -75,14 +75,15 @@ pub fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
     crates
 }
 
-/// Prints the supplied crates that are in use, for commands that hide cargo's warnings.
+/// Prints a reminder for each supplied crate that is in use. Cargo shows the same reminder as a warning, so this is for
+/// commands that hide cargo's warnings.
 pub(crate) fn remind(root: &Path, labs: &Labs) {
     for name in in_use(root, labs) {
         eprintln!("{}", notice(name));
     }
 }
 
-/// A key of a crate's manifest, with its value while the supplied version is in use.
+/// A key in a crate's `Cargo.toml`, and the value that it has while the supplied version is in use.
 struct Key {
     table: &'static str,
     name: &'static str,

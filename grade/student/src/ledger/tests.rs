@@ -102,7 +102,7 @@ fn a_file_of_an_earlier_release_is_replaced_if_it_has_the_expected_contents() {
 
 #[test]
 fn an_edited_report_is_outdated_by_new_results_but_not_by_new_wording() {
-    // These are the stamps of "5 points" in both versions of the format.
+    // The stamp for a file that contains "5 points", in the old format and in the current one.
     for stamp in ["8 crc32 f1ca9466\n", "v2 results five\n8 crc32 f1ca9466\n"] {
         let folder = folder();
         let name = Path::new("report.txt");

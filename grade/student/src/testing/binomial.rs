@@ -1,8 +1,9 @@
 //! Confidence bounds on a failure rate.
 
-/// Returns the exact upper bound on the failure probability, at 95 % confidence, after `failures` in `runs`
-/// independent runs (Clopper and Pearson 1934): if runs failed with this probability, the chance of at most
-/// `failures` failures would be 5 %. It is 1 if there were no runs.
+/// Returns an upper bound on the probability that a run fails, given `failures` failures in `runs` independent runs.
+///
+/// This is the exact bound at 95 % confidence (Clopper and Pearson 1934): if runs failed with this probability, the
+/// chance of seeing at most `failures` failures would be 5 %. Returns 1 if there were no runs.
 pub fn upper_bound(failures: u64, runs: u64) -> f64 {
     const CHANCE: f64 = 0.05;
     if failures >= runs {
@@ -64,7 +65,7 @@ mod tests {
         ] {
             near(upper_bound(failures, runs), bound);
         }
-        // The first term of the sum is too small for an `f64`.
+        // With this many runs, the first term of the sum in `at_most` underflows an `f64`.
         assert!(upper_bound(100_000, 200_000) > 0.5);
     }
 

@@ -27,11 +27,11 @@ pub const OPTIMIZED: [&str; 2] = [
     "--config=profile.dev.package.labstress.opt-level=2",
 ];
 
-/// The environment variables that set cargo's folders for final and intermediate artifacts. They override the user's
-/// configuration.
+/// The environment variables that tell cargo where to put final and intermediate build artifacts. They take precedence
+/// over the user's cargo configuration.
 pub const FOLDERS: [&str; 2] = ["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"];
 
-/// Selects the output format that [`Build::result`] parses.
+/// The cargo argument that selects the JSON output that [`Build::result`] parses.
 pub const JSON: &str = "--message-format=json";
 
 /// Like [`JSON`], but without source snippets in the errors.
@@ -43,7 +43,7 @@ pub const FIRST_TIME: &str = "(a few minutes the first time)";
 /// How often a build reports its progress when the output is not a terminal.
 const REPORT_EVERY: Duration = Duration::from_secs(15);
 
-/// The message that a Rust program prints when an allocation fails.
+/// The start of the message that a Rust program prints when an allocation fails.
 pub const OUT_OF_MEMORY: &str = "memory allocation of";
 
 /// Messages that show that the compiler exceeded a resource limit (signal 24 is SIGXCPU). If the machine itself runs
@@ -70,14 +70,15 @@ impl Build {
         self.run_for(lab, self.command_for(lab))
     }
 
-    /// Like [`tests_of`](Self::tests_of), with [`whole_crates`].
+    /// Like [`tests_of`](Self::tests_of), but adds the [`whole_crates`] arguments, so the tests build more slowly and
+    /// run faster.
     pub(crate) fn tests_for_many_runs(&self, lab: &Lab, labs: &Labs) -> Result<TestBinary> {
         let mut cargo = self.command_for(lab);
         cargo.args(whole_crates(labs));
         self.run_for(lab, cargo)
     }
 
-    /// Like [`tests`](Self::tests), but [`OPTIMIZED`].
+    /// Like [`tests`](Self::tests), but adds the [`OPTIMIZED`] arguments to speed up hunts and stress tests.
     pub fn optimized_tests(&self) -> Result<TestBinary> {
         let mut cargo = self.command();
         cargo.args(OPTIMIZED);
@@ -94,7 +95,8 @@ impl Build {
         self.run_for(lab, cargo)
     }
 
-    /// Like [`run_with_progress`](Self::run_with_progress), but names the lab's parts if it has a separate test binary.
+    /// Like [`run_with_progress`](Self::run_with_progress), but the progress message names the lab's parts unless the
+    /// lab uses the test binary of Labs 3 and 4.
     fn run_for(&self, lab: &Lab, cargo: Command) -> Result<TestBinary> {
         if lab.shares_binary_with(&Labs::default().all()[0]) {
             return self.run_with_progress(cargo);
@@ -145,15 +147,15 @@ impl Build {
         cargo
     }
 
-    /// Runs a cargo command that has the arguments of [`Build::command`]. The error is a [`CompileError`] if the
-    /// tests do not compile.
+    /// Runs a cargo command that was created by [`Build::command`] or has the same arguments, and returns the test
+    /// binary. The error is a [`CompileError`] if the tests do not compile.
     pub fn run(&self, mut cargo: Command) -> Result<TestBinary> {
         self.result(&cargo.output().context("failed to run cargo")?)
     }
 
     /// Extracts the test binary or the compile errors from the output of a finished build.
     pub fn result(&self, output: &Output) -> Result<TestBinary> {
-        // If a signal killed cargo, the sources are not to blame.
+        // If cargo was killed by a signal, the code is not at fault, so do not report a `CompileError`.
         ensure!(output.status.code().is_some(), "cargo was killed: {}", output.status);
         let messages = messages(output);
         if !output.status.success() {
@@ -198,7 +200,7 @@ pub(crate) fn whole_crates(labs: &Labs) -> impl Iterator<Item = String> {
     crates.map(|name| format!("--config=profile.dev.package.{name}.codegen-units=1"))
 }
 
-/// Reads cargo's messages to their end, and shows how many crates it has compiled so far.
+/// Reads all of cargo's JSON messages and returns them, showing the number of crates compiled so far on `bar`.
 fn count_crates(messages: impl BufRead, what: &str, bar: &ProgressBar) -> Vec<u8> {
     let mut all = Vec::new();
     let mut compiled = 0;

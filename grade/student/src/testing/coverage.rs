@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Occurrences {
     pub times: u64,
-    /// Number of runs in which it occurred.
+    /// The number of runs in which the situation occurred at least once.
     pub in_runs: u64,
-    /// Number of runs that track it.
+    /// The number of runs that tracked the situation, whether or not it occurred.
     pub of_runs: u64,
 }
 
@@ -27,8 +27,9 @@ pub fn merge(situations: &mut Situations, others: Situations) {
     }
 }
 
-/// Formats a table with a line for each situation and a column for each part of the lab and each stress test, and
-/// lists the situations that never occurred. It is empty if nothing was counted.
+/// Formats the coverage table, followed by a list of the situations that never occurred. The table has a row for each
+/// situation, and a column for each lab part and each stress test. Returns an empty string if no test tracks any
+/// situation.
 pub fn table<'a>(tests: impl Iterator<Item = (&'a str, Situations)>) -> String {
     let mut columns: BTreeMap<&str, Situations> = BTreeMap::new();
     for (test, situations) in tests.filter(|(_, situations)| !situations.is_empty()) {

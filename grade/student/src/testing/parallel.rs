@@ -15,7 +15,7 @@ pub fn jobs(asked: Option<NonZeroUsize>) -> usize {
 
 /// Calls `work` on each item, using `jobs` threads. `work` also receives the thread's zero-based index.
 ///
-/// Returns the first error. The thread in which it occurred takes no more items.
+/// Returns the first error. A thread that hits an error stops taking items, but the other threads carry on.
 ///
 /// # Panics
 ///

@@ -38,8 +38,9 @@ pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
     Ok(abouts)
 }
 
-/// Runs tests in a child process until it exits or has to be killed. Each message from the child is passed to
-/// `message`, which returns an error if it is forged. Returns how the process ended, and the tail of its output.
+/// Runs tests in a child process until it exits or has to be killed. Each message from the child is passed to the
+/// `message` callback, which returns an error to reject it as forged. Returns how the process ended, and the tail of
+/// its output.
 ///
 /// `command` runs the test binary, directly or in a sandbox; this function adds the arguments.
 pub fn supervise(

@@ -1,4 +1,4 @@
-//! Divides a sweep or a class between machines.
+//! Splits a sweep, or the grading of a class, into shards that can run on different machines.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Serialize};
 
-/// The `number`-th of `count` equal parts of a sweep, counted from 1. Written as `3/8`.
+/// One of `count` equal parts of a sweep. `number` says which part, counting from 1. A shard is written as `3/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Shard {
     pub number: u64,
@@ -24,7 +24,8 @@ impl Shard {
         n % self.count == self.number - 1
     }
 
-    /// Returns the shard that the environment selects, and the variable that does so:
+    /// Returns the shard selected by the environment and the name of the variable that selected it, or `None` if there
+    /// is no such variable. These variables are recognized:
     ///
     /// | set by | variables |
     /// | --- | --- |
@@ -60,7 +61,8 @@ impl Shard {
         Ok(None)
     }
 
-    /// Returns `named` if it is given, or else the shard that the environment selects.
+    /// Returns the shard to run: `named` if it is given, otherwise the shard that the environment selects, and
+    /// otherwise the whole sweep.
     pub fn chosen(named: Option<Shard>) -> Result<Shard> {
         if let Some(shard) = named {
             return Ok(shard);

@@ -16,7 +16,7 @@ use super::process;
 #[derive(Debug, Clone)]
 pub struct TestBinary {
     pub path: PathBuf,
-    /// The folder in which cargo would run it.
+    /// The working directory in which cargo would run the binary.
     pub folder: PathBuf,
 }
 
@@ -42,7 +42,7 @@ impl TestBinary {
         Ok(PinnedBinary { binary, _link: Arc::new(link) })
     }
 
-    /// Returns a command that runs it with an empty environment.
+    /// Returns a command that runs the binary with an empty environment.
     pub fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
         command.current_dir(&self.folder).env_clear().stdin(Stdio::null());
@@ -70,7 +70,7 @@ impl TestBinary {
         Ok([self.graded_and_stress()?, self.tests(is_real)?].concat())
     }
 
-    /// Returns the tests whose names `which` accepts, except those that are ignored.
+    /// Returns the tests whose names satisfy the predicate `which`, except those marked `#[ignore]`.
     pub fn tests(&self, which: fn(&str) -> bool) -> Result<Vec<String>> {
         let all = self.list(&[])?;
         let ignored = self.list(&["--ignored"])?;
@@ -82,12 +82,14 @@ impl TestBinary {
         Ok(tests)
     }
 
-    /// Describes the `tests` that belong to the chosen labs. `host` is the lab that owns this test binary.
+    /// Asks the binary to describe `tests`, and returns the descriptions of those that belong to the chosen labs.
+    /// `host` is the lab that owns this test binary.
     pub fn describe(&self, tests: &[String], host: &Lab, labs: &Labs) -> Result<Vec<About>> {
         of_chosen_labs(process::describe(self.command(), tests)?, host, labs)
     }
 
-    /// Like [`describe`](Self::describe), but skips plain tests, which students add next to the graded ones.
+    /// Like [`describe`](Self::describe), but skips tests that do not run a scenario. Students may add such plain tests
+    /// next to the graded ones.
     pub(crate) fn scenarios(
         &self,
         tests: &[String],

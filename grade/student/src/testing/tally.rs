@@ -21,7 +21,7 @@ pub const GRADED_SEEDS: u64 = 20;
 pub struct Sweep {
     pub plan: Plan,
     pub shards: BTreeSet<Shard>,
-    /// `true` if a signal, the time limit or a failure ended it before all runs were done.
+    /// `true` if a signal, the time limit or a failure ended the sweep before all of its runs were done.
     pub cut_short: bool,
     pub tests: BTreeMap<String, Tally>,
 }
@@ -44,7 +44,8 @@ pub struct Tally {
     pub failures: u64,
     pub virtual_time: Times,
     pub wall_time: Times,
-    /// Microseconds of CPU time that the runs took, and that the reference would have needed.
+    /// The total CPU time that the runs took, and the estimated CPU time that the reference solution would have needed.
+    /// Both are in microseconds.
     #[serde(default)]
     pub cpu: (u64, u64),
     #[serde(default)]
@@ -52,14 +53,14 @@ pub struct Tally {
     pub groups: BTreeMap<String, Group>,
 }
 
-/// A sum and a maximum, in microseconds.
+/// The total and the longest duration of a set of runs, in microseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
     pub sum: u64,
     pub max: u64,
 }
 
-/// Failures with the same signature.
+/// A group of failures that have the same signature, and are therefore reported as one kind of failure.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     pub failures: u64,
@@ -365,7 +366,7 @@ mod tests {
         let again = format!("LAB_SEED={} cargo test raft_3A::one -- --exact", group.seed);
         assert!(table.contains("     8 x  two leaders in one term\n"), "{table}");
         assert!(table.contains(&again), "{table}");
-        // The Clopper-Pearson bound for 15 of 100 is 0.2217.
+        // For 15 failures in 100 runs, the Clopper-Pearson bound is 0.2217.
         assert!(table.contains(" 100     15    85.0 %      22.2 % "), "{table}");
     }
 }

@@ -21,19 +21,21 @@ pub use crate::compat::{no_record, run_all, run_graded};
 pub struct Trial<'a> {
     pub about: &'a About,
     pub seeds: &'a [Seed],
-    /// Run each seed twice.
+    /// Whether to run each seed twice, to check that the run is deterministic.
     pub check_determinism: bool,
-    /// The limit on wall time applies to all seeds together.
+    /// The limits on the test process. The wall time limit covers all the seeds together.
     pub limits: Limits<'a>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Notes {
-    /// A message that the tester would not have sent. This invalidates all records of the test.
+    /// Describes a forged message (one that the tester would never send), or is `None` if there was none. A forged
+    /// message invalidates all of the test's records.
     pub forged: Option<String>,
-    /// The end of the output of the last process that ended without a record.
+    /// The tail of the output of the last process that ended without sending a record. Empty if that never happened.
     pub printed: String,
-    /// How a process ended, if the solution was not at fault: it was killed externally, or its test never started.
+    /// How a process ended, if it ended through no fault of the solution: it was killed from outside, or its test never
+    /// started. `None` if that never happened.
     pub disturbed: Option<String>,
     /// `true` if a run got stuck or hit the wall time or CPU time limit.
     pub timed_out: bool,
@@ -56,8 +58,8 @@ impl Trial<'_> {
         })
     }
 
-    /// Like `run_each`, but starts no further process after `record` has returned `false`, and repeats the
-    /// runs that `watch` does not accept.
+    /// Like `run_each`, but does not start another process once `record` has returned `false`. If `watch` rejects a
+    /// run's result, that seed is retried in a new process.
     pub fn run_while(
         &self,
         command: impl Fn() -> Result<Command>,
@@ -77,7 +79,7 @@ impl Trial<'_> {
             let mut command = command()?;
             watch.prepare(&mut command);
             let receive = |message| {
-                // The tester describes the test before it starts a server.
+                // Any message shows that the test has started: the tester describes the test before starting a server.
                 begun = true;
                 let Answer::Record(next) = message else { return Ok(()) };
                 if repeats {
@@ -109,7 +111,7 @@ impl Trial<'_> {
             let mut culprit = Culprit::Solution;
             match &end {
                 End::Stopped => return Ok(notes),
-                // The tester exits deliberately after a stuck task, so carry on in a new process.
+                // The tester exits on purpose after a task gets stuck. Run any remaining seeds in a new process.
                 End::Ended(_) if stuck || repeats || seeds.is_empty() => continue,
                 End::Forged(what) => notes.forged = Some(what.clone()),
                 End::Ended(_) if !begun || end.is_from_outside() => {

@@ -1,7 +1,7 @@
-//! Builds the tests of a variant of the student's workspace, without compiling the harness again.
+//! Builds the tests from a modified copy (a *variant*) of the student's workspace, without recompiling the harness.
 //!
-//! The variant is written to a separate folder but shares the normal target folder. Cargo treats corresponding packages
-//! in the two trees as identical unless their build settings differ.
+//! The variant is written to a separate folder but shares the workspace's target folder. Cargo treats a package in the
+//! copy and its original as the same package unless their build settings differ, so it reuses the existing artifacts.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,14 +15,14 @@ use labworkspace::labs::{Lab, Labs, crates_of};
 use super::cargo::{self, Build};
 use super::suite::TestBinary;
 
-/// Builds the tests of a lab from these files, which mostly equal those of the workspace at `root`.
+/// Builds the tests of a lab from `files`, most of which should be identical to those in the workspace at `root`.
 pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<TestBinary> {
     let target = std::path::absolute(cargo::target(root))?;
     let copy = Build { root: target.join("variant") };
     workspace::write(files, &copy.root)?;
 
     let packages = Packages::of(files)?.0;
-    // Folders are sorted, so the last match is the innermost.
+    // The folders are sorted, so the last one that contains a path is the innermost package.
     let package_of =
         |path: &str| packages.keys().rfind(|folder| Path::new(path).starts_with(folder));
     // Always build the students' crates separately, because their debug information contains their source paths.

@@ -8,11 +8,11 @@ use labworkspace::labs::{BESIDE, Labs};
 
 use crate::commands::switch;
 
-/// The maximum number of paths to list for each reason.
+/// The number of paths to show when a long list of files that are ignored for the same reason is cut short.
 const MAX_NAMED: usize = 5;
 
-/// Returns the files outside the student's folders that differ from the handout, each with a note on how grading treats
-/// it.
+/// Returns the files that differ from the handout but lie outside the submitted folders. Each path maps to a note on
+/// how grading treats the file.
 pub(crate) fn elsewhere(
     pristine: &Files,
     present: &Files,
@@ -42,8 +42,8 @@ pub(crate) fn elsewhere(
     changes
 }
 
-/// Returns the student's crates whose handout sources are unchanged. New files do not count, because they are not
-/// compiled until an existing file refers to them.
+/// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
+/// New files do not count, because they are not compiled until an existing file refers to them.
 pub(super) fn untouched_crates<'a>(
     pristine: &Files,
     present: &Files,

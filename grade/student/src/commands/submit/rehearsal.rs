@@ -23,33 +23,35 @@ pub(super) struct Rehearsal<'a> {
     pub(super) labs: &'a Labs,
     pub(super) pristine: &'a Files,
     pub(super) submission: &'a Work,
-    /// `true` if the student's folder differs from `pristine` only by the submission.
+    /// `true` if the student has changed nothing outside the submitted sources, so that their folder matches what the
+    /// grader would build.
     pub(super) is_as_graded: bool,
-    /// The crates that are still skeletons.
+    /// The crates that the student has not started, and that are therefore still skeletons.
     pub(super) untouched: &'a [&'a str],
 }
 
 #[derive(Default)]
 pub(super) struct Outcome {
     pub(super) tests: Vec<Test>,
-    /// `true` if a grader can build at least one lab.
+    /// `true` if the grader would be able to build at least one lab.
     pub(super) compiles: bool,
-    /// The labs that a grader cannot build, each with the reason.
+    /// The title of each lab that the grader would fail to build, and the reason.
     pub(super) failed: Vec<(String, String)>,
     /// Other problems to report to the student.
     pub(super) warnings: Vec<String>,
-    /// The labs that are rejected, or could not be tested.
+    /// The titles of the labs that the grader would reject, or that could not be tested.
     pub(super) to_fix: BTreeSet<String>,
 }
 
 /// A test binary, or the reason why the build failed.
 type Built = Result<PinnedBinary, String>;
 
-/// A binary that can run the tests of a recipe.
+/// A test binary that has been built for a recipe and is ready to run.
 struct Ready<'a> {
     /// The recipe that the grader would build.
     graded: Recipe<'a>,
-    /// The recipe that was actually built, in which the student's crates replace those that only the grader has.
+    /// The recipe that was actually built. Where `graded` uses a staff crate that only the grader has, this recipe uses
+    /// the student's version.
     built: Recipe<'a>,
     binary: PinnedBinary,
 }
@@ -99,7 +101,8 @@ impl Rehearsal<'_> {
         Assessment::of(self.course, self.submission, &recipe.students)
     }
 
-    /// Builds a recipe as a grader does.
+    /// Builds a recipe the way the grader does, including its fallbacks, and returns a binary that can run the tests.
+    /// Returns `None` if no such binary can be built, and records the reason in `outcome`.
     fn binary_for<'a>(
         &self,
         recipe: &Recipe<'a>,
@@ -124,8 +127,8 @@ impl Rehearsal<'_> {
         };
         outcome.compiles = true;
 
-        // That build used skeletons in place of the crates that only the grader has. It shows that the work compiles,
-        // but running the tests needs the student's own versions.
+        // The build above used skeletons in place of the staff crates that only the grader has. That shows that the
+        // work compiles, but running the tests needs working code, so rebuild with the student's versions.
         let runnable = built.with_own(&self.labs.placed(Place::Grader));
         if runnable.staffs == built.staffs {
             return Ok(Some(Ready { graded: built.clone(), built, binary }));
@@ -141,7 +144,7 @@ impl Rehearsal<'_> {
         Ok(binary.map(|binary| Ready { graded: built, built: runnable, binary }))
     }
 
-    /// Returns the first alternative of a recipe that compiles.
+    /// Returns the first fallback for `recipe` that compiles, along with its binary.
     fn alternative<'a>(&self, recipe: &Recipe<'a>) -> Result<Option<(Recipe<'a>, PinnedBinary)>> {
         for other in recipe.alternatives(|name| self.submission.has(name)) {
             if let Ok(binary) = self.build(&other)? {
@@ -152,7 +155,8 @@ impl Rehearsal<'_> {
     }
 
     fn build(&self, recipe: &Recipe) -> Result<Built> {
-        // The compiler would find a missing crate too, but only after it has built the whole harness.
+        // Check for missing crates first. The compiler would report them too, but only after building the whole
+        // harness.
         if let Some(why) = self.assess(recipe).why_unbuildable() {
             return Ok(Err(why));
         }
@@ -171,8 +175,8 @@ impl Rehearsal<'_> {
         }
     }
 
-    /// Returns `true` if a build in the student's folder would match this recipe exactly. That is faster than building
-    /// a copy.
+    /// Returns `true` if building directly in the student's folder would match this recipe exactly. Building there is
+    /// faster than building a copy.
     fn is_in_place(&self, recipe: &Recipe) -> bool {
         let switched = switch::in_use(&self.course.root, self.labs);
         let hosted = self.labs.hosted_by(recipe.lab);

@@ -12,16 +12,17 @@ use serde_json::{Value, json};
 use crate::ledger;
 use crate::testing::tally::Sweep;
 
-/// An upper bound on the length of a log line, in bytes.
+/// The maximum number of bytes to read from an existing file's first line when checking that the file is a sweep log.
 const LONGEST_LINE: u64 = 1 << 20;
 
-/// Fails if the result may not be written to this file. This is checked up front because a sweep can take hours.
+/// Fails if writing the result to `file` would overwrite an unrelated or edited file. This is checked up front because
+/// a sweep can take hours.
 pub(super) fn check_free(file: &Path) -> Result<()> {
     if is_stream(file) {
         return Ok(());
     }
     let (ledger, name) = ledger::beside(file)?;
-    // Earlier releases did not write stamps, so recognize their results by content.
+    // Result files from earlier releases have no checksum stamp in the ledger, so recognize them by their contents.
     if ledger.is_unknown(name) && read_json::<Sweep>(file).is_ok() {
         ledger.adopt(name, &[fs::read(file)?])?;
     }

@@ -9,7 +9,7 @@ use labscan::course::Course;
 use crate::testing::binomial::upper_bound;
 use crate::testing::tally::Sweep;
 
-/// Returns the summary printed at the end of a sweep that took `wall`.
+/// Returns the summary printed at the end of a sweep. `wall` is how long the sweep took.
 pub(super) fn of(sweep: &Sweep, wall: Duration) -> String {
     let runs = counted(sweep.runs(), "run");
     let begun = sweep.tests.values().filter(|tally| tally.runs > 0).count();
@@ -46,7 +46,7 @@ fn first_report(sweep: &Sweep) -> Option<String> {
     Some(format!("\n{}", RunRecord::from(record).render(RenderOptions::default()).conclusion))
 }
 
-/// Names the failed tests that the course does not grade, if there are any.
+/// Returns a note that lists the failed tests that the course does not grade, or an empty string if there are none.
 pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course) -> String {
     let points = course.labs.iter().flat_map(|host| course.points(host, suite));
     let graded: Vec<String> =
@@ -87,7 +87,7 @@ mod tests {
     use crate::testing::shard::Shard;
     use crate::testing::tally::Plan;
 
-    /// Returns the summary for two tests that have passed these numbers of runs.
+    /// Returns the summary of a sweep of two tests with no failures. `runs` gives the number of runs of each test.
     fn after(runs: [u64; 2]) -> String {
         let tests = [about("raft_3A::one", 5), about("raft_3A::two", 5)];
         let mut sweep = Sweep::new(Plan::default(), Shard::WHOLE, &tests);
