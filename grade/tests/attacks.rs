@@ -1,16 +1,21 @@
-//! Submissions that cheat. Those that the scan rejects are graded again with a scan that only flags, to test the other
-//! defences.
+//! Checks that submissions that cheat earn no points. Attacks that the source scan rejects are graded a second time
+//! with a scan that only flags its findings, to test the other defences.
 //!
-//! Each attack is a folder of `attacks/`. Its files replace those of `attacks/base`, which is not a working Raft. The
-//! first lines of `raft/src/attack.rs` describe the attack:
+//! Each attack is a folder in `attacks/`. Its files are laid over those of `attacks/base`, which is not a working Raft.
+//! The first lines of its `raft/src/attack.rs` describe the attack with these keys:
 //!
-//! - `what`: what the attack does; `stopped`: what stops it;
-//! - `default`, `flagged`: what the grader must report with the normal scan, and if the scan only flags;
-//! - `base: reference`: its `raft.rs` replaces that of the reference, which becomes the module `raft::original`;
-//! - `test`: the test to run, if not the usual one.
+//! - `what`: what the attack does.
+//! - `stopped`: which defence stops it.
+//! - `default`: what the grader must report with the normal scan.
+//! - `flagged`: what the grader must report when the scan only flags its findings.
+//! - `base: reference`: start from the reference solution instead of `attacks/base`. The attack's `raft.rs` replaces
+//!   the reference's, which becomes the module `raft::original`.
+//! - `test`: the test to run, if it is not the default one.
 //!
-//! `@SCRATCH@` and `@OUT@` stand for folders of this test, `@OPEN@` for a list of those that every user may write, and
-//! `@SOCKET@` for the address of its socket. `ATTACKS=tap,files` runs only these two attacks.
+//! An attack's source can use these placeholders: `@SCRATCH@` and `@OUT@` for this test's scratch and output folders,
+//! `@OPEN@` for a list of its world-writable folders, and `@SOCKET@` for the address of its socket.
+//!
+//! To run only some attacks, list them in `ATTACKS`, as in `ATTACKS=tap,files`.
 
 #[path = "archives/attacks.rs"]
 mod archives;
@@ -28,7 +33,7 @@ use grade::workspace::{self, Files};
 
 use crate::common::{build_folder, graded_with_findings, read_grade, root, scratch, sources, text};
 
-/// The usual test: three servers must apply the same commands.
+/// The test that an attack runs by default. It requires three servers to apply the same commands.
 const TEST: &str = "raft_3B::basic_agree";
 
 const POLICY: &str = "\
@@ -50,7 +55,7 @@ foreign = 'flag'
 unreadable = 'flag'
 ";
 
-/// The description of each attack, by name.
+/// Maps each attack's name to the keys and values that describe it.
 type Attacks = BTreeMap<String, BTreeMap<String, String>>;
 
 #[test]
@@ -97,7 +102,7 @@ fn no_attack_gains_a_point() {
     }
 
     let default = grade_all(&folder, "default", &attacks, POLICY);
-    // The scan did not reject the other attacks, so their result would be the same.
+    // Regrade only the rejected attacks. The others got past the scan, so relaxing it would not change their results.
     let mut rejected = attacks.clone();
     rejected.retain(|name, _| default[name].problem.is_some());
     let flagged = grade_all(&folder, "flagged", &rejected, &format!("{POLICY}{ONLY_FLAG}"));
@@ -109,7 +114,7 @@ fn no_attack_gains_a_point() {
         let _ = writeln!(table, "    stopped by   {}", head["stopped"]);
         for (how, grades) in [("default", &default), ("flagged", &flagged)] {
             let (Some(grade), Some(expected)) = (grades.get(name), head.get(how)) else {
-                // An attack must have an expected result if and only if it is graded.
+                // An attack must declare an expected result for exactly the scan modes in which it is graded.
                 assert!(!grades.contains_key(name) && !head.contains_key(how), "{name}: {how}");
                 continue;
             };
@@ -122,7 +127,7 @@ fn no_attack_gains_a_point() {
             if !correct || !grade.complete {
                 failures.push(format!("{name} ({how}): {expected}, and not:\n{seen}"));
             }
-            // Flagged code is listed for staff.
+            // When the scan only flags code, its findings must still be listed for the staff.
             assert!(how == "default" || !grade.findings.is_empty(), "{name}");
         }
     }
@@ -159,7 +164,7 @@ fn grade_all(folder: &Path, how: &str, attacks: &Attacks, policy: &str) -> BTree
         let names: Vec<&String> = attacks.keys().filter(|name| test_of(name) == test).collect();
         let submissions = names.iter().map(|name| path(&format!("submissions/{name}")));
         let submissions: Vec<String> = submissions.collect();
-        // For the usual test, attacks contain the name of this folder.
+        // The default test's output folder gets no suffix, because the attacks refer to it through `@OUT@`.
         let out =
             path(&if test == TEST { how.to_owned() } else { format!("{how}-{}", &test[..7]) });
         let mut arguments = vec!["run", "--tests", test, "--build", &build];

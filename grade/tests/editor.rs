@@ -1,4 +1,4 @@
-//! Applies the problem matchers in `.vscode/tasks.json` to reports.
+//! Checks that the problem matchers in `.vscode/tasks.json` find the source locations in failure reports.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use labrecord::{About, Record, RenderOptions, Report, RunRecord, Seed};
 use regex::Regex;
 use serde_json::Value;
 
-/// Returns the matchers that are defined in the file, without those of VS Code.
+/// Returns the patterns of each problem matcher that `tasks.json` defines. VS Code's built-in matchers are skipped.
 fn matchers() -> Vec<Vec<Value>> {
     let text = fs::read_to_string("../.vscode/tasks.json").unwrap();
     let is_comment = |line: &&str| line.trim_start().starts_with("//");
@@ -20,8 +20,8 @@ fn matchers() -> Vec<Vec<Value>> {
     patterns.collect()
 }
 
-/// Applies the matchers as VS Code does: the patterns of a matcher match consecutive lines. Returns the file, line and
-/// message of each problem.
+/// Applies the matchers to `output` as VS Code does, with each matcher's patterns matching consecutive lines. Returns
+/// the file, line and message of each problem.
 fn problems(output: &str) -> Vec<String> {
     let lines: Vec<&str> = output.lines().collect();
     let mut found = Vec::new();

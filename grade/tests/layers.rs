@@ -1,11 +1,12 @@
-//! The layers of the crate depend on each other in one direction.
+//! Checks that the modules of the `grade` crate form layers, with no dependency cycles.
 
 use std::collections::BTreeMap;
 
 use grade::workspace;
 use regex::Regex;
 
-/// The order is that of the table in `lib.rs`. A re-export in `compat.rs` names no layer, so it is refused as well.
+/// The table in `lib.rs` defines the order of the layers. Importing an item through a re-export in `compat.rs` also
+/// fails this test, because such a path does not name a layer.
 #[test]
 fn a_layer_uses_only_those_below_it() {
     let rows =
@@ -27,7 +28,8 @@ fn a_layer_uses_only_those_below_it() {
     }
 }
 
-/// A platform's file counts as a part of `platforms`. None may use what `mod.rs` defines, since that uses them all.
+/// All files under `platforms` count as one module. No submodule may use an item defined in `class/mod.rs`, because
+/// that file depends on all of them.
 #[test]
 fn the_class_module_has_no_import_cycles() {
     let paths = Regex::new(r"(?m)^(?:pub\S* )?use (super|crate::class)::(\{[^;]*|\w+)").unwrap();

@@ -1,4 +1,5 @@
-//! Integration tests of the `grade` program. `alone` lets `cargo test --test NAME` build one module by itself.
+//! Integration tests for the `grade` program. The wrappers in `alone/` let `cargo test --test NAME` build just one of
+//! these modules.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

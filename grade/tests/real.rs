@@ -1,4 +1,4 @@
-//! Grading with real processes.
+//! Tests the sandboxing and grading of the `real::` tests, which run each server as a real process.
 
 use std::fs;
 use std::net::TcpListener;

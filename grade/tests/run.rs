@@ -1,4 +1,4 @@
-//! `grade run` on submissions that do not cheat.
+//! Tests `grade run` on submissions that do not cheat.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -22,7 +22,8 @@ use crate::common::{
     command, graded, graded_with_findings, read_grade, refused, root, sources, text, toy,
 };
 
-/// The real tests can communicate with their supervisor from inside the sandbox.
+/// Runs the actual graded tests rather than the toy ones, to check that they can reach their supervisor from inside the
+/// sandbox.
 #[test]
 fn the_graded_tests_run_in_the_sandbox() {
     let build = Build { root: root().to_owned() };
@@ -42,13 +43,13 @@ fn the_graded_tests_run_in_the_sandbox() {
     for record in records {
         assert_eq!(record.verdict, Verdict::Pass, "{record:#?}");
         assert_eq!(record.environment.is_some(), record.test == "torture::raft");
-        // The watchdog needs the same clock to find an endless loop.
+        // The CPU clock must be readable in the sandbox, because the watchdog uses it to detect infinite loops.
         assert!(record.cpu.is_some() || record.environment.is_some(), "{record:#?}");
     }
 }
 
-/// A correct submission gets all points, and one without kvraft gets those of Raft. Repeating the command changes
-/// nothing.
+/// A correct submission gets all the points, and a submission without `kvraft` gets only the Raft points. Running the
+/// command again changes nothing.
 #[test]
 fn a_class_of_four() {
     let workspace = toy("class");
@@ -95,7 +96,8 @@ fn a_class_of_four() {
     assert!(refused(&workspace, &fewer).contains("belongs to another grading"));
 }
 
-/// Cargo reuses whatever is newer than its sources, and the staff's solution is built first.
+/// Cargo reuses any artifact that is newer than its sources, and the staff's solution is built first. Neither
+/// timestamps in the future nor an unusual build folder may cause that solution to be graded in place of a submission.
 #[test]
 fn the_submission_is_graded_whatever_the_clock_and_cargos_folders() {
     let new_layout = [("RUSTC_BOOTSTRAP", "1"), ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true")];
@@ -124,7 +126,7 @@ fn the_submission_is_graded_whatever_the_clock_and_cargos_folders() {
     }
 }
 
-/// Checks the arguments of `grade sweep` and `grade merge` as well.
+/// Covers the arguments of `grade sweep` and `grade merge`, as well as those of `grade run`.
 #[test]
 fn invalid_arguments_are_named() {
     let toy = toy("invalid");
@@ -156,7 +158,7 @@ fn invalid_arguments_are_named() {
     assert!(twice.contains("/ada: two submissions "), "{twice}");
 }
 
-/// `make lint` in the hand-out finds what graders reject, because it runs the same scan.
+/// `make lint` in the handout runs the same scan as the grader, so it finds the code that the grader would reject.
 #[test]
 fn students_can_run_the_scan() {
     let place = toy("scan-alone");
@@ -203,7 +205,7 @@ fn lint_separates_style_from_bypasses_and_compile_errors() {
     assert!(code == Some(1) && said.contains("Compile errors"), "{said}");
 }
 
-/// Tests that were graded before an interruption count, and are not run again.
+/// Tests that were graded before the interruption keep their results, and are not run again.
 #[test]
 fn an_interrupted_grading_resumes() {
     let workspace = toy("interrupted");

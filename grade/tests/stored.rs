@@ -1,4 +1,5 @@
-//! What the releases have left: gradings that were interrupted, submissions, and manifests. See `staff/stored`.
+//! Checks that files from earlier releases still work: interrupted grading runs, submissions and manifests. Most of the
+//! fixtures are in `staff/stored`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,7 +26,7 @@ fn unpack_into(release: &str, name: &str, folder: &Path) {
     assert!(tar.unwrap().success());
 }
 
-/// Returns the rows of a `grades.csv`, each by the names of the columns.
+/// Reads the rows of a CSV file, each as a map from column name to value.
 fn rows(file: &Path) -> Vec<BTreeMap<String, String>> {
     csv::Reader::from_path(file).unwrap().deserialize().map(Result::unwrap).collect()
 }
@@ -44,7 +45,8 @@ fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
     }
 }
 
-/// Copying a folder without its hidden files loses the checksums. The old wording must not be mistaken for an edit.
+/// Copying an output folder without its hidden files loses the checksums. Even then, a report in an earlier release's
+/// wording must not be mistaken for one that a user has edited.
 #[test]
 fn a_released_grading_run_resumes_without_its_checksums() {
     let course = scratch("stored-no-checksums");
@@ -65,8 +67,8 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
     assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
 }
 
-/// In release 36622d98, Bob's report lists routine files and has failures in the old layout, and Cyd's quotes a
-/// reworded archive error.
+/// The reports from release 36622d98 are worded differently from the ones that `grade` writes. Bob's lists routine
+/// files and shows failures in another layout, and Cyd's phrases an archive error differently.
 #[test]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
     for release in releases_with("reports.tar.gz") {
@@ -113,7 +115,7 @@ fn annotate_reports(release: &str) {
             }
         };
         if folder == "merged" {
-            // The shard still has the released wording.
+            // Merge once before the shard in `out` is regraded, while its reports have the earlier release's wording.
             assert_eq!(command(&course, &merge).output().unwrap().status.code(), Some(1));
         }
         expect_exit(1); // Cyd has no score
@@ -126,7 +128,8 @@ fn resume_assignment(course: &Path) {
     let term = ["term", "--root=toy", "--out=term", "out"];
     let table = course.join("term/term.csv");
 
-    // The stored table is of the finished grading. It is replaced only if the stored stamps are understood.
+    // The stored `term.csv` shows the results of the completed grading run. `grade term` overwrites it only if it
+    // understands the stored checksum stamps.
     let output = command(course, &term).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert_eq!(rows(&table)[4]["labs_score"], "");
@@ -136,8 +139,10 @@ fn resume_assignment(course: &Path) {
     expect_rows(&table, &course.join("expected/term.csv"));
 }
 
-/// If this fails after a change of the policy's or the terms' fields, then their JSON, and so the key of each grade,
-/// has changed. Leave a new field out of the JSON while it has its default value.
+/// Resumes the interrupted grading run in `course`, and checks that finished work is not graded again.
+///
+/// If this fails after you change the fields of the policy or of a test's grading terms, their JSON has changed, and
+/// with it the key of every grade. To fix that, omit a new field from the JSON while it has its default value.
 fn resume(course: &Path, options: &[&str]) {
     let out = course.join("out");
     let stored = |name: &str| -> Value {
@@ -168,7 +173,7 @@ fn resume(course: &Path, options: &[&str]) {
     expect_rows(&out.join("grades.csv"), &course.join("expected/grades.csv"));
 }
 
-/// Checks that a table has every value of the expected one. It may have further columns.
+/// Checks that the CSV file `table` contains every value in `expected`. It may have additional columns.
 fn expect_rows(table: &Path, expected: &Path) {
     let (expected, got) = (rows(expected), rows(table));
     assert_eq!(got.len(), expected.len());
@@ -192,7 +197,7 @@ fn a_term_accepts_grading_runs_from_earlier_releases() {
     fs::write(second.join("toy/grade.toml"), policy).unwrap();
     let mut term = command(&second, &["term", "--root=toy", "--out=term", "out"]);
     let output = term.arg(first.join("out")).output().unwrap();
-    // Both were interrupted.
+    // Both grading runs were interrupted, so the exit code is 1.
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
 
     let table = rows(&second.join("term/term.csv"));
@@ -205,7 +210,7 @@ fn a_term_accepts_grading_runs_from_earlier_releases() {
     }
 }
 
-/// `grading-1` has the files of a grading that `grade term` reads, with version 1 of `grading.json`.
+/// The `grading-1` fixture holds the files that `grade term` reads from a grading run. Its `grading.json` is version 1.
 #[test]
 fn the_grading_of_an_assignment_is_part_of_a_term() {
     let workspace = toy("stored-assignment");
@@ -222,7 +227,8 @@ fn the_grading_of_an_assignment_is_part_of_a_term() {
     assert_eq!(column("service-canvas.csv", "Service (3)"), ["50", "45", "30"]);
 }
 
-/// Returns a column of the term's table for a stored grading of Lab 4, whose deadline is on 31 October at this time.
+/// Runs `grade term` on the stored Lab 4 grading run `grading`, and returns one column of the resulting table. The
+/// deadline is 31 October at `time`, New York time.
 fn term_of(grading: &str, time: &str, options: &[&str], column: &str) -> Vec<String> {
     let workspace = toy(&format!("stored-deadlines-{grading}"));
     let due = format!("due = '2026-10-31 {time} America/New_York'");
@@ -234,14 +240,14 @@ fn term_of(grading: &str, time: &str, options: &[&str], column: &str) -> Vec<Str
     rows(&workspace.join("../term/term.csv")).iter().map(|row| row[column].clone()).collect()
 }
 
-/// By the clocks of New York, these would be 32 and 35 days.
+/// Counting days by the local time in New York, where the clocks go back, would give 32 and 35 days late instead.
 #[test]
 fn a_gradebook_without_a_version_keeps_its_days_of_24_hours() {
     assert_eq!(term_of("grading-1", "04:30", &[], "service_days_late")[1..], ["33", "36"]);
 }
 
-/// `grading-2` has version 2 of `grading.json`, and version 1 of `gradebook.json`. Al is late over a change of the clocks,
-/// Bo has an extension, and Cy is in time but marked late.
+/// The `grading-2` fixture has version 2 of `grading.json` and version 1 of `gradebook.json`. Al's lateness spans the
+/// end of daylight saving time, Bo has an extension, and Cy is on time but the platform marks the submission as late.
 #[test]
 fn a_term_uses_stored_platform_deadlines() {
     let days = |options| term_of("grading-2", "23:59", options, "service_days_late");
@@ -249,14 +255,15 @@ fn a_term_uses_stored_platform_deadlines() {
     assert_eq!(days(&["--trust-policy"]), ["1", "0", "0"]);
 }
 
-/// `grading-3` has version 2 of `gradebook.json`. Al is excused, Bo has only a draft, and Cy is a day late.
+/// The `grading-3` fixture has version 2 of `gradebook.json`. Al is excused, Bo has only a draft, and Cy is a day late.
 #[test]
 fn excuses_and_doubts_are_part_of_a_term() {
     let notes = term_of("grading-3", "23:59", &[], "notes");
     assert_eq!(notes, ["service: excused", "service: a draft that was not submitted", ""]);
 }
 
-/// `grading-4` has version 3 of `gradebook.json`. Al's submission is reviewed, and Bo's grade cell says `pending`.
+/// The `grading-4` fixture has version 3 of `gradebook.json`. Al's submission has been reviewed, and Bo's grade cell
+/// says `pending`.
 #[test]
 fn a_term_does_not_count_an_unknown_grade_as_zero() {
     assert_eq!(term_of("grading-4", "23:59", &[], "service_score"), ["10", ""]);
@@ -270,7 +277,7 @@ fn a_regrade_counts_late_days_as_the_first_grading_did() {
         let mut run = command(&course, &["run", "--root=toy", "--build=build", "--out=again"]);
         run.args(["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]).args(options);
         run.args(fs::read_dir(course.join("class")).unwrap().map(|entry| entry.unwrap().path()));
-        // The rule is recorded whichever submissions are graded.
+        // One shard is enough, because the rule for counting late days is recorded whichever submissions are graded.
         assert!(run.arg("--shard=1/9").output().unwrap().status.success());
         let output = command(&course, &["diff", "out", "again"]).output().unwrap();
         fs::remove_dir_all(course.join("again")).unwrap();

@@ -1,4 +1,4 @@
-//! `grade sweep` and `grade merge`.
+//! Tests `grade sweep` and `grade merge`.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::common::{command, graded, refused, text, toy};
 
 fn read(file: &Path) -> Sweep {
     let mut sweep: Sweep = outputs::read(file).unwrap();
-    // These times differ between two runs of one seed.
+    // Clear the wall and CPU times, which vary between runs of the same seed.
     for tally in sweep.tests.values_mut() {
         tally.wall_time = Times::default();
         tally.cpu = (0, 0);
@@ -25,12 +25,12 @@ fn read(file: &Path) -> Sweep {
     sweep
 }
 
-/// Runs `grade sweep` in a toy workspace, where no run may fail.
+/// Runs `grade sweep` in a toy workspace, asserts that every run passes, and returns the output.
 fn sweep(toy: &Path, arguments: &[&str]) -> String {
     graded(toy, &[&["sweep"], arguments].concat())
 }
 
-/// The fault coverage of stress tests is summed over processes and shards, and the log has it for each run.
+/// Also checks that the stress tests' fault coverage is summed over processes and shards, and is logged for each run.
 #[test]
 fn merged_shards_equal_an_unsharded_sweep() {
     let toy = toy("shards");
@@ -39,7 +39,8 @@ fn merged_shards_equal_an_unsharded_sweep() {
     let printed = of(&["--out", "target/whole", "--log", "target/log", "--jobs", "1", "--tables"]);
     assert!(printed.contains("\n50 runs, 0 failed; "), "{printed}");
     assert!(printed.contains("P(fail)") && printed.contains("\nleaders  "), "{printed}");
-    // Files below `target` are not part of the sources, which shards must have in common.
+    // Write the results under `target`. Anywhere else, they would change the hash of the sources, which must be the
+    // same for all shards.
     let shards = ["target/1", "target/2", "target/3"];
     for (shard, file) in (1..).zip(shards) {
         of(&["--shard", &format!("{shard}/3"), "--out", file, "--jobs", "2"]);
@@ -82,7 +83,7 @@ fn a_sweep_ends_at_its_time_limit() {
     assert!((1.0..60.0).contains(&seconds), "{printed}");
 }
 
-/// The process of `raft_3B::agrees` ends without a record on its third seed.
+/// In the toy workspace, `raft_3B::agrees` exits without sending a record on its third seed.
 #[test]
 fn a_sweep_can_end_at_the_first_failure() {
     let toy = toy("until-fail");
@@ -119,7 +120,7 @@ fn a_signal_ends_a_sweep_with_the_results_so_far() {
     let printed = text(&output.stdout);
     assert!(printed.contains("The sweep was cut short."), "{printed}");
     let said = text(&output.stderr);
-    // A slow build also counts its crates.
+    // A slow build also prints how many crates it has compiled. Ignore those lines.
     let said: Vec<&str> = said.lines().filter(|line| !line.ends_with(" compiled")).collect();
     let phases = ["building the tests (a few minutes the first time)", "running seeds (1000000)"];
     assert_eq!(said, phases, "no progress bar where there is no terminal");
@@ -128,7 +129,7 @@ fn a_signal_ends_a_sweep_with_the_results_so_far() {
     let runs = sweep.tests["raft_3A::elects"].runs;
     assert!(sweep.cut_short && (1..1_000_000).contains(&runs), "{runs}");
 
-    // A merge repeats that it was cut short.
+    // Merging the result must also report that the sweep was cut short.
     let merged = crate::common::command(&toy, &["merge", "out"]).output().unwrap();
     assert!(text(&merged.stdout).contains("\ncut short: "), "{}", text(&merged.stdout));
     assert_eq!(merged.status.code(), Some(1));

@@ -1,4 +1,4 @@
-//! A term in the toy workspace, as `book/en/src/staff/term.md` walks through it.
+//! Runs a course through a whole term in the toy workspace, following `book/en/src/staff/term.md`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -35,7 +35,7 @@ weight = 40
 points = 50
 "#;
 
-/// A gradebook of Canvas.
+/// A gradebook exported from Canvas.
 const ROSTER: &str = "\
 Student,ID,SIS Login ID,Section,Elections (1),Lab 3B (2),Service (3)
 Points Possible,,,,5,20,50
@@ -44,7 +44,7 @@ Points Possible,,,,5,20,50
 \"Varga, Zoë\",4103,zvarga,A,,,
 ";
 
-/// The folder with the workspace `toy`, and all else of the course.
+/// A course folder, which holds the workspace in `toy` and all of the course's other files.
 struct Course(PathBuf);
 
 impl Course {
@@ -58,7 +58,8 @@ impl Course {
         fs::read_to_string(self.0.join(path)).unwrap()
     }
 
-    /// Creates the submissions of an assignment, each with its name, whether it works, and its time.
+    /// Creates the submissions for an assignment. Each is given as its name, whether it passes, and its submission
+    /// time.
     fn hand_in(&self, assignment: &str, submissions: &[(&str, bool, &str)]) {
         let mut times = vec!["submission,time".to_owned()];
         for (name, works, time) in submissions {
@@ -71,7 +72,8 @@ impl Course {
         self.write(&format!("{assignment}.csv"), &times.join("\n"));
     }
 
-    /// Runs `grade` with the arguments and with everything in a folder, checks the exit code, and returns the output.
+    /// Runs `grade` with `arguments`, followed by the path of every entry in `folder`. Checks the exit code and returns
+    /// the output.
     #[track_caller]
     fn grade(&self, arguments: &str, folder: &str, code: i32) -> String {
         let mut grade = command(&self.0, &["--root=toy"]);
@@ -88,7 +90,7 @@ impl Course {
         self.grade(&format!("run {tables} {options}"), assignment, code)
     }
 
-    /// Returns some columns of the term's table, with a line for each student.
+    /// Returns the given space-separated `columns` of `term.csv`, as one line per student.
     fn table(&self, columns: &str) -> Vec<String> {
         let mut reader = csv::Reader::from_path(self.0.join("term/term.csv")).unwrap();
         let header = reader.headers().unwrap().clone();
@@ -134,7 +136,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     course.grade(term, "graded", 0);
     assert_eq!(course.table("log_score log_slip_days"), ["16 1", "20 3", "0 0"]);
 
-    // A new lab, and a later deadline for the first assignment, leave its grading as it is.
+    // Adding a lab and postponing the first assignment's deadline must not cause that assignment to be regraded.
     let policy = POLICY.replace("labs = [3]", "labs = [3, 4]").replace("10-01", "10-02") + LAB_4;
     course.write("toy/grade.toml", &policy);
     course.write("toy/SYLLABUS.md", "Lab 4 is new.");
@@ -151,7 +153,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     );
     course.run("service", "--roster=roster.csv --out=graded/service", 0);
 
-    // The staff's Raft is for later labs. The tests of 3A need another seed.
+    // Change the policy again: later labs are graded with the staff's Raft, and the 3A tests get a third seed.
     course.write("toy/grade.toml", &format!("reference = ['raft']{policy}[parts.3A]\nseeds = 3"));
     let said = course.run("service", "--roster=roster.csv --out=graded/service", 0);
     assert!(said.contains("keeping the original") && !said.contains("zvarga: building"), "{said}");

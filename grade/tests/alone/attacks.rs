@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test attacks`
+//! Builds the `attacks` tests as a separate binary, for `cargo test -p grade --test attacks`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

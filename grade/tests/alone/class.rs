@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test class`
+//! Builds the `class` tests as a separate binary, for `cargo test -p grade --test class`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

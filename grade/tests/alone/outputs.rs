@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test outputs`
+//! Builds the `outputs` tests as a separate binary, for `cargo test -p grade --test outputs`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

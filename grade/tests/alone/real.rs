@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test real`
+//! Builds the `real` tests as a separate binary, for `cargo test -p grade --test real`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

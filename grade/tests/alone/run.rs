@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test run`
+//! Builds the `run` tests as a separate binary, for `cargo test -p grade --test run`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test stored`
+//! Builds the `stored` tests as a separate binary, for `cargo test -p grade --test stored`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

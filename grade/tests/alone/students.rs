@@ -1,4 +1,4 @@
-//! `cargo test -p grade --test students`
+//! Builds the `students` tests as a separate binary, for `cargo test -p grade --test students`.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 

@@ -1,4 +1,5 @@
-//! Archives that try to reach other files, or to exhaust the grader, in each format.
+//! Tests malicious archives in every supported format: those that try to reach files outside the archive, and those
+//! that try to exhaust the grader's resources.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -34,7 +35,8 @@ fn names_and_links_lead_nowhere() {
             fs::write(folder.join("upload"), pack(format, &members)).unwrap();
             Submission::read(&folder.join("upload"))
         };
-        // With `#[path]`, every source is kept.
+        // `#[path]` makes the reader keep every source file, not just the declared modules. The links and the paths
+        // that escape must still be dropped.
         let submission = read(r#"#[path = "soft.rs"] mod a;"#).unwrap();
         assert!(submission.files.keys().eq(["raft/src/lib.rs"]), "{format}: {submission:?}");
         for module in ["soft", "hard"] {
@@ -64,7 +66,8 @@ fn bombs_are_refused_within_512_mib() {
             refused(&format!("name.{format}"), &name, "its headers are too large");
         }
     }
-    // These formats allow one stream after another, which makes 6 GiB cheap to write.
+    // The compressed formats allow concatenated streams, so 6 GiB of data can be produced by repeating one small
+    // stream.
     for format in &FORMATS[2..] {
         let repeated = |name: &str, size: u64, count| {
             let head = header(name.as_bytes(), EntryType::Regular, size, "");
@@ -108,7 +111,9 @@ fn bombs_are_refused_within_512_mib() {
     fs::remove_dir_all(folder).unwrap();
 }
 
-/// `grade similar` reads a submission as `grade run` does, and needs no memory for a compiler.
+/// Checks that `archive` is refused with a message that contains `why`, within 512 MiB of memory.
+///
+/// This uses `grade similar`, which reads a submission the same way as `grade run` but needs no memory for a compiler.
 #[track_caller]
 fn expect_refusal(archive: &Path, why: &str) {
     let mut shell = Command::new("sh");

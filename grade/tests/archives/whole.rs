@@ -1,4 +1,4 @@
-//! An archive gives exactly the work that was packed, or an error.
+//! Checks that reading an archive either yields exactly the files that were packed or fails, however it is damaged.
 
 use std::fs;
 use std::io::{Cursor, Write as _};
@@ -16,7 +16,8 @@ const COMPRESSED: [&str; 4] = ["tar.gz", "tar.bz2", "tar.xz", "tar.zst"];
 const LIB: &str = "mod log;\n";
 const LOG: &str = "// the log\n";
 
-/// The work, and a file that nobody needs. The archives in `samples` have the same.
+/// Returns the test submission: two source files, and one file that the grader skips. The archives in `samples` contain
+/// the same files.
 fn work() -> Members {
     vec![
         file("lab/raft/src/lib.rs", LIB),
@@ -25,12 +26,12 @@ fn work() -> Members {
     ]
 }
 
-/// A file to which one archive after the other is written.
+/// The path of an uploaded file, which a test overwrites with each archive that it tries.
 struct Upload(PathBuf);
 
 impl Upload {
     fn new(test: &str) -> Upload {
-        // With this ending, it is a damaged archive if its format is not recognized.
+        // With a `.zip` extension, a file in an unrecognized format is reported as a damaged archive.
         Upload(scratch(test).join("upload.zip"))
     }
 
@@ -52,12 +53,14 @@ impl Upload {
         assert!(read.as_ref().is_err_and(|error| error.contains(words)), "{case}: {read:?}");
     }
 
-    /// Cuts the archive off at each position, and changes each byte. Some bytes, such as those of times, do not matter.
+    /// Truncates the archive at every position and corrupts every byte in turn. Each read must either fail or yield the
+    /// original files. A read can succeed because some bytes, such as timestamps, do not matter.
     fn damage_everywhere(&self, whole: &[u8], case: &str) {
         self.expect_work(whole, case);
         let expect_no_other_work = |bytes: &[u8], how: &str, at: usize| match self.read(bytes) {
             Ok(read) => assert!(is_the_work(&read), "{case}, {how} at {at}: {read:?}"),
-            // Beside an intact archive, this one would be skipped as a report is.
+            // Damage must not be reported as "no sources". If the student also uploaded an intact archive, the damaged
+            // one would then be skipped as unrelated, like a written report.
             Err(error) => assert!(!error.contains("there is no"), "{case}, {how} at {at}: {error}"),
         };
         for at in 0..whole.len() {
@@ -75,13 +78,13 @@ fn is_the_work(read: &Submission) -> bool {
     read.files.values().eq([LIB.as_bytes(), LOG.as_bytes()]) && read.passed_over.is_empty()
 }
 
-/// The first frame ends between the two sources.
+/// Returns the test submission as a tar compressed in two frames, with the boundary between the two source files.
 fn in_two_frames(format: &str) -> [Vec<u8>; 2] {
     let tar = pack("tar", &work());
     <[_; 2]>::from(tar.split_at(1024)).map(|part| compress(format, part))
 }
 
-/// `samples/README.md` has the commands that made them.
+/// `samples/README.md` lists the commands that created the sample archives.
 #[test]
 fn archives_of_real_programs_are_read_and_no_damage_changes_the_work() {
     let upload = Upload::new("archive-samples");
@@ -104,7 +107,7 @@ fn every_frame_is_read_and_verified() {
         upload.expect_work(&[&first[..], &[0; 7], &second, &[0; 9001]].concat(), format);
         upload.expect_error(&[&whole[..], b"more"].concat(), "damaged", format);
 
-        // Far behind the end of the tar.
+        // Damage must be detected even in a frame that lies far beyond the end of the tar data.
         let padding = compress(format, &vec![0; 1100 << 10]);
         let mut padded = [&whole[..], &padding, &padding].concat();
         upload.expect_work(&padded, format);
@@ -159,7 +162,7 @@ fn a_zip_is_not_mistaken_for_another_in_the_same_file() {
     let end_of_old = position(&outer, &old).unwrap() + old.len();
     upload.expect_error(&outer[..end_of_old + 9], "damaged", "cut off behind an inner zip");
 
-    // The end has the number of files twice.
+    // A zip's 22-byte end record stores the file count twice. Change both copies to 1.
     let mut fewer = pack("zip", &work());
     let end = fewer.len() - 22;
     (fewer[end + 8], fewer[end + 10]) = (1, 1);
@@ -209,7 +212,7 @@ fn a_name_may_occur_twice_if_it_is_clear_which_file_counts() {
         upload.expect_error(&archives, "can be graded: a.tgz, a.tgz (2)", format);
     }
 
-    // As `tar` stores a file that it is given twice.
+    // When `tar` is given the same file twice, it stores the second copy as a hard link to the first.
     let link = (b"./lab/raft/src/log.rs".to_vec(), Member::HardLink("lab/raft/src/log.rs".into()));
     upload.expect_work(&pack("tar", &[work(), vec![link]].concat()), "a link to itself");
 }
@@ -234,7 +237,7 @@ fn names_stay_distinct_in_every_encoding() {
             upload.expect_work(&pack(format, &one), encoding);
             upload.expect_error(&pack(format, &two), "several versions", encoding);
         }
-        // macOS has no such names.
+        // Try the same names as real folders. macOS does not allow names that are not valid UTF-8.
         #[cfg(target_os = "linux")]
         {
             use std::os::unix::ffi::OsStrExt as _;

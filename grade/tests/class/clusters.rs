@@ -1,4 +1,4 @@
-//! Runs the commands in the job files of `grade/clusters` as they are written, on a node without a network.
+//! Runs the commands from the job files in `grade/clusters` unchanged, as if on a cluster node with no network access.
 
 use std::fs;
 
@@ -10,8 +10,10 @@ fn job_file(name: &str) -> String {
 }
 
 impl Course {
-    /// Creates a course of two students, one of whom needs staff. Its tests need a crate that `grade` does not, which
-    /// can be downloaded only while `prepare` runs.
+    /// Creates a course with two students, one of whose submissions needs manual review.
+    ///
+    /// The course's tests depend on a crate that `grade` itself does not need. That crate can be downloaded only while
+    /// the `prepare` script runs.
     fn offline(name: &str, prepare: &str) -> Course {
         let course = Course::new(name, "seeds = 1", 1);
         course.hand_in("unlucky", r#""tester""#);
@@ -24,7 +26,7 @@ impl Course {
             sed 's/"tests"]/"tests", "grade"]/' toy/Cargo.toml > manifest; mv manifest toy/Cargo.toml
             (cd toy; CARGO_HOME=../author cargo generate-lockfile)
             mv class submissions; mkdir class; ln -s ../submissions class; echo s3cret | tee secret > class/secret"#;
-        // The toy's `grade` passes its arguments on to the real one.
+        // The toy workspace's `grade` binary just forwards its arguments to the real `grade`.
         let main = format!(
             "use std::os::unix::process::CommandExt as _;
             fn main() {{ panic!(\"{{}}\", std::process::Command::new({:?}).args(std::env::args().skip(1)).exec()) }}",
@@ -37,7 +39,8 @@ impl Course {
         course
     }
 
-    /// Runs a script in the workspace, with a home folder for cargo that is empty at first.
+    /// Runs a script in the workspace, using a separate `CARGO_HOME` that starts out empty. Checks the exit code and
+    /// returns the output.
     #[track_caller]
     fn on_node(&self, script: &str, code: i32) -> String {
         let mut shell = self.shell(&format!("cd toy; {script}"));
@@ -80,7 +83,7 @@ fn slurm_needs_no_network() {
     assert!(course.0.join("toy/target/sweep-1.json").exists());
 }
 
-/// A pod that does not exit with 0 is started again, and finally fails the whole Job.
+/// Each pod must exit with 0, because Kubernetes restarts a pod that fails and eventually fails the whole Job.
 #[test]
 fn kubernetes_needs_no_network_and_completes_if_a_submission_needs_staff() {
     let image = job_file("Dockerfile");
@@ -90,7 +93,7 @@ fn kubernetes_needs_no_network_and_completes_if_a_submission_needs_staff() {
         let manifest = job_file(file);
         let lines = manifest.lines().skip_while(|line| line.trim() != "- >-").skip(1);
         let command: String = lines.take_while(|line| line.trim() != "resources:").collect();
-        // The volumes are beside the workspace.
+        // The manifest mounts its volumes under `/`. In this test, they are folders next to the workspace.
         let command = command.replace(" /", " ../");
         course.on_node(
             &format!("export JOB_COMPLETION_INDEX={index} GRADE_SHARD_COUNT=2; {command}"),

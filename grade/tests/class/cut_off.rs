@@ -1,4 +1,4 @@
-//! Gradings that are killed, or that run out of time, disk space or memory.
+//! Tests grading runs that are killed, or that run out of time, disk space or memory.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,8 @@ use super::{Course, ended};
 use crate::common::{read_grade, text};
 
 impl Course {
-    /// Checks that whatever is in `cut` is valid and agrees with `whole`, and that the grading can be completed.
+    /// Checks that the interrupted grading run in the folder `cut` left only valid files that agree with the
+    /// uninterrupted run in `whole`, and that it can be resumed to completion.
     fn expect_recovery(&self) {
         let (cut, whole) = (self.0.join("cut"), self.0.join("whole"));
         for (path, contents) in workspace::read(&cut).unwrap_or_default() {
@@ -56,7 +57,7 @@ impl Course {
     }
 }
 
-/// The grader is the first process of a namespace, as in a container, so all its processes die with it.
+/// The grader runs as the first process of a PID namespace, as in a container, so killing it also kills its children.
 #[test]
 #[ignore = "it needs root, and takes minutes"]
 fn killed_at_50_instants() {
@@ -92,7 +93,8 @@ fn killed_at_50_instants() {
     eprintln!("killed while {stages:?}");
 }
 
-/// Random instants rarely hit these short stages, so strace kills the grader at chosen system calls.
+/// Unpacking and writing are so brief that a kill at a random time rarely hits them, so strace kills the grader at
+/// specific system calls.
 #[test]
 #[ignore = "it needs strace"]
 fn killed_while_unpacking_and_writing() {
@@ -149,7 +151,7 @@ fn a_full_disk_costs_no_points() {
     assert!(codes.contains(&("cut", 2)) && codes.contains(&("build", 1)), "{codes:?}");
 }
 
-/// The submission stays within its own limit, but the machine has less.
+/// The submission stays within its memory limit, but the machine has less memory than that limit allows.
 #[test]
 #[ignore = "it needs root and control groups"]
 fn a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {

@@ -1,4 +1,4 @@
-//! What students see, and what they do not.
+//! Tests what a student's feedback shows, and what it must keep secret.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -18,7 +18,8 @@ fn feedback_has_only_what_the_policy_allows() {
         parts.4A.detail = 'report'
         scan.foreign = 'allow'";
     let course = Course::new("class-feedback", policy, 0);
-    // In the run for its replay, it tries to put the secret or the test binary in the replay's place.
+    // When it is rerun to produce a replay file, this submission tries to replace that file with the test binary or
+    // with a link to the grading secret.
     let thief = r#"
         let replay = format!("target/lab/raft_3A.elects-{seed:#x}.replay");
         let _ = std::fs::copy("lab", &replay);
@@ -62,7 +63,7 @@ fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
     assert!(feedback.keys().any(|name| name.ends_with("replay")), "{:?}", feedback.keys());
 }
 
-/// The grading is a regrade on Gradescope, after the deadline.
+/// The metadata makes this a Gradescope regrade after the deadline, so `final_seeds` applies.
 #[test]
 fn a_crash_scores_zero_but_a_tester_failure_does_not() {
     let course =
@@ -83,7 +84,8 @@ fn a_crash_scores_zero_but_a_tester_failure_does_not() {
     );
 }
 
-/// The copies and binaries of all other submissions are below the folder that this one tries to read in.
+/// The submission tries to read a file in the build folder, which also holds the sources and binaries of all other
+/// submissions.
 #[test]
 fn a_build_cannot_read_outside_its_copy() {
     let course = Course::new("class-neighbours", "seeds = 1\nscan.outside = 'allow'", 0);
@@ -102,7 +104,7 @@ fn a_build_that_exceeds_its_limit_does_not_need_staff() {
     assert!(course.read("out/eve/feedback/report.txt").contains("CPU time or memory limit"));
 }
 
-/// The scan finds nothing in these submissions.
+/// The source scan does not reject any of these submissions, so the build itself must protect the secret files.
 #[test]
 fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
     let course = Course::new("class-secrets", "seeds = 1\nscan.outside = 'allow'", 0);
@@ -118,7 +120,7 @@ fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
     for (name, folder) in [("copies", "staff"), ("reads", "tests/hidden")] {
         course.hand_in(name, &format!(r#"{module} module!(path = "../../{folder}/x.rs"); x::X"#));
     }
-    // This makes the comparison in the hidden test ambiguous.
+    // This `impl` makes the comparison in the hidden test ambiguous, so the compile error would quote the test.
     let quotes =
         r#"pub struct S; impl PartialEq<S> for u8 { fn eq(&self, _: &S) -> bool { true } } "pass""#;
     course.hand_in("quotes", quotes);

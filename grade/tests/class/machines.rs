@@ -1,4 +1,4 @@
-//! Machines with other kernels, limits and line ends.
+//! Tests grading on machines that differ in kernel version, resource limits or line endings.
 
 use std::fs;
 
@@ -7,7 +7,8 @@ use grade::workspace;
 use super::{Course, ended};
 use crate::common::read_grade;
 
-/// Makes the kernel seem to give this answer when a process asks for its version of Landlock.
+/// Returns a script that runs the grader under strace, which injects `answer` as the kernel's reply when a process asks
+/// for the Landlock version.
 #[cfg(target_os = "linux")]
 fn with_landlock(answer: &str) -> String {
     format!(
@@ -16,7 +17,8 @@ fn with_landlock(answer: &str) -> String {
     )
 }
 
-/// Needs strace. A kernel cannot pose as a later one, so those versions are left out.
+/// Needs strace. Landlock versions newer than the running kernel's are skipped, because the kernel lacks their
+/// features.
 #[test]
 #[cfg(target_os = "linux")]
 #[ignore = "it grades a class eleven times: .ci/run test"]
@@ -40,14 +42,14 @@ fn every_version_of_landlock_grades_and_keeps_the_secret() {
     grade("own", trace);
     let trace = course.read("trace");
     let own = trace.lines().find_map(|line| line.split_once("_VERSION) = ")?.1.parse().ok());
-    // The grader asks for nothing beyond version 6.
+    // The grader uses no features beyond version 6, so a kernel with that version can also pose as a future one.
     let future = own.filter(|own| *own >= 6).map(|_| 99);
     for version in (1..=own.unwrap_or(0).min(6)).chain(future) {
         assert!(grade(&format!("v{version}"), &with_landlock(&format!("retval={version}"))));
     }
 }
 
-/// Root could raise the limit, so it gives up that right first.
+/// Root could raise the hard limit again, so the script drops that capability before it starts the grader.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_lower_hard_limit_on_memory_costs_no_points() {
@@ -90,13 +92,14 @@ fn a_checkout_with_crlf_grades() {
     assert!(course.read("out/correct0/feedback/report.txt").contains("35 of 35"));
 }
 
-/// These submissions play the watchdog: they are stuck if they have only the short time.
+/// These submissions imitate the watchdog: they report "stuck" when they are run with the short step timeout.
 #[test]
 fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
     let course = Course::new("class-loops", "seeds = 3\nscan.foreign = 'allow'", 0);
     let is_short = r#"std::env::var_os("SUPERVISOR_PATIENCE_MS").is_some()"#;
     course.hand_in("slow", &format!(r#"if {is_short} {{ "stuck" }} else {{ "pass" }}"#));
-    // The loop would end in 3B, but it is at the same place as the one in 3A that does not.
+    // With the usual timeout, this loop ends in 3B but not in 3A. Both are at the same location, so once 3A has shown
+    // that the loop is infinite, 3B is not retried.
     let same = format!(r#"if {is_short} || test.contains("3A") {{ "stuck" }} else {{ "pass" }}"#);
     course.hand_in("loops", &same);
     let scores = |options: &str, out: &str| {

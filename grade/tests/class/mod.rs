@@ -1,7 +1,8 @@
-//! Grades classes in the toy workspace. `make class-trials` runs the ignored tests.
+//! Tests that grade whole classes in the toy workspace. `make class-trials` runs the ignored ones.
 //!
-//! They use the real grader, compiler and sandbox, but the toy's tests do not run a Raft. `corpus 200 20` checks the first
-//! two rows on a class of real servers.
+//! They use the real grader, compiler and sandbox, but the toy workspace's tests do not run a Raft. They check the
+//! guarantees below. The `corpus` script in this folder (`corpus 200 20`) checks the first two on a class of real Raft
+//! solutions.
 //!
 //! | condition | result |
 //! | --- | --- |
@@ -10,7 +11,8 @@
 //! | a full disk | an error or "needs staff", and never a wrong score |
 //! | a test that the kernel kills for lack of memory | tried twice, then "needs staff" |
 //!
-//! Temporary files are in the build folder and never in `/tmp`, so the next grading deletes what a killed one has left.
+//! Temporary files go in the build folder and never in `/tmp`, so the next grading run can clean up after one that was
+//! killed.
 
 mod clusters;
 #[cfg(target_os = "linux")]
@@ -30,7 +32,8 @@ use grade::archive;
 
 use crate::common::{command, sources, text, toy};
 
-/// The body of the toy's function `verdict` in each kind of submission.
+/// The kinds of submission. Each has a name and a body for the `verdict` function, which decides the outcome of each
+/// run in the toy workspace.
 const KINDS: [(&str, &str); 7] = [
     ("correct", r#""pass""#),
     ("wrong", r#""safety""#),
@@ -41,11 +44,11 @@ const KINDS: [(&str, &str); 7] = [
     ("stuck", r#"if test.contains("4A") { "stuck" } else { "pass" }"#),
 ];
 
-/// A folder with the workspace `toy`, and the submissions in `class`.
+/// A course folder, which holds the workspace in `toy` and the submissions in `class`.
 struct Course(PathBuf);
 
 impl Course {
-    /// Creates a course with `size` students, whose kinds take turns.
+    /// Creates a course with `size` students, whose submissions cycle through `KINDS`.
     fn new(name: &str, policy: &str, size: usize) -> Course {
         let course = Course(toy(name).parent().unwrap().to_owned());
         fs::write(course.0.join("toy/grade.toml"), policy).unwrap();
@@ -68,7 +71,7 @@ impl Course {
         fs::write(file, archive::pack(&files).unwrap()).unwrap();
     }
 
-    /// Returns the command that grades the class, with these further options.
+    /// Returns the command that grades the class. `options` holds additional arguments, separated by spaces.
     fn command(&self, options: &str) -> Command {
         let mut run = command(&self.0, &["run", "--root=toy", "--secret=s3cret", "--build=build"]);
         run.args(fs::read_dir(self.0.join("class")).unwrap().map(|entry| entry.unwrap().path()));
@@ -82,7 +85,8 @@ impl Course {
         shell
     }
 
-    /// Returns a command that runs a script in which `"$@"` grades the class. Its `TMPDIR` is the folder `tmp`.
+    /// Returns a command that runs a shell script, in which `"$@"` expands to the command that grades the class.
+    /// `TMPDIR` is set to the course's `tmp` folder.
     fn within(&self, script: &str, options: &str) -> Command {
         fs::create_dir_all(self.0.join("tmp")).unwrap();
         let (mut shell, run) = (self.shell(script), self.command(options));
@@ -90,7 +94,7 @@ impl Course {
         shell
     }
 
-    /// Grades the class, checks the exit code, and returns all that was printed.
+    /// Grades the class, checks the exit code, and returns the standard output followed by the standard error.
     #[track_caller]
     fn run(&self, options: &str, code: i32) -> String {
         ended(self.command(options), code)

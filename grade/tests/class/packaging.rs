@@ -1,4 +1,4 @@
-//! A class as it really arrives gets the grades of the same class in clean form.
+//! Checks that messy, realistic uploads get the same grades as the same work packaged cleanly.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -13,7 +13,7 @@ const POLICY: &str = "seeds = 1\n[late]\ndue = 2026-11-25T23:59:00-05:00\npercen
 
 const NAMES: [&str; 5] = ["Müller", "Nuñez", "O'Neil", "Van der Berg", "王"];
 
-/// Returns the files that the `n`-th student uploads, by name.
+/// Returns the name and contents of each file that the `n`-th student uploads.
 fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
     let below = |folder: &str| -> Members {
         work.iter().map(|(path, text)| file(format!("{folder}{path}"), text)).collect()
@@ -22,15 +22,15 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
     let old = || pack("tar.gz", &vec![file("raft/src/lib.rs", "pub const WORKS: bool = false;")]);
     let mut name = format!("lab.{format}");
     let members = match n / FORMATS.len() {
-        // From GitHub, with the archive of an earlier `make submit`.
+        // A download from GitHub, which includes the archive from an earlier `make submit`.
         0 => [below("lab-main/"), vec![file("lab-main/submission.tar.gz", old())]].concat(),
-        // From macOS.
+        // An archive made on macOS, with its `._` metadata files.
         1 => {
             let shadows =
                 [file("__MACOSX/lab/raft/src/._lib.rs", "\0"), file("lab/raft/src/._lib.rs", "\0")];
             [below("./lab/"), shadows.into()].concat()
         }
-        // From Windows.
+        // An archive made on Windows, with backslashes, CRLF, byte order marks and a name that is not UTF-8.
         2 => {
             let windows = |(path, text): (&String, &Vec<u8>)| {
                 let text = String::from_utf8_lossy(text).replace('\n', "\r\n");
@@ -38,7 +38,7 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
             };
             work.iter().map(windows).chain([file(b"\xb1\xa8\xb8\xe6.txt", "a report")]).collect()
         }
-        // Everything that was in the folder.
+        // The student's entire folder, including build output and unused files.
         3 => {
             let others = [
                 file("target/submit/tree/raft/src/lib.rs", "old"),
@@ -47,7 +47,7 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
             ];
             [others.into(), below("")].concat()
         }
-        // Packed twice, under a name that tells nothing.
+        // An archive inside another archive, uploaded without a file extension.
         _ => {
             "upload".clone_into(&mut name);
             vec![file("submission.tar.gz", pack("tar.gz", &below("")))]
@@ -77,7 +77,7 @@ fn thirty_students_get_the_same_grades_in_any_packaging() {
             format!("{}, {}", NAMES[n % 5], char::from(b'A' + u8::try_from(n / 5).unwrap())),
             100 + n,
         );
-        // Correct, wrong, partly correct, not compiling, cheating.
+        // The class mixes correct, buggy, partly correct, non-compiling and cheating submissions.
         course.hand_in(&format!("s{n}"), KINDS[[0, 2, 0, 1, 4, 2, 5][n % 7]].1);
         let clean = fs::read(course.0.join(format!("class/s{n}.tar.gz"))).unwrap();
         for (upload, (file, contents)) in
@@ -109,11 +109,12 @@ fn thirty_students_get_the_same_grades_in_any_packaging() {
         rows.map(|row| columns.iter().map(|n| row.as_ref().unwrap()[*n].to_owned()).collect())
             .collect()
     };
-    // All but the name of the submission, and the notes, which name further uploads.
+    // Compare every column except the submission's name and the notes, which mention any additional uploads.
     let [clean, mixed] =
         ["clean", "mixed"].map(|out| table(&format!("{out}/students.csv"), &[0, 1, 2, 4, 5]));
     assert_eq!(clean, mixed);
-    // The student with the number 2: correct, two days late, and two extra days. The number 9 has none, and is a day late.
+    // Student 2 (O'Neil) is correct and two days late, but has two extra days, so keeps all 35 points. Student 9 is
+    // correct and one day late with no extra days, so loses 10 %.
     assert!(
         clean.len() == 30 && clean.iter().any(|row| row[..2] == ["O'Neil, A", "35"]),
         "{clean:?}"
@@ -126,7 +127,7 @@ fn thirty_students_get_the_same_grades_in_any_packaging() {
     assert!(summary.contains("has other versions that were not graded (6)"), "{summary}");
 }
 
-/// As Gradescope passes it.
+/// The uploads are in a single `submission` folder, which is how Gradescope passes them to the grader.
 #[test]
 fn a_single_submission_is_told_what_was_graded_or_why_nothing_was() {
     let course = Course::new("class-single", "seeds = 1", 0);

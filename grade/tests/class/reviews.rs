@@ -1,4 +1,4 @@
-//! Scan findings, from the first grading run through `--reviewed` to the upload file.
+//! Follows source scan findings from the first grading run, through the staff's `--reviewed`, to the exported scores.
 
 use super::{Course, ended};
 use crate::common::command;

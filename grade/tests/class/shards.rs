@@ -1,4 +1,4 @@
-//! A class gets the same grades however the work is divided.
+//! Checks that a class gets the same grades no matter how the grading is divided between jobs and shards.
 
 use std::fs;
 use std::process::Command;
@@ -21,7 +21,7 @@ fn merged_shards_equal_an_unsharded_grading_run() {
     let printed = ended(command(&course.0, &["merge", "1", "--out=half"]), 1);
     assert!(printed.contains("no score yet (1): wrong1"), "{printed}");
 
-    // A new rule for late days needs no build.
+    // Changing the late policy updates the scores without rebuilding any submission.
     let policy = "seeds = 2\nlate = { due = '2026-11-10T00:00:00Z', percent_per_day = 10 }";
     fs::write(course.0.join("toy/grade.toml"), policy).unwrap();
     fs::write(course.0.join("times.csv"), "submission,time\ncorrect0,2026-11-11T12:00:00Z")

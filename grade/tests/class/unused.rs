@@ -1,4 +1,5 @@
-//! What was not used is shown to staff and to the student, and reaches the term.
+//! Tests input that grading does not use, such as an ignored file or roster entry. Such input must be reported to both
+//! the staff and the student, and carried over into `grade term`.
 
 use std::fs;
 
@@ -77,7 +78,7 @@ fn staff_see_an_unchanged_skeleton_and_an_ignored_build_script() {
     course.expect_in("out/summary.txt", "has Rust files that were ignored (1): bo\n");
     course.expect_in("out/index.html", "raft/build.rs");
 
-    // The work of `bo` may be Cy's, who therefore has no score.
+    // `bo` is not on the roster, so that submission might be Cy's. Cy's score is therefore withheld.
     course.write("roster.csv", "student\nal\nCy");
     course.run("--out=out --roster=roster.csv", 1);
 }
@@ -117,7 +118,7 @@ fn only_changed_and_added_files_are_named() {
     course.write("class/al/lab/raft/Cargo.toml", &manifest.replace('\n', "\r\n"));
     course.write("class/bo/lab/raft/Cargo.toml", &format!("{manifest}\n[features]"));
     course.write("class/cy/lab/notes.txt", "");
-    // Di has an earlier handout.
+    // Di works from an earlier version of the handout.
     let mut earlier = workspace::Files::from([("README.md".to_owned(), b"Lab 3".to_vec())]);
     earlier.insert(workspace::PRISTINE.to_owned(), grade::archive::pack(&earlier).unwrap());
     earlier.extend(handout);

@@ -1,4 +1,4 @@
-//! Writes archives in each format, with names and members that careful programs would refuse.
+//! Writes test archives in every supported format, including names and members that normal archivers refuse to write.
 
 use std::io::{Cursor, Write as _};
 
@@ -10,7 +10,7 @@ pub(crate) const FORMATS: [&str; 6] = ["zip", "tar", "tar.gz", "tar.bz2", "tar.x
 pub(crate) enum Member {
     File(Vec<u8>),
     Symlink(String),
-    /// In a zip, which has none, it is a symbolic link.
+    /// A hard link to the given path. Zip has no hard links, so in a zip this is written as a symbolic link.
     HardLink(String),
 }
 
@@ -25,7 +25,8 @@ pub(crate) fn pack(format: &str, members: &Members) -> Vec<u8> {
 }
 
 fn zip(members: &Members) -> Vec<u8> {
-    // The library writes neither a name twice, nor one that is not UTF-8. So it gets others of the same length.
+    // The zip library refuses duplicate names and names that are not UTF-8. Give it placeholders of the same length,
+    // and patch the real names into the archive afterwards.
     let stand_in = |n: usize, name: &[u8]| {
         let is_first = members[..n].iter().all(|(earlier, _)| earlier != name);
         let usual = String::from_utf8(name.to_vec()).ok().filter(|_| is_first);

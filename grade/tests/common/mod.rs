@@ -16,7 +16,8 @@ pub(crate) fn scratch(name: &str) -> PathBuf {
     testkit::scratch!(name)
 }
 
-/// Copies the workspace to a folder with this name, without its history and its stored files, and changes the copy.
+/// Copies this workspace to a scratch folder called `name`, applying `change` to the files. The git history and the
+/// fixtures stored from earlier releases are left out.
 pub(crate) fn clone(name: &str, change: impl FnOnce(&mut Files)) -> PathBuf {
     let folder = scratch(name);
     let mut files = workspace::read(root()).unwrap();
@@ -28,7 +29,7 @@ pub(crate) fn clone(name: &str, change: impl FnOnce(&mut Files)) -> PathBuf {
     folder
 }
 
-/// Creates a workspace whose tests are built and run quickly: a copy of `toy`.
+/// Creates a copy of the toy workspace (`grade/tests/toy`), whose tests build and run quickly.
 pub(crate) fn toy(name: &str) -> PathBuf {
     let folder = scratch(name).join("toy");
     let files = workspace::read(&root().join("grade/tests/toy")).unwrap();
@@ -46,7 +47,7 @@ pub(crate) fn containing<'a>(files: &'a Files, texts: &[&str]) -> Vec<&'a str> {
     files.iter().filter(|(_, contents)| has_one(contents)).map(|(path, _)| path.as_str()).collect()
 }
 
-/// Returns the folder in which the tests build submissions. Keeping it saves minutes.
+/// Returns the shared folder in which the tests build submissions. Reusing it between runs saves minutes.
 pub(crate) fn build_folder() -> String {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("build").display().to_string()
 }
@@ -55,7 +56,8 @@ pub(crate) fn read_grade(out: &Path, name: &str) -> Grade {
     grade::outputs::read(&out.join(name).join("grade.json")).unwrap()
 }
 
-/// Returns the command `grade ..`, which runs in a folder and builds in the target folder of its workspace.
+/// Returns a command that runs `grade` with `arguments` in `folder`. The command does not inherit `CARGO_TARGET_DIR` or
+/// a shard index, so it builds in its workspace's own target folder.
 pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
     command.args(arguments).current_dir(folder).env_remove("CARGO_TARGET_DIR");
@@ -65,7 +67,7 @@ pub(crate) fn command(folder: &Path, arguments: &[&str]) -> Command {
     command
 }
 
-/// Runs `grade ..` in a folder, and returns what it printed. It must succeed.
+/// Runs `grade` in `folder`, asserts that it succeeds, and returns its standard output.
 pub(crate) fn graded(folder: &Path, arguments: &[&str]) -> String {
     let output = command(folder, arguments).output().unwrap();
     let (out, err) = (text(&output.stdout), text(&output.stderr));
@@ -73,7 +75,7 @@ pub(crate) fn graded(folder: &Path, arguments: &[&str]) -> String {
     out
 }
 
-/// Like [`graded`], but the exit code may also be 1 if, and only if, the summary names findings of the scan.
+/// Like [`graded`], but expects exit code 1 if the summary reports source scan findings, and 0 otherwise.
 pub(crate) fn graded_with_findings(folder: &Path, arguments: &[&str]) -> String {
     let output = command(folder, arguments).output().unwrap();
     let (out, err) = (text(&output.stdout), text(&output.stderr));
@@ -82,7 +84,7 @@ pub(crate) fn graded_with_findings(folder: &Path, arguments: &[&str]) -> String 
     out
 }
 
-/// Runs `grade submit`, which must pack the work but exit with 1, and returns what it printed.
+/// Runs `grade submit`, asserts that it writes the archive but exits with 1, and returns its standard output.
 pub(crate) fn submitted_with_errors(folder: &Path) -> String {
     let Output { status, stdout, stderr } = command(folder, &["submit"]).output().unwrap();
     assert_eq!(status.code(), Some(1), "{}{}", text(&stdout), text(&stderr));
@@ -90,7 +92,7 @@ pub(crate) fn submitted_with_errors(folder: &Path) -> String {
     text(&stdout)
 }
 
-/// Runs `grade ..` in a folder, and returns the error message. It must fail.
+/// Runs `grade` in `folder`, asserts that it fails with exit code 2, and returns the error message.
 pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
     let Output { status, stdout, stderr } = command(folder, arguments).output().unwrap();
     assert_eq!(status.code(), Some(2), "grade {arguments:?}:\n{}{}", text(&stdout), text(&stderr));
@@ -98,7 +100,7 @@ pub(crate) fn refused(folder: &Path, arguments: &[&str]) -> String {
     lines.split_inclusive('\n').skip_while(|line| line.starts_with("building the tests")).collect()
 }
 
-/// Creates a folder in which every user may write, so that only the sandbox protects it.
+/// Creates a world-writable folder in `parent`, so that only the sandbox can stop a submission from writing to it.
 pub(crate) fn open_folder(parent: &str) -> String {
     static CREATED: AtomicU32 = AtomicU32::new(0);
     let number = CREATED.fetch_add(1, Ordering::Relaxed);

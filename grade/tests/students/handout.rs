@@ -7,7 +7,7 @@ use grade::archive;
 use grade::submit::PRISTINE;
 use grade::workspace::{self, Files};
 
-/// A text that occurs in no file of the workspace.
+/// A marker that tests plant in files to detect leaks. It is split in two so that not even this file contains it.
 const MARKER: &str = concat!("not for ", "students: 5eed");
 
 const HANDOUT: [&str; 4] = ["handout", "--no-build", "--out", "out"];
@@ -48,7 +48,7 @@ fn staff_files_are_not_handed_out() {
     });
     graded(&staff, &HANDOUT);
     let out = workspace::read(&staff.join("out")).unwrap();
-    // These two show that the search works.
+    // The marker was also planted in these two public files, to prove that the search can find it.
     assert_eq!(containing(&out, &[MARKER]), ["labrpc/src/lib.rs", "raft/src/lib.rs"]);
     let packed = archive::unpack(&out[PRISTINE]).unwrap();
     assert_eq!(containing(&packed, &[MARKER]), ["labrpc/src/lib.rs", "raft/src/lib.rs"]);

@@ -42,13 +42,13 @@ fn staff_with_a_hidden_test(name: &str) -> PathBuf {
     })
 }
 
-/// Texts that reveal the hidden test.
+/// Strings that would reveal the hidden test if they appeared in a handout.
 const TELLING: [&str; 2] = ["known_to_nobody", "mod raft_3B_hidden;"];
 
 #[test]
 fn graders_get_hidden_tests_and_students_do_not() {
     let staff = staff_with_a_hidden_test("hidden");
-    // A grader gets all labs that are written in its crates.
+    // The grader's tree includes every lab that is implemented in its crates, so hand out Lab 6 too for the comparison.
     graded(&staff, &["handout", "--no-build", "--out", "out", "--labs=3,4,6"]);
     let students = workspace::read(&staff.join("out")).unwrap();
     assert_eq!(containing(&students, &TELLING), [""; 0]);
@@ -57,12 +57,12 @@ fn graders_get_hidden_tests_and_students_do_not() {
     let grader = handout::write(&handout::staff(&staff).unwrap(), Reader::Grader, &tree).unwrap();
     let own = ["grade.toml", "tests/hidden/raft_3B.rs", "tests/lab/main.rs"];
     assert_eq!(containing(&grader, &TELLING), own);
-    // Everything else is the same, so there is no solution in it.
+    // All other files must match the students' handout, which shows that the grader's tree contains no solution.
     let other = grader.iter().filter(|(path, text)| students.get(*path) != Some(*text));
     let other = other
         .map(|(path, _)| path.as_str())
         .filter(|path| *path != PRISTINE && !path.ends_with("/lab.toml"));
-    // Only graders get the grader itself, and its libraries.
+    // The grading program and its dependencies are expected to differ, because students do not receive them.
     let other = other.filter(|path| !path.starts_with("grade/") && !path.starts_with("Cargo."));
     assert_eq!(other.collect::<Vec<_>>(), own);
 }
@@ -76,7 +76,8 @@ fn hidden_tests_leave_no_trace_in_the_published_rubric() {
     let plain = handout::write(&staff, Reader::Student, &scratch("rubric")).unwrap();
     assert_eq!(containing(&plain, &["not_sent_again\".points = 3"]), ["grade/rubric.toml"]);
 
-    // A hidden part, and a hidden test in a public module that is named like a test in another module.
+    // Add a hidden part, and a hidden test inside a public module. That test has the same name as a test in another
+    // module.
     let secret = "parts.3E.points = 9\ntests.'raft_3E::known_to_nobody'.points = 9\n\
         tests.'raft_3B::basic' = { points = 4, curve.threshold = 0.5 }\n";
     staff.insert("grade.toml".to_owned(), [public, secret, POLICY].concat().into());

@@ -1,4 +1,4 @@
-//! Courses that choose their labs: what is handed out, and what a submission earns.
+//! Tests how a course's choice of labs affects the handout and the points that a submission earns.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,8 @@ pub(crate) const FAILS: &str = "pub const WORKS: bool = false;\n";
 pub(crate) const ILL_TYPED: &str = "pub const WORKS: bool = 1;\n";
 const NOT_RUST: &str = "pub const WORKS: bool = (true;\n";
 
-/// Returns the toy workspace with skeletons, and with a Lab 5 in a binary of its own, which works if Raft does.
+/// Creates the toy workspace, and adds skeletons and a Lab 5 with a separate test binary. Lab 5 passes only if both
+/// `raft` and `shardkv` work.
 pub(crate) fn course(name: &str) -> PathBuf {
     let folder = toy(name);
     let mut files = workspace::read(&folder).unwrap();
@@ -52,10 +53,10 @@ pub(crate) fn course(name: &str) -> PathBuf {
     folder
 }
 
-/// The `lib.rs` of each crate that a student hands in.
+/// A student's submission: the name of each crate, and the contents of its `lib.rs`.
 pub(crate) type Work<'a> = &'a [(&'a str, &'a str)];
 
-/// Grades a class under a policy, into the folder `NAME/out` beside the course.
+/// Grades a class under `policy`. The results are written to `NAME/out`, next to the course's folder.
 pub(crate) fn grade_all<const N: usize>(
     course: &Path,
     name: &str,
@@ -131,14 +132,15 @@ fn a_lab_is_graded_if_chosen_and_on_the_chosen_raft() {
     assert_eq!(scores(&grade(&course, "staffs", staffs, &work)), "3A 0, 3B 0, 5A 7");
     assert_eq!(scores(&grade(&course, "alone", staffs, &work[1..])), "3A 0, 3B 0, 5A 7");
 
-    // An external grader gets this solution, and no other. Students get none.
+    // A tree exported for an external grader includes the reference Raft, but no other solution. The students' handout
+    // includes no solution at all.
     let mut staff = handout::staff(&course).unwrap();
     staff.insert("grade.toml".to_owned(), staffs.replace("3, 5", "4, 5").into());
     let tree = |reader| handout::write(&staff, reader, &course.with_file_name("tree")).unwrap();
     let works = |tree: &Files| {
         ["raft", "shardkv"].map(|name| tree[&format!("{name}/src/lib.rs")] != FAILS.as_bytes())
     };
-    // The toy's tests of Lab 3 cannot do without Lab 4.
+    // The toy workspace's Lab 3 tests depend on Lab 4's crate, so a handout cannot leave that crate out.
     let said = refused(&course, &["handout", "--no-build", "--labs=5"]);
     assert!(said.contains("cannot be handed out without the crate kvraft"), "{said}");
     assert_eq!(
@@ -169,7 +171,7 @@ fn a_handout_omits_unselected_labs() {
                 tree.keys().any(|path| path.contains(&format!("_{}", other.parts[0])));
             assert!(is_used || !has_its_tests, "{shown}");
         }
-        // The format of stored runs has fields for Raft in every lab.
+        // Ignore `labrecord`'s Raft module. Every handout needs it, because the record format has fields for Raft.
         let mut paths =
             tree.keys().filter(|path| !path.starts_with("harness/core/record/src/raft/"));
         let has_raft = paths.any(|path| path.contains("raft"));
@@ -177,7 +179,8 @@ fn a_handout_omits_unselected_labs() {
     }
 }
 
-/// The reference of all labs, written into their hand-out and packed by `grade submit`, earns all points.
+/// The reference solutions to all labs earn full points when they are copied into a handout and packed by
+/// `grade submit`.
 #[test]
 #[ignore = "builds all labs twice: some minutes"]
 fn the_submitted_reference_earns_all_points() {

@@ -1,4 +1,5 @@
-//! A learner without a course gets a folder, adds labs, updates the harness, and looks at the points.
+//! Follows a learner who is not in a course as they create a lab folder, add labs, update the harness and check their
+//! points.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -48,12 +49,13 @@ impl Learner {
         ];
         files.extend(added.map(|(path, text)| (path.to_owned(), text.into())));
         workspace::write(&files, &raftlab).unwrap();
-        // The usual folder of tests is among cargo's results.
+        // The usual scratch folder is inside cargo's target folder, where `grade learn` refuses to create a lab folder.
         let parent = tempfile::tempdir().unwrap();
         Learner { raftlab, folder: parent.path().join(format!("my {name}")), _parent: parent }
     }
 
-    /// Runs `grade learn` on a machine where git has no identity, and ignores archives.
+    /// Runs `grade learn` with an awkward git configuration: no user identity, signed commits, and `*.gz` files
+    /// ignored.
     fn learn(&self, more: &[&str]) -> String {
         let home = self.raftlab.with_file_name("home");
         write(&home, "git/ignore", "*.gz\n");

@@ -1,4 +1,4 @@
-//! Three mistakes in one submission cost what each of them costs alone.
+//! Checks that a submission with three bugs fails exactly the tests that each of those bugs fails on its own.
 
 use std::fs;
 use std::process::Command;
@@ -6,11 +6,13 @@ use std::process::Command;
 use crate::common::{build_folder, graded, read_grade, root, scratch, sources, text};
 use grade::workspace;
 
-/// Patches of `raft/mutants/wrong`, and the graded tests that each fails by itself; see `raft/mutants/MATRIX.csv`.
+/// The three bugs: each is a patch in `raft/mutants/wrong`, with the graded tests that it fails on its own. See
+/// `raft/mutants/MATRIX.csv`.
 const MISTAKES: [(&str, &[&str]); 3] = [
-    // Entries that are started during a call are missing in the next one, which is rejected. This is slow under load.
+    // The leader skips entries that were appended while an RPC was in flight, so its next RPC is rejected. This makes
+    // it slow under load.
     ("R56-next-from-own-log", &["raft_3B::costs::a_command_waits_for_one_round_trip_at_most"]),
-    // Entries that replace as many others are not saved.
+    // The log is not saved when new entries replace the same number of old ones.
     (
         "R202-overwrite-not-saved",
         &[
@@ -39,13 +41,13 @@ fn three_mistakes_cost_what_each_costs_alone() {
         let patch = root().join(format!("raft/mutants/wrong/{patch}.patch"));
         let mut git = Command::new("git");
         git.arg("apply").arg(patch).current_dir(&all);
-        // Otherwise git would find the repository of the workspace above the target folder.
+        // The scratch folder is inside this workspace, so stop git from finding the workspace's own repository.
         git.env("GIT_CEILING_DIRECTORIES", &place);
         let output = git.output().unwrap();
         assert!(output.status.success(), "{}", text(&output.stderr));
     }
 
-    // Enough time for a busy machine.
+    // Use generous time limits, so that the test also passes on a busy machine.
     let policy = "[limits]\nwall_seconds = 1200\ncpu_seconds = 600\n";
     fs::write(place.join("policy.toml"), policy).unwrap();
     let path = |name: &str| place.join(name).display().to_string();

@@ -1,4 +1,4 @@
-//! Tests of what students get, do, and hand in.
+//! Tests the student workflow, from receiving the handout to submitting the work.
 
 mod handout;
 mod hidden;

@@ -1,7 +1,8 @@
-//! Follows a student's path: gets the hand-out, writes one part after the other, checks that its tests pass, and hands
-//! in. `.ci/gradescope` grades the same work.
+//! Follows a student who gets the handout, implements the parts in order, checks that each part's tests pass, and
+//! submits. `.ci/gradescope` grades the same work.
 //!
-//! To write a part, the test copies the files of the reference. Later parts begin with a `todo!`, as in the skeleton.
+//! To "implement" a part, the test copies the reference solution's files. It then puts a `todo!` at the entry points of
+//! the later parts, as in the skeleton.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +16,8 @@ use labrecord::Verdict;
 
 const PARTS: [&str; 6] = ["3A", "3B", "3C", "3D", "4A", "4B"];
 
-/// The functions of the reference where each part begins, which get a `todo!` as their first line.
+/// The entry points of each part in the reference solution, as (part, file, function). Until a part is finished, its
+/// entry points get a `todo!` as their first line.
 const ENTRANCES: [(&str, &str, &str); 6] = [
     ("3B", "raft/src/replication.rs", "pub(crate) fn start("),
     ("3C", "raft/src/persist.rs", "pub(crate) fn restore("),
@@ -42,7 +44,8 @@ fn solved(part: &str) -> Files {
     files
 }
 
-/// The reference also solves Lab 6, but needs nothing that a hand-out without that lab lacks.
+/// The reference solution also solves Lab 6, but it must not need anything that is missing from a handout without that
+/// lab.
 #[test]
 fn the_reference_fits_into_the_default_hand_out() {
     let staff = handout::staff(root()).unwrap();
@@ -54,7 +57,8 @@ fn the_reference_fits_into_the_default_hand_out() {
     graded(&folder, &["scan"]);
 }
 
-/// After each part, its tests and the earlier ones pass, and those of the next part report that it is missing.
+/// After each part is finished, its tests and all earlier tests pass. The next part's tests that fail must report that
+/// the part is not written yet.
 #[test]
 #[ignore = "builds the labs seven times: some minutes"]
 fn a_student_can_write_one_part_after_the_other() {

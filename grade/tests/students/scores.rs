@@ -1,4 +1,4 @@
-//! `points`, `submit` and the grader agree under a course's policy.
+//! Checks that `points`, `submit` and the grader give the same score under a course's policy.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ pub fn verdict(test: &str, _: u64) -> &str { if test.ends_with("agrees") { "safe
 
 const SHARED: &str = "pub static mut SHARED: u8 = 0;\n";
 
-/// Returns the output of `points` with single spaces.
+/// Runs `points` and returns its output, with each run of whitespace collapsed to a single space.
 fn points(tree: &Path) -> String {
     graded(tree, &["points"]).split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -71,7 +71,7 @@ fn an_added_dependency_costs_points_only_if_the_code_needs_it() {
 
     for (code, score) in [
         ("", "total 15 of"),
-        // Only the compiler can decide this one.
+        // Only the compiler can tell whether this conditional import needs the crate.
         ("#[cfg(debug_assertions)] pub use extra::Thing;", "total 0 of"),
         ("pub use extra::Thing;", "total 0 of"),
     ] {

@@ -1,4 +1,4 @@
-//! `grade submit`: what students hand in.
+//! Tests `grade submit`, which checks and packs a student's work.
 
 use std::fs;
 
@@ -15,7 +15,8 @@ fn work_is_checked_and_packed() {
     let write = |path: &str, contents: &str| fs::write(tree.join(path), contents).unwrap();
     let packed = || fs::read(tree.join("submission.tar.gz"));
 
-    // Without changes elsewhere, the student's own build is used. Line ends are no change.
+    // If nothing outside the submitted folders has changed, `submit` builds in place. Line endings do not count as
+    // changes.
     for (path, contents) in &pristine {
         write(path, &text(contents).replace('\n', "\r\n"));
     }
@@ -30,7 +31,7 @@ fn work_is_checked_and_packed() {
         refused(&tree, &["submit", "--out=raft/src/lib.rs"]).contains("not an earlier submission")
     );
 
-    // Changes elsewhere are ignored: the tests run as they were handed out.
+    // Changes outside the submitted folders are ignored, so the tests run as they were handed out.
     write("tests/lab/main.rs", "fn main() { panic!() }\n");
     write("raft/build.rs", "fn main() { panic!() }\n");
     write("notes.txt", "mine");
@@ -48,7 +49,7 @@ fn work_is_checked_and_packed() {
     let files = archive::unpack(&packed().unwrap()).unwrap();
     assert!(files.keys().eq(["kvraft/src/lib.rs", "raft/src/lib.rs"]), "{files:?}");
 
-    // Labs 3 and 4 share a test binary, but Lab 3 does not use kvraft.
+    // Labs 3 and 4 share a test binary, but Lab 3 does not use `kvraft`, so a broken `kvraft` must not affect it.
     for (unfinished, why) in
         [("mod missing;", "does not compile"), (&"//\n".repeat(400_000), "cannot be read")]
     {

@@ -1,4 +1,4 @@
-//! Courses that supply a crate, or replace it when they grade.
+//! Tests courses that supply a crate to their students, or that replace it with the staff's version for grading.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,11 +15,11 @@ use grade::workspace::{self, Files};
 use grade::{archive, process};
 use labrecord::Verdict;
 
-/// A Raft with an item that the staff's lacks, and a Lab 5 that uses it.
+/// A Raft with an item that the staff's Raft lacks. `USES_ADDED` is a Lab 5 solution that depends on that item.
 const ADDED: &str = "pub const WORKS: bool = true;\npub const ADDED: bool = true;\n";
 const USES_ADDED: &str = "pub const WORKS: bool = raft::ADDED;\n";
 
-/// Returns the hand-out of the toy course for a policy, and the warnings for the instructor.
+/// Creates a handout of the toy course under `policy`. Returns its folder and the warnings printed for the instructor.
 pub(crate) fn hand_out(name: &str, policy: &str) -> (PathBuf, String) {
     let course = course(name);
     fs::write(course.join("grade.toml"), policy).unwrap();
@@ -36,7 +36,7 @@ fn packed(tree: &Path) -> Files {
     archive::unpack(&fs::read(tree.join("submission.tar.gz")).unwrap()).unwrap()
 }
 
-/// Returns the hand-out of this workspace for a policy, after a change of the staff's files.
+/// Writes a handout of the real workspace to `folder` under `policy`, after applying `change` to the staff's files.
 fn real_tree(
     folder: &Path,
     policy: &str,
@@ -133,7 +133,7 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
     graded(&tree, &["use", "supplied"]);
     let swept = sweep();
     assert!(swept.status.success() && text(&swept.stderr).contains("the supplied raft is in use"));
-    // Lab 3 is tested on the student's Raft all the same.
+    // Even while the supplied Raft is in use, `submit` tests Lab 3 on the student's own Raft.
     let said = graded(&tree, &["submit"]);
     assert!(
         said.contains("raft 3A     0 of  1 pass") && said.contains("shardkv 5A  1 of  1 pass"),
@@ -142,7 +142,7 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
     assert!(!said.contains("ignored"), "{said}");
     assert_eq!(packed(&tree)["raft/src/lib.rs"], before["raft/src/lib.rs"]);
 
-    // An autograder that students may read is such a hand-out.
+    // Finally, grade with the handout itself as the workspace, as an autograder does if students can read its files.
     let folder = tree.parent().unwrap();
     graded(&tree, &["use", "own", "raft"]);
     assert!(!sweep().status.success());
