@@ -1,4 +1,5 @@
-//! The scan accepts debug helpers, but still rejects related items from std.
+//! Checks that the scan deducts no points for common debug helpers, such as a logging switch that is read from the
+//! environment, but still rejects similar code that uses threads, files or shared state.
 
 use super::*;
 
@@ -38,7 +39,8 @@ fn a_cached_switch_keeps_its_points_however_it_is_written() {
     assert!(mutable.contains(&(Kind::Static, "thread_local".to_owned())));
 }
 
-/// Returns `true` if the scan rejects a `OnceLock` with a setter, given the code in another file.
+/// Scans a crate that has a static `OnceLock` with a setter in `lib.rs`, and the code `util` in a second file. Returns
+/// `true` if the scan rejects the static, and `false` if it only flags it.
 fn rejects_cell(util: &str) -> bool {
     let lib =
         "mod util; static CELL: std::sync::OnceLock<u8> = new(); fn set(n: u8) { CELL.set(n) }";

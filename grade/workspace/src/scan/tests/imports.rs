@@ -1,4 +1,4 @@
-//! A forbidden import costs points only if it is used.
+//! Checks that a forbidden import costs points only if the code uses it.
 
 use super::*;
 

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// Each pattern has a prefix, a repeated opening, a middle, and a repeated closing.
+/// Ways to nest code. Each pattern has four parts: a prefix, an opening that is repeated once per level, the innermost
+/// code, and a closing that is repeated once per level.
 const NESTINGS: [[&str; 4]; 16] = [
     ["", "(", "1", ")"],
     ["", "{", "1", "}"],
@@ -26,7 +27,7 @@ fn is_too_deep(text: &str) -> bool {
     found(text) == [(Kind::Unreadable, "code that is nested too deeply".to_owned())]
 }
 
-/// Searching for the limit also exercises the parser on the deepest code that is accepted.
+/// The binary search for the nesting limit also runs the parser on the deepest code that the scan accepts.
 #[test]
 fn nesting_is_parsed_up_to_a_limit_and_refused_beyond_it() {
     for [start, open, middle, close] in NESTINGS {

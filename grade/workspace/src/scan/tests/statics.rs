@@ -1,4 +1,5 @@
-//! The type of a `static` is resolved by its path, even if other types have the same name.
+//! Checks that the scan resolves the type of a `static` by its path, and does not confuse it with other types of the
+//! same name.
 
 use super::*;
 

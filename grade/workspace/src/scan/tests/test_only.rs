@@ -1,4 +1,4 @@
-//! Test-only code is exempt wherever it is, and the exemption covers nothing else.
+//! Checks that test-only code is exempt from the scan wherever it appears, and that the exemption covers no other code.
 
 use std::process::Command;
 
@@ -6,7 +6,8 @@ use super::*;
 
 const CLOCK: &str = "std::time::Instant";
 
-/// `MARK` stands for an attribute, and `CLOCK` for a forbidden type in the code that it marks.
+/// Code templates for the places where an attribute can appear. `MARK` stands for the attribute, and `CLOCK` for a
+/// forbidden type in the code that the attribute applies to.
 const PLACES: [&str; 24] = [
     "MARK type T = CLOCK;",
     "mod a { mod b { #[allow(unused)] MARK pub(crate) mod tests { type T = CLOCK; } } }",
@@ -48,7 +49,7 @@ fn code_is_exempt_exactly_if_grading_never_compiles_it() {
         ] {
             nothing(&marked(mark));
         }
-        // These conditions depend on the staff's manifests and machine.
+        // Whether these conditions hold depends on the staff's manifests and machine, so the code is only flagged.
         for mark in [
             "#[cfg(feature = \"trace\")]",
             "#[cfg(any(windows, miri, not(debug_assertions)))]",

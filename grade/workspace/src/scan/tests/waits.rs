@@ -1,4 +1,4 @@
-//! The timed waits of `std::sync` are flagged, and labrt's methods of the same names are not.
+//! Checks that the scan flags the timed waits in `std::sync`, but not the `labrt` methods with the same names.
 
 use super::*;
 
