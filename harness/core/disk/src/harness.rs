@@ -1,4 +1,5 @@
-//! Operations for the harness only. Submissions cannot use this module.
+//! Disk operations that are reserved for the harness, such as observing saves and passing a disk on to a restarted
+//! server. Submissions cannot use this module.
 
 use std::sync::Arc;
 
@@ -14,19 +15,19 @@ pub enum Write<'a> {
     Whole {
         /// The new Raft state.
         raft_state: &'a Arc<Vec<u8>>,
-        /// The new snapshot, if it has changed.
+        /// The new snapshot, or `None` if the snapshot is unchanged.
         snapshot: Option<&'a Arc<Vec<u8>>>,
     },
-    /// A call of [`Persister::save_appended`].
+    /// A call to [`Persister::save_appended`].
     Appended {
-        /// The length of the prefix to replace.
+        /// The number of bytes to replace at the start of the Raft state.
         replaced: usize,
-        /// The new prefix.
+        /// The new start of the Raft state, which takes the place of the first `replaced` bytes.
         head: &'a [u8],
         /// The bytes to append.
         tail: &'a [u8],
     },
-    /// A snapshot that a later save will probably contain, as the same `Arc`.
+    /// A snapshot that is written ahead of time. A later save will probably pass the same `Arc` as its snapshot.
     Prepared(&'a Arc<Vec<u8>>),
 }
 
@@ -39,7 +40,7 @@ pub trait Disk {
     #[must_use]
     fn copy(&self) -> Persister;
 
-    /// Returns the Raft state and the snapshot of the last save, without copying them.
+    /// Returns the most recently saved Raft state and snapshot, without copying them.
     fn contents(&self) -> (Arc<Vec<u8>>, Arc<Vec<u8>>);
 
     /// Returns the number of saves, over all incarnations of the server.
@@ -50,27 +51,27 @@ pub trait Disk {
 
     /// Registers a callback that runs before each save.
     ///
-    /// It is called with this persister, in the task that saves, after callbacks that were registered
-    /// earlier. Copies inherit it. It may block. It may also end the task, in which case nothing is saved.
+    /// The callback receives this persister and runs in the saving task, after any callbacks that were registered
+    /// earlier. Copies of the disk inherit it. It may block. It may also end the task, in which case nothing is saved.
     fn before_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
 
     /// Registers a callback that runs after each save.
     ///
-    /// It is called with this persister, in the task that saved, after callbacks that were registered
-    /// earlier. Copies inherit it. It may read the persister, but must not block, nor call into the Raft
-    /// that saves, which holds its lock.
+    /// The callback receives this persister and runs in the saving task, after any callbacks that were registered
+    /// earlier. Copies of the disk inherit it. It may read the persister, but it must not block. It must not call into
+    /// the Raft server that is saving either, because that server is holding its lock.
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
 }
 
-/// Operations for a harness that puts a real disk, or a model of one, behind a [`Persister`].
+/// Operations for a harness that backs a [`Persister`] with a real disk, or with a model of a real disk.
 pub trait Device {
-    /// Sets the callback that performs the write. It must not return until the write is durable.
+    /// Sets the callback that writes to the underlying disk. The callback must not return until the write is durable.
     ///
-    /// It runs in the task that saves, after the callbacks of [`before_save`](Disk::before_save) and before the
-    /// contents change. Copies inherit it. It may block.
+    /// It runs in the saving task, after the [`before_save`](Disk::before_save) callbacks and before the persister's
+    /// contents change. Copies of the disk inherit it. It may block.
     fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static);
 
-    /// Makes [`Persister::raft_state_size`] leave out this many bytes.
+    /// Makes [`Persister::raft_state_size`] under-report the size by `bytes`.
     fn set_allowance(&self, bytes: usize);
 }
 

@@ -1,9 +1,5 @@
-//! Server ids and persistent storage, for servers of any protocol.
 //!
-//! - [`ServerId`] identifies a server among its peers.
-//! - [`Persister`] is a simulated disk that saves atomically and survives crashes.
-//! - [`harness`] lets the harness observe saves and pass a disk on to a restarted server.
-//! - Out of scope: files, directories and torn writes, which `labfs` simulates.
+//! Files, directories and torn writes are out of scope. `labfs` simulates them.
 
 pub mod harness;
 mod persister;

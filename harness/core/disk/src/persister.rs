@@ -1,7 +1,7 @@
 //! The simulated disk, which defines what survives a crash.
 //!
-//! It uses `parking_lot`'s lock, not labrt's: the lock is held only for a few instructions, never during a
-//! wait, and the tester also uses disks outside simulations.
+//! It uses a `parking_lot` lock rather than a `labrt` lock, because the tester also uses disks outside simulations.
+//! This is safe in a simulation because the lock is held for only a few instructions, and never while waiting.
 
 use std::{fmt, panic::Location, sync::Arc};
 
@@ -57,16 +57,17 @@ type OnWrite = dyn Fn(Write<'_>) + Send + Sync;
 pub(crate) struct Saved {
     pub(crate) raft_state: Arc<Vec<u8>>,
     pub(crate) snapshot: Arc<Vec<u8>>,
-    /// Number of saves, over all incarnations.
+    /// The number of saves, over all incarnations of the server.
     pub(crate) saves: u64,
     /// Number of saves that changed the snapshot.
     pub(crate) snapshots: u64,
-    /// Set when a copy is made: this disk then belongs to a dead server, and ignores saves.
+    /// Whether the disk has been copied for the next incarnation. A sealed disk belongs to a crashed server, and
+    /// ignores saves.
     pub(crate) sealed: bool,
     pub(crate) before_save: Vec<Arc<OnSave>>,
     pub(crate) on_save: Vec<Arc<OnSave>>,
     pub(crate) on_write: Option<Arc<OnWrite>>,
-    /// How many bytes of the Raft state do not count towards its size.
+    /// The number of bytes that `raft_state_size` subtracts from the true size of the Raft state.
     pub(crate) allowance: usize,
 }
 
@@ -84,7 +85,7 @@ impl Persister {
         Persister::default()
     }
 
-    /// Replaces the Raft state, and the snapshot if a new one is given, atomically.
+    /// Atomically replaces the Raft state and, if a new one is given, the snapshot.
     ///
     /// This never fails. It may block for a few milliseconds, like a real disk; once it returns, the data is
     /// saved. On a sealed persister it does nothing.
@@ -192,7 +193,7 @@ impl Persister {
             saved.saves += 1;
             saved.on_save.clone()
         };
-        // Called without the lock, so that callbacks can read what was saved.
+        // Run the callbacks after releasing the lock, so that they can read what was saved.
         for on_save in on_save {
             on_the_harness(|| on_save(self));
         }
@@ -220,7 +221,7 @@ impl Persister {
     pub fn raft_state_size(&self) -> usize {
         let saved = self.saved.lock();
         let size = saved.raft_state.len();
-        // A state that is not empty must not look empty.
+        // Report at least one byte for a non-empty state, however large the allowance is.
         size.saturating_sub(saved.allowance).max(size.min(1))
     }
 
@@ -299,7 +300,7 @@ mod tests {
         assert_eq!(disk.shared_snapshot().as_ptr(), snapshot.as_ptr());
     }
 
-    /// Until a slow save is complete, the disk has its old contents.
+    /// The disk keeps its old contents until a save completes, however long the save takes.
     #[test]
     fn callbacks_see_the_contents_before_and_after_each_save_of_every_incarnation() {
         let seen = Arc::new(Mutex::new(Vec::new()));
