@@ -7,7 +7,7 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::ptr;
 
-/// The alignment of small blocks. Their sizes are multiples of this.
+/// The alignment of small blocks, in bytes. Their sizes are also multiples of this value.
 const UNIT: usize = 16;
 
 /// The number of size classes.
@@ -46,12 +46,15 @@ impl Class {
         }
     }
 
+    /// Returns a block to this thread's cache, or to the system allocator if the cache cannot take it.
+    ///
     /// # Safety
     ///
-    /// The block must be from [`allocate`](Self::allocate) of this class, on any thread, and no longer in use.
+    /// The block must have been returned by [`allocate`](Self::allocate) for this class, on any thread, and must no
+    /// longer be in use.
     #[inline]
     pub(crate) unsafe fn free(self, block: *mut u8) {
-        // SAFETY: the caller promises an unused block of this class.
+        // SAFETY: the caller guarantees that the block is unused and belongs to this class.
         if FREE.try_with(|free| unsafe { free.0[self.0].push(block) }) != Ok(true) {
             // SAFETY: `allocate` obtained the block from `System` with this layout, and it is not on any free list.
             unsafe { System.dealloc(block, self.layout()) }
@@ -65,7 +68,7 @@ impl Drop for FreeLists {
     fn drop(&mut self) {
         for (class, list) in self.0.iter().enumerate() {
             while let Some(block) = list.pop() {
-                // SAFETY: each list has only unused blocks of its class.
+                // SAFETY: each list holds only unused blocks of its size class.
                 unsafe { System.dealloc(block, Class(class).layout()) }
             }
         }
@@ -85,7 +88,7 @@ impl FreeList {
 
     fn pop(&self) -> Option<*mut u8> {
         self.length.set(self.length.get().checked_sub(1)?);
-        // SAFETY: the list was not empty, so `push` has written this address.
+        // SAFETY: the list was not empty, so `first` is a block in which `push` stored the pointer to the next one.
         let next = unsafe { self.first.get().cast::<*mut ()>().read() };
         Some(self.first.replace(next).cast())
     }
@@ -96,7 +99,7 @@ impl FreeList {
             return false;
         }
         let block = block.cast::<()>();
-        // SAFETY: every small block is large enough for an address, and aligned for one.
+        // SAFETY: every small block is large enough, and sufficiently aligned, to hold a pointer.
         unsafe { block.cast::<*mut ()>().write(self.first.replace(block)) };
         self.length.set(self.length.get() + 1);
         true

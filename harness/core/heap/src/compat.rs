@@ -8,7 +8,10 @@ pub struct AllocationInfo {
     pub bytes_current: i64,
 }
 
-/// Replaces the function of the same name in `allocation-counter`, whose allocator cannot be linked alongside this one.
+/// Runs `action` and returns the net number of bytes that it allocated.
+///
+/// This replaces `measure` from the `allocation-counter` crate, whose global allocator cannot be linked into the same
+/// program as this crate's.
 pub fn measure(action: impl FnOnce()) -> AllocationInfo {
     let before = heap::held();
     action();

@@ -30,25 +30,25 @@ pub fn held() -> i64 {
 
 struct Counting;
 
-// SAFETY: a block's layout determines whether it uses the cache or `System`, so it is always freed to where it was
-// allocated. Counting neither allocates nor unwinds.
+// SAFETY: a block's layout determines whether it goes through the cache or directly to `System`, so a block is always
+// freed the same way that it was allocated. Updating the byte count neither allocates nor unwinds.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         heap::grow(layout.size());
         match Class::of(layout) {
             Some(class) => class.allocate(),
-            // SAFETY: the caller's layout is passed on.
+            // SAFETY: the caller guarantees that `layout` is valid, and it is passed on unchanged.
             None => unsafe { System.alloc(layout) },
         }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         heap::grow(layout.size());
-        // SAFETY: the caller's layout is passed on.
+        // SAFETY: the caller guarantees that `layout` is valid, and it is passed on unchanged.
         let Some(class) = Class::of(layout) else { return unsafe { System.alloc_zeroed(layout) } };
         let block = class.allocate();
         if !block.is_null() {
-            // SAFETY: the block is new, and its class has room for this size.
+            // SAFETY: the block was just allocated, and blocks of its class hold at least `layout.size()` bytes.
             unsafe { block.write_bytes(0, layout.size()) };
         }
         block
@@ -57,9 +57,9 @@ unsafe impl GlobalAlloc for Counting {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         heap::shrink(layout.size());
         match Class::of(layout) {
-            // SAFETY: the block was allocated with this layout, and so by this class.
+            // SAFETY: the block was allocated with this layout, so it belongs to this size class.
             Some(class) => unsafe { class.free(block) },
-            // SAFETY: a block without a class has come from `System`.
+            // SAFETY: a block that has no size class was allocated directly by `System`.
             None => unsafe { System.dealloc(block, layout) },
         }
     }
@@ -73,14 +73,14 @@ unsafe impl GlobalAlloc for Counting {
             heap::grow(new_size);
             return match class {
                 Some(_) => block,
-                // SAFETY: a block without a class has come from `System`.
+                // SAFETY: a block that has no size class was allocated directly by `System`.
                 None => unsafe { System.realloc(block, layout, new_size) },
             };
         }
         // SAFETY: the caller promises that the new size is not zero.
         let moved = unsafe { self.alloc(new_layout) };
         if !moved.is_null() {
-            // SAFETY: both blocks are live and distinct, and have at least this size.
+            // SAFETY: the two blocks are live and distinct, and each is at least as large as the range being copied.
             unsafe { moved.copy_from_nonoverlapping(block, layout.size().min(new_size)) };
             // SAFETY: the caller has given up the old block, which has this layout.
             unsafe { self.dealloc(block, layout) };
