@@ -1,4 +1,5 @@
-//! Checks a history of a key/value store in a file, such as one that a failed test of Lab 4 has written.
+//! Checks whether the key/value history in a file is linearizable. A failed Lab 4 test, for example, writes such a
+//! file.
 //!
 //! `cargo run --release -p linearize --example check target/lab/kvraft_4A.concurrent-0x4bdddd42.txt`
 

@@ -35,7 +35,8 @@ pub fn anomaly<'a, W: Copy>(
     executed: impl IntoIterator<Item = (W, &'a KvOp)>,
 ) -> Option<Anomaly<W>> {
     let mut pieces: Vec<(W, &str)> = Vec::new();
-    // The closest value so far: its pieces, how many of them match the start of the answer, and the unmatched rest.
+    // The key's value that best matches `answer` so far. The tuple holds the writes that make up the value, how many of
+    // them match the start of `answer`, and the rest of `answer` after those.
     let mut nearest = (Vec::new(), 0, answer);
     for (write, op) in executed {
         match op {
@@ -68,8 +69,8 @@ pub fn anomaly<'a, W: Copy>(
 mod tests {
     use super::*;
 
-    /// Returns the first anomaly of `answer` after these writes to the key `k`: `=a` puts, `+a` appends. They are
-    /// followed by a get, and by a write to another key.
+    /// Returns the first anomaly in `answer`, given these writes to the key `k`. `=a` stands for a put of "a", and `+a`
+    /// for an append. A get and a write to another key are added at the end, and should be ignored.
     fn of(answer: &str, writes: &[&str]) -> Option<Anomaly<usize>> {
         let op = |write: &&str| match write.split_at(1) {
             ("=", text) => KvOp::put("k", text),
@@ -101,7 +102,7 @@ mod tests {
             assert_eq!(of(unexplained, &["+a", "+b"]), None, "{unexplained}");
         }
         assert_eq!(of("a", &[]), None);
-        // An empty append leaves no trace, so it is not found twice.
+        // An empty append matches anywhere in the answer, but must not be reported as a duplicate.
         assert_eq!(of("ax", &["+", "+a"]), None);
     }
 }

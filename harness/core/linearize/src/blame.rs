@@ -1,12 +1,12 @@
 //! Reduces a non-linearizable history of one key to a single culprit operation and the operations that it contradicts.
 //!
-//! Both are found by rechecking weakened histories, which have fewer constraints. Weakening a linearizable history
-//! keeps it linearizable, so if a weakened history is still illegal, the dropped constraints are not to blame.
+//! A history that is not linearizable is called *illegal* here. To *weaken* an operation is to treat it as pending, so
+//! that it may take effect at any time after its call, or never. Weakening cannot make a legal history illegal, so if
+//! the history is still illegal after some operations are weakened, those operations are not to blame.
 //!
 //! - The culprit is the operation whose return first makes the history illegal. Until that return, it is treated as
 //!   pending.
-//! - The operations that it contradicts are those that cannot be weakened to "took effect at any
-//!   time after its call, or never" without making the history legal.
+//! - The operations that it contradicts are those that cannot be weakened without making the history legal.
 
 use std::sync::Arc;
 
@@ -19,29 +19,32 @@ use crate::search::{Furthest, Search};
 use crate::survey::survey;
 use crate::verdict::{CheckResult, Orders, Violation};
 
-/// The minimum step budget for an explanation, even if the violation was found without a search: a fixed amount plus an
-/// amount per operation. This takes tens of milliseconds, and is enough to minimize most explanations.
+/// The minimum step budget for an explanation, even if the violation was found without a search. `MIN_STEPS_EACH` more
+/// steps are added for each operation. The total takes tens of milliseconds, and is enough to minimize most
+/// explanations.
 const MIN_STEPS: u64 = 100_000;
 const MIN_STEPS_EACH: u64 = 64;
 /// The maximum step budget for an explanation.
 const MAX_STEPS: u64 = 200_000;
-/// The minimum work budget for an explanation, per step.
+/// The minimum number of comparisons (`Budget::work`) that an explanation is allowed for each step in its budget.
 const WORK_EACH: u64 = 256;
-/// Preparing a search costs one step for this many operations.
+/// The number of operations that can be prepared for a check at the cost of one step.
 const PREPARED: u64 = 16;
-/// Histories with more operations than this count as long, because checking each variant takes noticeable time.
+/// The number of operations above which a history counts as long. Checking each weakened variant of such a history
+/// takes noticeable time.
 const LONG: usize = 1 << 13;
-/// Maximum number of attempts to skip the bisection. Each either succeeds or finds an earlier conflict.
+/// How many times `first_illegal_return` tries its fast path before it falls back to a binary search. An attempt either
+/// confirms that the current conflict is the earliest, or finds an earlier one.
 const SHORTCUTS: usize = 12;
 
-/// The operations on a key that have no valid order.
+/// A key whose operations are known not to be linearizable, with the data needed to explain why.
 pub(crate) struct Refuted<'a> {
     pub key: Arc<str>,
     pub items: Vec<Item<'a>>,
     pub cuts: Option<Cuts>,
-    /// Items that have no valid order even if all others are weakened.
+    /// The indexes of items that have no valid order, even if all other items are treated as pending.
     pub conflict: Vec<usize>,
-    /// How far the search got.
+    /// The longest prefix of the history that the search linearized. Empty if no search was needed.
     pub from: Furthest,
 }
 
@@ -77,8 +80,8 @@ pub(crate) fn find(
     }))
 }
 
-/// Cross-checks the weakened history with the general search, which is independent of `cutter` and `blocks`. Skips the
-/// check if the answers are too numerous or too long.
+/// Confirms that the weakened history is not linearizable, using the general search, which is independent of `cutter`
+/// and `blocks`. Panics if the search finds an order. Skips the check if the gets' answers are too many or too long.
 fn confirm(items: &[Item<'_>]) {
     let gets = items.iter().filter(|item| !item.is_open() && item.is_get());
     let answers: String = gets.map(Item::text).collect();
@@ -93,26 +96,27 @@ fn confirm(items: &[Item<'_>]) {
     assert!(!matches!(found, Found::Order(_)), "a bug in `linearize`: its two methods disagree");
 }
 
-/// A return that makes the history illegal.
+/// A return event that makes the history non-linearizable.
 struct IllegalReturn {
     place: u64,
-    /// An order that explains everything before it.
+    /// A linearization of the history before this return.
     prefix: Vec<OpId>,
     /// `true` if this is known to be the earliest illegal return. The search may run out of budget before proving that.
     is_first: bool,
 }
 
-/// Checks variants of one history, until the budget is used up.
+/// Checks truncated and weakened variants of one history, within a shared budget.
 struct Blamer {
     /// The remaining budget. The memory limit applies to each search separately.
     left: Budget,
     cuts: Option<Cuts>,
-    /// The conflict that ends first, among those found; empty if the search has refuted a shorter history.
+    /// The item indexes of the earliest-ending conflict found so far. It is cleared if the general search finds a
+    /// shorter non-linearizable prefix, because that search does not report which items conflict.
     conflict: Vec<usize>,
 }
 
 impl Blamer {
-    /// Checks `items`. If that takes a search, it gets the remaining budget divided by `parts`.
+    /// Checks whether `items` are linearizable. If a search is needed, it may use `1 / parts` of the remaining budget.
     fn check(&mut self, items: &[Item<'_>], parts: u64) -> Found {
         if self.is_exhausted() {
             return Found::Undecided;
@@ -136,14 +140,14 @@ impl Blamer {
         found
     }
 
-    /// Finds the first return at which the history becomes illegal.
+    /// Finds the first return at which the history stops being linearizable.
     fn first_illegal_return(&mut self, items: &[Item<'_>], from: Furthest) -> IllegalReturn {
         let end = |conflict: &[usize]| {
             let returns = conflict.iter().filter_map(|&i| items[i].returned);
             returns.max().expect("a history without returns is legal")
         };
         let mut shorter = items.to_vec();
-        // Usually everything before the end of the conflict is legal.
+        // Fast path: the history is usually linearizable until just before the conflict's last return.
         for _ in 0..SHORTCUTS {
             let last = end(&self.conflict);
             cut(&mut shorter, last - 1);
@@ -158,7 +162,8 @@ impl Blamer {
         let mut returns: Vec<u64> = items.iter().filter_map(|item| item.returned).collect();
         returns.sort_unstable();
         let number = |place| returns.partition_point(|&other| other < place);
-        // `from` explains the returns before number `low`; the history up to return number `high` is illegal.
+        // Binary search over `returns`. Initially, `from` linearizes everything before `returns[low]`, and the history
+        // up to and including `returns[high]` is not linearizable.
         let mut low = number(from.place);
         let mut high = number(end(&self.conflict));
         let mut prefix = from.order;
@@ -188,10 +193,11 @@ impl Blamer {
         IllegalReturn { place: returns[high], prefix, is_first: known_legal == high }
     }
 
-    /// Weakens all `items` that have returned, except `culprit` and those that are needed to keep the history
-    /// illegal. Returns the needed ones.
+    /// Weakens every completed operation to a pending one, except for `culprit` and the operations that are needed to
+    /// keep the history non-linearizable. Returns the IDs of the needed operations.
     fn needed(&mut self, items: &mut [Item<'_>], culprit: usize) -> Vec<OpId> {
-        // Any small conflict will do in a long history; looking for the closest would take dozens of checks.
+        // In a long history, settle for a small conflict that is already known. Finding the operations closest to the
+        // culprit would take dozens of checks.
         if items.len() > LONG && (1..=MAX_CONFLICT).contains(&self.conflict.len()) {
             for i in (0..items.len()).filter(|i| !self.conflict.contains(i)) {
                 items[i] = items[i].open();
@@ -211,9 +217,10 @@ impl Blamer {
         needed
     }
 
-    /// Weakens as many of `others` as possible, starting at index `from`. Earlier operations go first, so that those
-    /// that remain are close to the culprit. Returns the index of the first that cannot be weakened, and leaves it and
-    /// all later ones unchanged.
+    /// Weakens as many of `others` as possible, starting at index `from`, while keeping the history non-linearizable.
+    /// Earlier operations are weakened first, so that the remaining ones are close to the culprit.
+    ///
+    /// Returns the index of the first operation that cannot be weakened. It and all later ones are left unchanged.
     fn first_needed<'a>(
         &mut self,
         items: &mut [Item<'a>],
@@ -225,8 +232,8 @@ impl Blamer {
                 items[i] = if n < first { item.open() } else { item };
             }
         };
-        // Invariant: the history is illegal with the constraints from `low` onward, and legal or undecided with those
-        // from `high` onward.
+        // Invariant: the history is not linearizable if `others[from..low]` are weakened. If `others[from..high]` are
+        // weakened, it is linearizable or the check is inconclusive.
         let mut low = from;
         let mut high = others.len() + 1;
         // Probe near the end first: usually only a few operations are needed, and a search with few constraints is

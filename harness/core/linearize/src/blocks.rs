@@ -1,4 +1,5 @@
-//! Decides in O(n log n) whether the operations on one key have a valid order, if the answers identify the writes.
+//! The fast path for one key. If the gets' answers identify the writes that produced them, it decides in O(n log n)
+//! whether the operations have a valid order.
 //!
 //! A *block* consists of a put, the appends that follow it in the answers, and the gets that returned those answers.
 //! The answers fix the order within a block, and no other write can be interleaved with it. A write that no get
@@ -8,10 +9,10 @@
 //! [get → ""]  [put a, get → a, append b, append c, get → abc]  [append d]  [put e, get → e]
 //! ```
 //!
-//! Blocks are sorted by their first return or their last call, whichever is earlier. If that puts an operation
-//! before one that returned before its call, then either both are in one block, or each of their two blocks must
-//! precede the other; so no order is valid. This extends the zones of Gibbons and Korach ("Testing shared memories",
-//! 1997) to appends.
+//! Blocks are sorted by their first return or their last call, whichever is earlier. Suppose that this places operation
+//! A before operation B, although B returned before A was called. Then either A and B are in the same block, whose
+//! order is fixed, or each of their blocks must precede the other. In both cases, no valid order exists. This extends
+//! the *zones* of Gibbons and Korach ("Testing shared memories", 1997) to appends.
 
 use std::ops::Range;
 
@@ -32,8 +33,8 @@ enum Reading {
     /// Use only the unique writes in the answer's unambiguous suffix. A conflict found this way is real, but an order
     /// proves nothing.
     End,
-    /// Use only the put that the answer definitely starts with, and ignore appends. Again, only a conflict is
-    /// conclusive.
+    /// Use only the put that the answer definitely starts with, and ignore appends. A conflict found this way is real,
+    /// but an order proves nothing.
     Base,
 }
 
@@ -49,7 +50,8 @@ impl Reading {
     }
 }
 
-/// Returns an order or a conflict. May be undecided unless [`Cuts::is_unique`].
+/// Tries to find a valid order or a conflict without searching. The result is always conclusive if
+/// [`Cuts::is_unique`] is set, and may be `Found::Undecided` otherwise.
 pub(crate) fn decide(items: &[Item<'_>], cuts: Option<&Cuts>) -> Found {
     let Some(cuts) = cuts else { return Found::Undecided };
     for reading in [Reading::Guess, Reading::End, Reading::Base] {
@@ -63,22 +65,26 @@ pub(crate) fn decide(items: &[Item<'_>], cuts: Option<&Cuts>) -> Found {
     Found::Undecided
 }
 
-/// What the answers say about an operation. Each index may be [`NONE`].
+/// How an operation is connected to others, according to the gets' answers. Each index is [`NONE`] if it is absent.
 #[derive(Clone, Copy)]
 struct Link {
-    /// The value that this write produced.
+    /// The value that this write produced, as an index into `Cuts::values`.
     value: usize,
     /// The first get whose answer contains this write.
     seen_by: usize,
     /// The append that directly follows this write.
     append: usize,
-    /// For a write, the last get that returned its value; for a get, the previous one that did.
+    /// A linked list of the gets that returned the same value. For a write, this is the last get that returned the
+    /// value it produced. For a get, this is the previous get in the list.
     get: usize,
-    /// `true` if this is the `append` of another write.
+    /// `true` if this is an append that directly follows another write, whose `append` field points to it.
     follows: bool,
 }
 
-/// Returns the links of all items followed by that of the initial value, or a conflict between answers.
+/// Builds a `Link` for each item, plus a final one for the key's initial value.
+///
+/// Returns the indexes of the conflicting gets if an answer is impossible, if one write is directly followed by two
+/// different appends, or if a write would have had to execute twice.
 fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, Vec<usize>> {
     let unseen = Link { value: NONE, seen_by: NONE, append: NONE, get: NONE, follows: false };
     let mut links = vec![unseen; items.len() + 1];
@@ -134,17 +140,18 @@ fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, 
 struct Block {
     /// The sort key: the block's first return or its last call, whichever is earlier.
     place: u64,
-    /// Where its operations are in the list of all members.
+    /// The block's operations, as a range in the member list that all blocks share.
     members: Range<usize>,
 }
 
-/// Returns the sorted blocks and their members. The first block belongs to the initial value.
+/// Groups the operations into blocks. Returns the sorted blocks and the member list that their ranges refer to. The
+/// first block is the one for the key's initial value.
 fn blocks(items: &[Item<'_>], links: &[Link], reading: Reading) -> (Vec<Block>, Vec<usize>) {
     let mut members = Vec::with_capacity(items.len());
     add_followers(links, items.len(), &mut members);
     let mut blocks = vec![Block { place: 0, members: 0..members.len() }];
     for (first, (item, link)) in items.iter().zip(links).enumerate() {
-        // These are in the block of another write.
+        // Gets, and appends that follow another write, do not start a block. `add_followers` adds them.
         if item.is_get() || link.follows {
             continue;
         }
@@ -171,7 +178,8 @@ fn blocks(items: &[Item<'_>], links: &[Link], reading: Reading) -> (Vec<Block>, 
     (blocks, members)
 }
 
-/// Returns the order of the sorted blocks, or a conflict if it contradicts the order of calls and returns.
+/// Concatenates the sorted blocks into one order. Returns a conflict instead if that order contradicts real time: an
+/// operation that returned before another was called must also come before it in the order.
 fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<OpId>, Vec<usize>> {
     let (blocks, members) = blocks(items, links, reading);
     let block = |n: usize| &members[blocks[n].members.clone()];
@@ -190,7 +198,8 @@ fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<O
                 let (a, late) = late.expect("`last_call` is the call of a member");
                 let mut conflict = vec![early, witness(early), witness(late)];
                 if a != b && a != 0 {
-                    // These show that `b` precedes `a`. Three more show the opposite.
+                    // The three operations so far show that block `b` must precede block `a`. Add three more that show
+                    // that `a` must precede `b`.
                     let first =
                         block(a).iter().copied().min_by_key(|&i| returned(i)).unwrap_or(late);
                     let last = called_after(b, first).expect("`a` is sorted by its first return");
@@ -205,7 +214,7 @@ fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<O
     Ok(order)
 }
 
-/// Adds the operations that follow `write` in its block, in order.
+/// Appends to `members` the operations that follow `write` in its block, in order.
 fn add_followers(links: &[Link], mut write: usize, members: &mut Vec<usize>) {
     loop {
         let start = members.len();

@@ -26,7 +26,8 @@ impl Budget {
         Self { steps, ..Self::default() }
     }
 
-    /// Returns the name of a resource that has reached its `limit`, if there is one. `self` is what was used.
+    /// Treats `self` as the amounts used so far, and returns the name of a resource that has reached its `limit`, or
+    /// `None` if all are below their limits.
     pub(crate) fn exhausted(self, limit: Self) -> Option<&'static str> {
         match self {
             Self { steps, .. } if steps >= limit.steps => Some("steps"),
@@ -55,7 +56,8 @@ impl Budget {
 
 impl Default for Budget {
     /// Creates a budget of two million steps. That takes a few seconds at most, and is hundreds of
-    /// times what a correct server's history needs. The memory limit is half that of a graded run.
+    /// times what a correct server's history needs. The memory limit is half of what a graded run
+    /// may use.
     fn default() -> Self {
         Self { steps: 2_000_000, work: 1_000_000_000, bytes: 512 << 20 }
     }

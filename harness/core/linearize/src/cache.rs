@@ -17,13 +17,14 @@ fn mix(x: u64) -> u64 {
 #[allow(clippy::disallowed_types, reason = "it is never iterated, so its order does not matter")]
 type Map<V> = std::collections::HashMap<u64, V, BuildHasherDefault<DefaultHasher>>;
 
-/// The set of the operations that have taken effect.
+/// The set of operations that have taken effect, stored as two bitsets: one for operations that returned, and one for
+/// pending (open) operations.
 pub(crate) struct Placed {
-    /// The bit of each operation.
+    /// For each operation, the location of its bit in `returned` or `open`.
     bits: Vec<Bit>,
     returned: Vec<u64>,
     open: Vec<u64>,
-    /// A hash of `returned`, updated by one XOR for each change.
+    /// A hash of `returned`. It is updated incrementally, with one XOR whenever a bit changes.
     hash: u64,
     /// The number of completed operations that are not in the set.
     missing: usize,
@@ -62,7 +63,7 @@ impl Placed {
         words[number / 64] >> (number % 64) & 1 == 1
     }
 
-    /// Adds the operation to the set, or removes it.
+    /// Adds the operation to the set if it is absent, and removes it if it is present.
     pub(crate) fn flip(&mut self, item: usize) {
         let Bit { is_open, number } = self.bits[item];
         if is_open {
@@ -95,14 +96,15 @@ pub(crate) struct Cache<S> {
     pub(crate) bytes: u64,
 }
 
-/// Positions with the same returned operations and the same state.
+/// The visited positions that have the same completed operations and the same state. They differ only in which pending
+/// operations have taken effect.
 struct Entry<S> {
-    /// The number of all-ones words trimmed from the start of `returned`, since nearly every set contains all the early
-    /// operations. Trailing zero words are trimmed too.
+    /// The number of all-ones words trimmed from the start of `returned`. Trimming saves space, because nearly every
+    /// set contains all the early operations. Trailing zero words are trimmed too.
     full: usize,
     returned: Box<[u64]>,
     state: S,
-    /// The bitsets of open operations, concatenated and untrimmed.
+    /// One bitset of pending operations for each position. The bitsets are concatenated, and are not trimmed.
     open: Vec<u64>,
 }
 
@@ -118,11 +120,11 @@ impl<S: Eq + Clone> Cache<S> {
         self.insert(mix(placed.hash ^ state_hash), &placed.returned, &placed.open, state)
     }
 
-    /// Does the work of [`Cache::visit`].
+    /// Implements [`Cache::visit`] on raw bitsets.
     ///
-    /// `returned` and `open` are the operations that have taken effect: those that returned, in the order of their
-    /// calls, and those that never did. Each is a set of bits, and `open` must have the same length in all calls.
-    /// `hash` is a hash of `returned` and `state`; if hashes are equal, both are compared.
+    /// `returned` and `open` are bitsets of the operations that have taken effect. `returned` covers the completed
+    /// operations, in call order. `open` covers the pending ones, and must have the same length in every call.
+    /// `hash` is a hash of `returned` and `state`. Collisions are harmless, because those two are compared as well.
     fn insert(&mut self, mut hash: u64, returned: &[u64], open: &[u64], state: &S) -> bool {
         let (full, returned) = trim(returned);
         while let Some(entry) = self.entries.get_mut(&hash) {
@@ -154,10 +156,11 @@ fn trim(words: &[u64]) -> (usize, &[u64]) {
     (full, &words[full..end])
 }
 
-/// Returns `true` if one of the sets in `sets`, each as long as `large`, is a subset of `large`.
+/// Returns `true` if any bitset in `sets` is a subset of `large`. `sets` is a concatenation of bitsets that each have
+/// the same length as `large`.
 fn has_subset(sets: &[u64], large: &[u64]) -> bool {
     match *large {
-        // The only set is the empty one.
+        // There are no pending operations, so the only possible set is the empty set, which is a subset of itself.
         [] => true,
         // By far the most common case: at most 64 open operations. Scanning in branch-free chunks is several times
         // faster.

@@ -89,7 +89,7 @@ pub fn check(history: &History, budget: Budget) -> CheckResult {
     CheckResult::Linearizable(Proof { orders, steps: spent.steps })
 }
 
-/// Returns the operations by key, in the order of their calls.
+/// Groups the operations by key. Each key's operations are in call order.
 fn partitions(history: &History) -> Orders {
     let mut partitions = Orders::new();
     for (id, operation) in history.operations() {
@@ -101,7 +101,7 @@ fn partitions(history: &History) -> Orders {
     partitions
 }
 
-/// Returns these operations, except for gets that never returned.
+/// Converts the operations in `ids` to search items, leaving out gets that never returned.
 fn items(history: &History, ids: Vec<OpId>) -> Vec<Item<'_>> {
     let items = ids.into_iter().map(|id| {
         let (returned, output) =

@@ -9,42 +9,46 @@ use crate::survey::WORK;
 
 /// A sentinel for a missing index in large tables, where an `Option` would double the size.
 pub(crate) const NONE: usize = usize::MAX;
-/// How many pieces to look back through when searching for an identical one.
+/// The maximum number of earlier pieces that `Cuts::count` examines when it looks for an identical piece in a value.
 const LOOK_BACK: usize = 1024;
 
 /// A prefix of an answer that the writes can produce, along with one way to produce it.
 pub(crate) struct Value {
-    /// The identical writes that could have produced its last part, as a range in [`Cuts::writes`].
+    /// The identical writes that could have produced the last part of this value, as a range in [`Cuts::writes`].
     pub writes: Range<usize>,
-    /// The value without its last piece; [`NONE`] if it is a base.
+    /// The index in `Cuts::values` of this value without its last piece, or [`NONE`] if this value is a base.
     pub before: usize,
-    /// Its base, if every possible split has the same one. Otherwise [`NONE`].
+    /// The index in `Cuts::values` of the base that this value starts with, or [`NONE`] if the possible splits start
+    /// with different bases.
     pub base: usize,
     /// The earliest position in the history at which the key could have held this value, over all splits.
     pub since: u64,
-    /// A lower bound on how often its last piece occurs in `before`. Computed only if there are identical writes.
+    /// A lower bound on the number of times that the last piece also occurs in `before`. It is computed only if several
+    /// writes have that text, and is zero otherwise.
     repeats: u32,
-    /// `true` if every possible split has the same last part.
+    /// `true` if every possible split of this value ends with the same part.
     pub is_only: bool,
 }
 
-/// One key's answers, split into writes. The splits stay valid if operations are weakened or the history is truncated.
+/// The answers of one key's gets, split into writes. The splits stay valid if operations are later treated as pending,
+/// or if the history is truncated.
 #[derive(Default)]
 pub(crate) struct Cuts {
-    /// Equal writes are adjacent, in the order of their calls.
+    /// The key's writes, including the initial value. Identical writes are adjacent, in call order.
     pub writes: Vec<Write>,
     pub values: Vec<Value>,
-    /// For each item, the value that it returned; [`NONE`] if it has none, or one that cannot be cut.
+    /// For each item, the index in `values` of the answer that it returned. [`NONE`] if the item returned no value, or
+    /// if its answer cannot be split into writes.
     pub answers: Vec<usize>,
-    /// `true` if each value has only one sequence of writes, and no append is empty.
+    /// `true` if each value can be produced by only one sequence of writes, and no append is empty.
     pub is_unique: bool,
 }
 
 /// A put, an append, or the initial value.
 pub(crate) struct Write {
-    /// The position of its call in the history.
+    /// The position of the write's call in the history.
     pub call: u64,
-    /// Its index among the items; [`NONE`] for the initial value.
+    /// The write's index among the items, or [`NONE`] for the initial value.
     pub item: usize,
 }
 
@@ -74,12 +78,13 @@ struct Word<'a> {
     text: Sortable<'a>,
     /// The index of the longest other word that is a prefix of this one, or [`NONE`].
     shorter: usize,
-    /// Its writes, in [`Cuts::writes`].
+    /// The writes that have this text, as a range in [`Cuts::writes`].
     writes: Range<usize>,
 }
 
 impl Cuts {
-    /// Cuts all answers. Returns `None` if that takes too long, because many words are prefixes of one another.
+    /// Splits all answers into writes. Returns `None` if that takes too many comparisons, which happens when many of
+    /// the written texts are prefixes of one another.
     pub(crate) fn new(items: &[Item<'_>]) -> Option<Self> {
         let mut cuts =
             Self { answers: vec![NONE; items.len()], is_unique: true, ..Self::default() };
@@ -108,7 +113,8 @@ impl Cuts {
         let bases = cuts.add_writes(puts, items);
         let pieces = cuts.add_writes(appends, items);
 
-        // `spots[n]` is the value that consists of the first `n` bytes of `previous`.
+        // `previous` is the last answer that was split. `spots[n]` is the index of the value that consists of its first
+        // `n` bytes, or `NONE` if the writes cannot produce that prefix.
         let mut spots = Vec::new();
         let mut previous: &[u8] = b"";
         for get in gets {
@@ -135,7 +141,7 @@ impl Cuts {
         Some(cuts)
     }
 
-    /// Adds sorted writes, and returns their distinct texts.
+    /// Appends the `sorted` writes to `self.writes`, and returns one `Word` for each distinct text.
     fn add_writes<'a>(&mut self, sorted: Vec<TextOf<'a>>, items: &[Item<'_>]) -> Vec<Word<'a>> {
         let mut words: Vec<Word<'a>> = Vec::new();
         for TextOf { text, item } in sorted {
@@ -169,7 +175,8 @@ impl Cuts {
         spots: &mut [usize],
         least: usize,
     ) -> usize {
-        // Every word that `rest` begins with is a prefix of the last word that is not greater than `rest`.
+        // Find the last word that sorts at or before `rest`. Every word that `rest` starts with is a prefix of that
+        // word, so following the `shorter` links from there visits them all.
         let key = Sortable::new(rest);
         let mut next =
             words.partition_point(|word| word.text <= key).checked_sub(1).unwrap_or(NONE);
@@ -201,14 +208,14 @@ impl Cuts {
         work
     }
 
-    /// Returns a lower bound on how often the text of `writes` occurs in a value.
+    /// Returns a lower bound on the number of times that the text of `writes` occurs in the value at index `value`.
     fn count(&self, writes: &Range<usize>, value: usize) -> u32 {
         let parts = std::iter::successors(self.values.get(value), |v| self.values.get(v.before));
         let mut certain = parts.take(LOOK_BACK).take_while(|part| part.is_only);
         certain.find(|part| part.writes == *writes).map_or(0, |part| part.repeats + 1)
     }
 
-    /// Sets the ranks of appends to the order in which they appear in the answers.
+    /// Sets each append's `rank`, so that the search tries appends in the order in which they appear in the answers.
     pub(crate) fn rank(&self, items: &mut [Item<'_>]) {
         for (rank, value) in (1..).zip(&self.values) {
             let writes = &self.writes[value.writes.clone()];

@@ -7,10 +7,11 @@ use crate::history::{Completion, History, OpId, Operation};
 use crate::kv::{KvOp, KvOutput};
 use crate::verdict::Violation;
 
-/// Length of the longest answer or value that is shown in full.
+/// The maximum number of characters in an answer or value that is shown in full.
 const SHOWN: usize = 72;
 
-/// Maximum number of contradicted operations that are listed. An answer may contradict hundreds of them together.
+/// The maximum number of contradicted operations that an explanation lists. A conflict can involve hundreds of
+/// operations, in which case none are listed.
 const LISTED: usize = 8;
 
 impl Violation {
@@ -79,14 +80,14 @@ fn because(other: &Operation, culprit: &Operation) -> String {
     format!("{}, which {relation}.", show(other))
 }
 
-/// Returns an operation with its answer, such as `C1: get x → "a"`, shortened.
+/// Formats an operation with its answer, such as `C1: get x → "a"`. Long texts are shortened.
 fn show(operation: &Operation) -> String {
     let answer = answer(operation).map(|answer| format!(" → {}", shorten(&answer)));
     let op = shorten(&operation.op.to_string());
     format!("{}: {op}{}", operation.client, answer.unwrap_or_default())
 }
 
-/// Returns the answer to a get.
+/// Returns the value that a get returned, in quotes, or `None` if the operation returned no value.
 fn answer(operation: &Operation) -> Option<String> {
     let (_, output) = operation.returned()?;
     matches!(output, KvOutput::Value(_)).then(|| output.to_string())
@@ -96,7 +97,7 @@ fn returned(operation: &Operation) -> String {
     operation.returned().map_or("?".into(), |(at, _)| seconds(at.time))
 }
 
-/// Returns the value after an order of operations on one key, in quotes.
+/// Executes the operations in `order`, which all have the same key, and returns the key's final value in quotes.
 fn value_after(history: &History, order: &[OpId]) -> String {
     let mut value = String::new();
     for id in order {

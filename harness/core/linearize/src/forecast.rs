@@ -7,16 +7,17 @@ use crate::text::{Chain, Text};
 
 /// Maximum number of gets that [`prune`] compares a state with.
 const GETS_AHEAD: usize = 32;
-/// The maximum number of pieces to split from those gets' answers.
+/// The maximum number of appended pieces to split off an answer. The rest of the answer is assumed to be possible.
 const PIECES_AHEAD: usize = 16;
 
 /// Simplifies `state`, given the remaining operations. Returns `None` only if it certainly contradicts them.
 ///
-/// Each upcoming get must return the current value or a value put before it returns, followed by pieces appended before
-/// it returns. All values that no get observes before the next put are equivalent.
+/// Each upcoming get must return either the current value or the value of an upcoming put, followed by appended pieces.
+/// All those writes must be called before the get returns. If no get observes the current value before a put replaces
+/// it, the value does not matter, and the result is `Some(None)`.
 ///
-/// `coming` yields the calls and returns of all operations that have not taken effect, in the order in which
-/// they happened; the flag is `true` for a return. The number of events and comparisons is added to `work`.
+/// `coming` yields the calls and returns of all operations that have not taken effect, in chronological order. Its flag
+/// is `true` for a return. The number of events and comparisons is added to `work`.
 pub(crate) fn prune<'a>(
     mut state: State,
     coming: impl Iterator<Item = (&'a Item<'a>, bool)>,
@@ -37,7 +38,8 @@ pub(crate) fn prune<'a>(
                 if !forecast.may_be(value, state.as_ref(), work) {
                     return None;
                 }
-                // No answer so far begins with the value, so a put must have replaced it by now.
+                // This get has returned, and no answer so far starts with the current value. A put must therefore have
+                // replaced the value before any get observed it.
                 if !is_seen {
                     state = None;
                     is_seen = true;
@@ -60,9 +62,10 @@ pub(crate) fn prune<'a>(
 #[derive(Default)]
 struct Forecast<'a> {
     puts: Vec<&'a str>,
-    /// Never empty strings.
+    /// The texts of the upcoming appends, excluding empty ones.
     appends: Vec<&'a str>,
-    /// Most answers extend the previous one, so splitting resumes where the previous answer ended.
+    /// The text that follows the current value in the answers so far, split into appends. Most answers extend the
+    /// previous one, so the next split can resume where this one ended.
     cut: Cut<'a>,
 }
 
@@ -99,19 +102,20 @@ impl<'a> Forecast<'a> {
     }
 }
 
-/// The beginning of a text, cut into appended pieces.
+/// A prefix of a text, split into appended pieces.
 #[derive(Default)]
 struct Cut<'a> {
-    /// The part that has been cut.
+    /// The prefix that has been split so far.
     done: &'a str,
-    /// The pieces that it was cut into.
+    /// The pieces that make up `done`, in order, as indexes into the list of upcoming appends.
     used: Vec<usize>,
 }
 
 impl<'a> Cut<'a> {
-    /// Cuts more of `text`, which begins with `done`, up to [`PIECES_AHEAD`] pieces. Returns `false` if
-    /// `text` certainly does not consist of some of `pieces`, each used once. Adds the number of pieces
-    /// examined to `work`.
+    /// Continues splitting `text`, which must start with `done`, up to a total of [`PIECES_AHEAD`] pieces.
+    ///
+    /// Returns `false` if `text` certainly cannot be built from `pieces`, using each at most once. Adds the number of
+    /// pieces examined to `work`.
     fn extend(&mut self, text: &'a str, pieces: &[&str], work: &mut u64) -> bool {
         while self.done.len() < text.len() && self.used.len() < PIECES_AHEAD {
             let rest = &text[self.done.len()..];
@@ -131,7 +135,8 @@ impl<'a> Cut<'a> {
         true
     }
 
-    /// Returns `true` if `text` cannot begin with any pieces other than those it was cut into.
+    /// Returns `true` if the split so far is unambiguous: at no point would a different unused piece also have matched
+    /// `text`.
     fn is_only_cut(&self, text: &str, pieces: &[&str]) -> bool {
         let mut rest = text;
         self.used.iter().enumerate().all(|(n, &used)| {

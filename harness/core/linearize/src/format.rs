@@ -63,7 +63,7 @@ pub fn parse(text: &str) -> Result<History, ParseError> {
             reader.has_unknown_answers |= content.contains(FIRST_HEADER);
             continue;
         }
-        // Without times, events are shown as if each line took a millisecond.
+        // If a line has no timestamp, its line number is used as the time in milliseconds.
         let time = Duration::from_millis(1) * line;
         reader.read(content, time).map_err(|message| ParseError { line, message })?;
     }
@@ -78,8 +78,8 @@ const FIRST_HEADER: &str = "invoke|ok|fail|info";
 struct Reader {
     calls: Vec<Call>,
     events: Vec<Event>,
-    /// The call that each process is executing, if any. It has the type of [`Orders`](crate::Orders), so that only one
-    /// kind of map has to be compiled.
+    /// The call that each process is executing, if any. The `Vec` holds at most one ID. It is used instead of an
+    /// `Option` so that the map has the same type as [`Orders`](crate::Orders), and is not compiled a second time.
     running: BTreeMap<Arc<str>, Vec<OpId>>,
     /// `true` if an unquoted `?` means that the result is unknown.
     has_unknown_answers: bool,
@@ -92,10 +92,10 @@ struct Call {
 }
 
 struct Event {
-    /// A position in [`Reader::calls`].
+    /// The call that this event belongs to, as an index into [`Reader::calls`].
     call: OpId,
     time: Duration,
-    /// `None` for the call itself.
+    /// The result if this event is a return, or `None` if it is the call.
     output: Option<KvOutput>,
 }
 
@@ -158,7 +158,8 @@ impl Reader {
         self.events.push(Event { call, time, output: None });
     }
 
-    /// Ends the call that a process is executing, which must have this name, and returns it.
+    /// Ends the call that `process` is executing, and returns its ID. Fails if there is no such call, or if its
+    /// operation is not `name`.
     fn end(&mut self, process: &str, name: &str) -> Result<OpId, String> {
         let call = self.running.get_mut(process).and_then(Vec::pop);
         let call = call.ok_or_else(|| format!("process {process} has no operation in progress"))?;
@@ -211,7 +212,7 @@ impl Word {
 /// columns.
 const MAX_WORDS: usize = 20_000;
 
-/// Splits a line into fields, and these into words.
+/// Splits a line into comma-separated fields, and each field into words.
 fn fields(line: &str) -> Result<Vec<Vec<Word>>, String> {
     let mut fields = vec![Vec::new()];
     let mut rest = line.trim_start();

@@ -18,12 +18,12 @@ pub struct Moment {
     /// The zero-based position among all calls and returns in the history. The checker orders
     /// events by this field, not by `time`.
     pub place: u64,
-    /// Time since the history began; only for display.
+    /// The time since the history began. It is used only for display.
     pub time: Duration,
 }
 
 impl Moment {
-    /// Returns the moment of a new event, and adds it to the count of `events`.
+    /// Returns the moment of a new event, and increments the history's event counter, `events`.
     pub(crate) fn next(events: &mut u64, time: Duration) -> Moment {
         let place = *events;
         *events += 1;
@@ -34,13 +34,13 @@ impl Moment {
 /// A recorded client operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
-    /// The client that called it.
+    /// The name of the client that called the operation.
     pub client: Arc<str>,
     /// The operation and its arguments.
     pub op: KvOp,
-    /// When it was called. It takes effect after this.
+    /// When the operation was called. It cannot take effect before this moment.
     pub called: Moment,
-    /// Whether it returned, and with what result.
+    /// Whether the operation returned, and with what result.
     pub outcome: Completion,
 }
 
@@ -59,7 +59,7 @@ impl Operation {
 pub enum Completion {
     /// The operation returned, so it took effect between its call and `at`.
     Returned {
-        /// When it returned.
+        /// When the operation returned.
         at: Moment,
         /// The result that the client received.
         output: KvOutput,
@@ -89,7 +89,7 @@ pub enum Completion {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     operations: Vec<Operation>,
-    /// Number of calls and returns.
+    /// The number of calls and returns recorded so far.
     events: u64,
 }
 

@@ -3,17 +3,17 @@
 use crate::history::OpId;
 use crate::kv::{KvOp, KvOutput};
 
-/// An operation as the search sees it.
+/// An operation, in the form that the single-key checks work with.
 #[derive(Clone, Copy)]
 pub(crate) struct Item<'a> {
     pub id: OpId,
     pub op: &'a KvOp,
-    /// The position of its call in the history. It takes effect after this.
+    /// The position of the operation's call in the history. The operation cannot take effect before it.
     pub call: u64,
-    /// The position of its return, before which it took effect. `None` if it is pending, and so may take effect at any
-    /// time after its call, or never.
+    /// The position of the operation's return in the history. The operation took effect before it. `None` if the
+    /// operation is pending, and so may take effect at any time after its call, or never.
     pub returned: Option<u64>,
-    /// Its answer; `None` if any answer is correct.
+    /// The result that the operation returned, or `None` if any result is acceptable.
     pub output: Option<&'a KvOutput>,
     /// A search hint: among calls with no return between them, lower ranks are tried first.
     pub rank: u64,
@@ -33,7 +33,7 @@ impl<'a> Item<'a> {
         matches!(self.op, KvOp::Get(_))
     }
 
-    /// Returns the text that the operation writes or reads; "" if there is none.
+    /// Returns the text that the operation wrote or read, or the empty string if there is none.
     pub(crate) fn text(&self) -> &'a str {
         match (self.op, self.output) {
             (KvOp::Put(_, text) | KvOp::Append(_, text), _) | (_, Some(KvOutput::Value(text))) => {

@@ -66,7 +66,7 @@ impl KvOutput {
     }
 }
 
-/// Writes a value in quotes, and nothing for [`KvOutput::Done`].
+/// Formats a value in quotes, and [`KvOutput::Done`] as the empty string.
 impl Display for KvOutput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -76,11 +76,12 @@ impl Display for KvOutput {
     }
 }
 
-/// The value of a key as the search sees it; `None` if no get will see it.
+/// The value of a key during the search. `None` stands for any value that no get will observe.
 pub(crate) type State = Option<Chain>;
 
-/// Returns the state after `op`, or `None` if `op` would not answer `output` in `state`. If `output` is
-/// `None`, any answer is correct. `piece` is what `op` writes.
+/// Applies `op` to `state` and returns the new state, or `None` if `op` could not have returned `output` in that state.
+///
+/// If `output` is `None`, any result is acceptable. `piece` is the text that `op` writes.
 pub(crate) fn step(
     state: &State,
     op: &KvOp,

@@ -51,15 +51,16 @@
 //! - [`format`](mod@format) reads and writes histories as text, and documents the format. To check
 //!   such a file, run `cargo run --release -p linearize --example check FILE`.
 //! - [`check_model`] checks any other kind of object, against a [`model`] that you provide.
-//! - Out of scope: clocks and networks.
+//!
+//! Clocks and networks are out of scope.
 //!
 //! # Algorithm
 //!
-//! Each key is checked independently. If the values written to a key are unique, so that every
-//! value read can be split into writes in only one way (the `cutter` module), then `blocks` checks
-//! the key in O(n log n), no matter how many operations overlap or never return. This fast path
-//! also handles many other keys. `blame` reduces a violation to a few operations, and verifies them
-//! with the general search.
+//! Each key is checked independently. The `cutter` module splits every value that was read into the
+//! writes that produced it. If the values written to a key are unique, so that there is only one
+//! such split, then `blocks` checks the key in O(n log n), no matter how many operations overlap or
+//! never return. This fast path also handles many other keys. `blame` reduces a violation to a few
+//! operations, and verifies them with the general search.
 //!
 //! The remaining keys are searched round-robin, so that a hard key cannot hide a violation in
 //! another. The search uses Wing and Gong's algorithm, which tries each operation that could come

@@ -6,9 +6,11 @@ use crate::item::Item;
 pub(crate) struct List {
     /// All events, including those removed.
     pub events: Vec<Event>,
-    /// `next[e + 1]` follows event `e`; `next[0]` is the first event. `events.len()` is the end.
+    /// The forward links. `next[0]` is the first event, and `next[e + 1]` is the event after event `e`. The value
+    /// `events.len()` marks the end of the list.
     next: Vec<usize>,
-    /// `prev[e + 1]` is the event before `e`, plus one.
+    /// The backward links. `prev[e + 1]` is the index in `next` of the link that points to event `e`: zero for the
+    /// first event, and otherwise the previous event plus one.
     prev: Vec<usize>,
     /// The index of each operation's call event.
     pub call_of: Vec<usize>,
@@ -17,7 +19,7 @@ pub(crate) struct List {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Event {
-    /// Place in the history.
+    /// The event's position among all calls and returns in the history.
     pub place: u64,
     /// The index of the operation.
     pub item: usize,
@@ -41,17 +43,17 @@ pub(crate) fn in_order(places: impl Iterator<Item = (u64, Option<u64>)>) -> Vec<
 }
 
 impl List {
-    /// Creates the list of `items`, with those of lower rank first where the history allows it.
+    /// Creates the event list for `items`. Consecutive calls are sorted by rank, so that lower ranks are tried first.
     pub(crate) fn ranked(items: &[Item<'_>]) -> Self {
         let mut events = events(items);
-        // The order of calls with no return between them makes no difference.
+        // Calls with no return between them can be reordered without changing which linearizations are valid.
         for calls in events.chunk_by_mut(|a, b| !a.is_return && !b.is_return) {
             calls.sort_unstable_by_key(|call| (items[call.item].rank, call.place));
         }
         Self::new(events, items.len())
     }
 
-    /// Creates the list of the `events` of `count` operations.
+    /// Creates a list from `events`, which are the calls and returns of `count` operations.
     pub(crate) fn new(events: Vec<Event>, count: usize) -> Self {
         let mut call_of = vec![0; count];
         let mut return_of = vec![None; count];

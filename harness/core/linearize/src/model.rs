@@ -105,14 +105,14 @@ pub trait Model {
 /// A recorded client operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation<Op, Output> {
-    /// The client that called it.
+    /// The name of the client that called the operation.
     pub client: Arc<str>,
     /// The operation and its arguments.
     pub op: Op,
-    /// When it was called. It takes effect after this.
+    /// When the operation was called. It cannot take effect before this moment.
     pub called: Moment,
-    /// The return, or `None` if the operation is still pending. A pending operation may take effect
-    /// at any time after its call, or never.
+    /// The operation's return time and result, or `None` if it is still pending. A pending
+    /// operation may take effect at any time after its call, or never.
     pub returned: Option<Return<Output>>,
 }
 
@@ -131,7 +131,7 @@ impl<Op, Output> Operation<Op, Output> {
 /// The return time and result of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Return<Output> {
-    /// When it returned. It took effect before this.
+    /// When the operation returned. It took effect before this moment.
     pub at: Moment,
     /// The result that the client received.
     pub output: Output,
@@ -142,7 +142,7 @@ pub struct Return<Output> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History<Op, Output> {
     operations: Vec<Operation<Op, Output>>,
-    /// Number of calls and returns.
+    /// The number of calls and returns recorded so far.
     events: u64,
 }
 

@@ -49,7 +49,7 @@ pub fn check_model<M: Model>(
     }
 }
 
-/// The result of the search of one key.
+/// The result of searching for a linearization of one key's operations.
 enum Outcome<State> {
     Order(Vec<OpId>),
     Stuck(DeadEnd<State>),
@@ -59,7 +59,7 @@ enum Outcome<State> {
 /// A position from which the search found no way to place `operation` before its return.
 struct DeadEnd<State> {
     operation: OpId,
-    /// The place of that return in the history.
+    /// The position in the history at which `operation` returned.
     place: u64,
     prefix: Vec<OpId>,
     state: State,
@@ -89,7 +89,7 @@ struct Search<'a, M: Model> {
     placed: Placed,
     path: Vec<Choice<M::State>>,
     cache: Cache<M::State>,
-    /// The dead end with the latest return so far.
+    /// The dead end that got furthest into the history, or `None` if the search has not reached a dead end yet.
     furthest: Option<DeadEnd<M::State>>,
     steps: u64,
 }
@@ -177,7 +177,7 @@ impl<'a, M: Model> Search<'a, M> {
         false
     }
 
-    /// Remembers the current position if it explains more returns than any dead end before it.
+    /// Records the current position as a dead end, if it gets further into the history than any earlier dead end.
     fn note_dead_end(&mut self) {
         let event = self.list.first_return().expect("an operation that returned is missing");
         if self.furthest.as_ref().is_none_or(|furthest| furthest.place < event.place) {

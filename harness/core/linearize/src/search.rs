@@ -15,19 +15,19 @@ use crate::kv::{KvOp, State, step};
 use crate::list::List;
 use crate::text::{Chain, Piece};
 
-/// The longest prefix of the history that the search has explained.
+/// The longest prefix of the history that the search has linearized.
 #[derive(Default)]
 pub(crate) struct Furthest {
-    /// An order that explains all returns before `place`.
+    /// A linearization that includes every operation that returned before `place`.
     pub order: Vec<OpId>,
-    /// Place in the history of the return that this order does not explain.
+    /// The position in the history of the first return whose operation is missing from `order`.
     pub place: u64,
 }
 
 /// A search that can be paused and resumed.
 pub(crate) struct Search<'a> {
     items: Vec<Item<'a>>,
-    /// What each item writes.
+    /// For each item, the text that it writes. The text is empty for a get.
     pieces: Vec<Piece>,
     list: List,
     /// For each item, an identical item that must be placed before it, if any.
@@ -38,7 +38,7 @@ pub(crate) struct Search<'a> {
     /// The items that took effect, in order, each with the state before it.
     stack: Vec<(usize, State)>,
     pass: Pass,
-    /// The next event to examine.
+    /// The index in `list.events` of the next event to examine.
     cursor: usize,
     cache: Cache<State>,
     furthest: Furthest,
@@ -46,11 +46,12 @@ pub(crate) struct Search<'a> {
     used: Budget,
 }
 
-/// The number of events and comparisons in [`prune`] that one step covers. Any more are charged as work.
+/// The number of events and comparisons in [`prune`] that are included in the cost of a step. Any beyond that count
+/// against the `work` budget.
 const AHEAD_FREE: u64 = 256;
 
-/// The kind of operations that are being tried, among those called before the first return in the
-/// list. Each position goes through these passes in order.
+/// The kind of operation that the search is currently trying. At each position, the search makes three passes over the
+/// operations that may take effect next, in the order of these variants.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     /// Gets that returned.
@@ -135,7 +136,7 @@ impl<'a> Search<'a> {
         Found::Order(self.order())
     }
 
-    /// Returns what the search has used so far.
+    /// Returns the budget that the search has used so far.
     pub(crate) fn used(&self) -> Budget {
         Budget {
             steps: self.used.steps,
@@ -149,7 +150,7 @@ impl<'a> Search<'a> {
         (self.items, self.furthest)
     }
 
-    /// Returns `true` if an equal item has to be placed first.
+    /// Returns `true` if `item` cannot be tried yet, because an identical write (its twin) has to be placed first.
     fn waits(&self, item: usize) -> bool {
         self.twins[item].is_some_and(|twin| !self.placed.contains(twin))
     }
@@ -196,7 +197,7 @@ impl<'a> Search<'a> {
         false
     }
 
-    /// Adds the current set with `state` to the cache. Returns `false` if that position was visited before.
+    /// Caches the position that consists of the placed items and `state`. Returns `false` if it was visited before.
     fn visit(&mut self, state: &State) -> bool {
         let hash = state.as_ref().map_or(u64::MAX, Chain::hash);
         let is_new = self.cache.visit(&self.placed, state, hash);
@@ -212,7 +213,8 @@ impl<'a> Search<'a> {
         self.list.remaining().map(|event| (&self.items[event.item], event.is_return))
     }
 
-    /// Updates `furthest`: the current order does not explain the return of `item`.
+    /// Records a dead end, at which `item` could not be placed before its return. Updates `furthest` if the search has
+    /// not got this far before.
     fn note_furthest(&mut self, item: usize) {
         let place = self.items[item].returned.unwrap_or_default();
         if (place, self.stack.len()) > (self.furthest.place, self.furthest.order.len()) {
@@ -225,9 +227,11 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Finds each write's *twin*: an identical write that was called before it and also returned before it (or, if both are
-/// pending, was just called before it). If an order places the later write first or omits the earlier one, the two can
-/// be swapped, so the search can skip such orders.
+/// Finds each write's *twin*: an identical write that was both called earlier and returned earlier. If both writes are
+/// pending, the twin only has to be called earlier.
+///
+/// The search can skip any order that places a write before its twin, or without it, because swapping the two gives an
+/// equivalent order.
 fn twins(items: &[Item<'_>]) -> Vec<Option<usize>> {
     let mut twins = vec![None; items.len()];
     let effect = |index: usize| {

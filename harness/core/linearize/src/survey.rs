@@ -4,11 +4,12 @@ use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
 use crate::list::{Event, events};
 
-/// The fixed number of comparisons allowed for splitting answers, and for summing lengths.
+/// The limit on comparisons when summing the lengths of appends. `cutter` uses the same limit for splitting answers,
+/// plus an allowance for each byte of text.
 pub(crate) const WORK: usize = 1 << 24;
 
-/// Looks for an impossible answer on one key, and returns the operations that had returned by then. Adds the number of
-/// comparisons to `work`.
+/// Looks for an impossible answer among the operations on one key. If it finds one, returns the indexes of that get and
+/// of all operations that returned before it. Adds the number of comparisons to `work`.
 pub(crate) fn survey(items: &[Item<'_>], work: &mut u64) -> Option<Vec<usize>> {
     let events = events(items);
     let last = impossible_length(items, &events, work).or_else(|| shrinks(items, &events))?;
@@ -23,8 +24,10 @@ struct Base {
     call: u64,
 }
 
-/// Looks for an answer whose length cannot be made from one base and a subset of the appends, using only writes that
-/// were called before the answer was returned. Returns the position of that return.
+/// Looks for an answer with an impossible length, and returns the position of its return.
+///
+/// An answer must be as long as one put (or the empty initial value) plus some subset of the appends, counting only
+/// writes that were called before the get returned.
 fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Option<u64> {
     let mut puts = Vec::new();
     let mut appends = 0;
@@ -74,7 +77,7 @@ fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Op
     None
 }
 
-/// For each `n` in the bitset, adds `n + length`, unless it is out of range.
+/// For each `n` in the bitset `sums`, also inserts `n + length`, unless that is beyond the end of the bitset.
 fn add_all(sums: &mut [u64], length: usize) {
     let (words, bits) = (length / 64, length % 64);
     for to in (words..sums.len()).rev() {
@@ -84,9 +87,11 @@ fn add_all(sums: &mut [u64], length: usize) {
     }
 }
 
-/// Looks for an impossible answer among those returned before any put was called: one that is shorter than what
-/// was appended or read before its get was called, or that neither continues an earlier answer nor is a prefix
-/// of it. Returns the place of its return.
+/// Looks for an impossible answer in the part of the history before any put is called, during which the value can only
+/// grow. Returns the position of that answer's return.
+///
+/// An answer is impossible if it is shorter than the text that had been appended or read before its get was called, or
+/// if it diverges from an earlier answer, so that neither is a prefix of the other.
 fn shrinks(items: &[Item<'_>], events: &[Event]) -> Option<u64> {
     let mut longest = "";
     let mut appended = 0;

@@ -56,7 +56,8 @@ pub(crate) struct Piece {
     text: Text,
     /// The polynomial hash of the bytes.
     hash: u64,
-    /// [`BASE`] to the power of the length: the factor for the hash of the text before this one.
+    /// [`BASE`] raised to the text's length. Appending this piece to a string multiplies the string's hash by this
+    /// factor, and then adds `hash`.
     shift: u64,
 }
 
@@ -78,16 +79,16 @@ pub(crate) struct Chain(Option<Arc<Link>>);
 
 struct Link {
     before: Chain,
-    /// Never empty.
+    /// The text that this link appends to `before`. It is never empty.
     piece: Text,
-    /// Length in bytes up to the end of `piece`.
+    /// The length in bytes of the whole string, up to the end of `piece`.
     len: usize,
-    /// Hash of everything up to the end of `piece`.
+    /// The hash of the whole string, up to the end of `piece`.
     hash: u64,
 }
 
 impl Chain {
-    /// Memory for the last piece, in bytes; the others are shared.
+    /// The number of bytes that one append allocates: a `Link` and its two reference counts. Earlier links are shared.
     pub(crate) const PIECE_BYTES: u64 = (size_of::<Link>() + 2 * size_of::<usize>()) as u64;
 
     /// Returns this string with `piece` at its end.
@@ -120,8 +121,8 @@ impl Chain {
 
     /// Returns `false` if `text` certainly does not begin with this string.
     ///
-    /// Only the last piece is compared, which is cheap; a caller that checks after every append has
-    /// compared all the pieces.
+    /// To keep this cheap, only the last piece is compared. A caller that checks after every append will have compared
+    /// all the pieces.
     pub(crate) fn may_begin(&self, text: &Text) -> bool {
         let Some(link) = &self.0 else { return true };
         text.as_str()

@@ -1,11 +1,11 @@
-//! Histories on which a search could take forever still get a verdict. All limits are on steps and other
-//! things that are counted, so that they hold on every machine.
+//! Checks that the checker reaches a verdict on histories for which a naive search could take forever. The tests limit
+//! steps and other counts rather than time, so that they give the same results on every machine.
 
 use std::time::Duration;
 
 use linearize::{Budget, CheckResult, History, KvOp, KvOutput, OpId, Undecided, check};
 
-/// An operation that returns before the next one is called.
+/// A completed operation and its result. It returns before the next operation is called.
 type Done = (KvOp, KvOutput);
 
 fn get(answer: &str) -> Done {
@@ -20,7 +20,8 @@ fn put(text: &str) -> Done {
     (KvOp::put("x", text), KvOutput::Done)
 }
 
-/// Returns a history of operations that never return, called one after the other, and of others after them.
+/// Builds a history in which the `open` operations are called first and never return. The `done` operations then run
+/// one at a time.
 fn history(open: impl IntoIterator<Item = KvOp>, done: impl IntoIterator<Item = Done>) -> History {
     let mut history = History::default();
     for (op, client) in open.into_iter().zip(0..) {
@@ -33,8 +34,8 @@ fn history(open: impl IntoIterator<Item = KvOp>, done: impl IntoIterator<Item = 
     history
 }
 
-/// Thirty open operations have too many orders to try them all. The last get of each history is impossible in all of
-/// them.
+/// Thirty pending operations can be ordered in too many ways to try them all. In each history, the last get is
+/// impossible in every order.
 #[test]
 fn impossible_answers_are_refuted_without_a_search() {
     let letters: Vec<KvOp> = (0..30).map(|n| KvOp::append("x", "a".repeat(2 * n + 2))).collect();
@@ -64,7 +65,7 @@ fn impossible_answers_are_refuted_without_a_search() {
         let mut history = history(open.iter().cloned(), done.iter().cloned());
         let culprit = OpId(history.len() - 1);
         if name == "a value that was never put" {
-            // It is put, but only after the get has returned.
+            // Put the value after all, but only after the get has returned, which is too late to explain it.
             history.call("L", Duration::ZERO, KvOp::put("x", "v30;"));
         }
         match check(&history, Budget::of_steps(0)) {
@@ -81,7 +82,7 @@ fn impossible_answers_are_refuted_without_a_search() {
     }
 }
 
-/// Because of the equal puts between the gets, the history cannot be refuted before the search.
+/// The identical puts between the gets defeat the fast checks, so only the search can reject this history.
 #[test]
 fn equal_open_operations_are_one_and_the_same() {
     for open_appends in [12, 16, 64] {
@@ -93,8 +94,9 @@ fn equal_open_operations_are_one_and_the_same() {
     }
 }
 
-/// Adds 30 appends that never return, of one to 30 letters, and three gets with puts between them. There are enough
-/// appends for two of the answers but not for all, which only a search of the sets of appends can find out.
+/// Adds operations on `key` that are too hard to check within a budget: 30 pending appends of 1 to 30 letters, and
+/// three gets that each follow an empty put. The appends are enough for two of the answers but not for all three, and
+/// the checker can only discover that by searching the subsets of the appends.
 fn add_hard(history: &mut History, key: &str) {
     for n in 1..=30 {
         history.call(format!("{key}{n}"), Duration::ZERO, KvOp::append(key, "a".repeat(n)));
@@ -128,11 +130,11 @@ fn each_part_of_the_budget_is_kept_and_named() {
     assert!(by_work.steps < 500_000, "{}", by_work.steps);
     let by_memory = undecided(Budget { bytes: 100_000, ..all });
     assert_eq!(by_memory.used_up, "memory");
-    // A position takes eight bytes at least.
+    // Each cached search position takes at least eight bytes, so the memory runs out well before this many steps.
     assert!(by_memory.steps < 100_000, "{}", by_memory.steps);
 }
 
-/// The stale get of `x` cannot be refuted before the search, because of the equal puts.
+/// The two identical puts defeat the fast checks, so only the search can find the stale get of `x`.
 #[test]
 fn a_violation_is_found_beside_keys_that_are_too_hard() {
     let mut history = history([], [put("1"), put("1"), put("2"), get("1")]);
@@ -144,7 +146,8 @@ fn a_violation_is_found_beside_keys_that_are_too_hard() {
     assert!((1..1000).contains(&violation.steps), "{}", violation.steps);
 }
 
-/// The search begins with the order that the answers suggest. It is needed because two appends are equal.
+/// Two of the appends are identical, so this history needs a search. The search is fast because it first tries the
+/// appends in the order in which they appear in the answer.
 #[test]
 fn five_thousand_appends_at_once_in_another_order_than_called() {
     let mut history = History::default();
@@ -159,13 +162,13 @@ fn five_thousand_appends_at_once_in_another_order_than_called() {
     let value: String = (0..5000).map(|n| text(n * 1237 % 5000)).collect();
     let get = history.call("G", Duration::ZERO, KvOp::get("x"));
     history.returned(get, Duration::ZERO, KvOutput::value(value));
-    // The second of the equal appends may be tried once before each of the others.
+    // Allow two steps per append, because the duplicate append may be tried once before each of the others.
     let verdict = check(&history, Budget::of_steps(10_000));
     assert!(verdict.is_linearizable());
 }
 
-/// Returns a history of a store and busy clients: 50 operations are in progress at any time. The store is correct,
-/// except for one stale read if `is_stale`.
+/// Builds the history of a busy store, with 50 operations in progress at any time. The store behaves correctly, except
+/// for one stale read if `is_stale` is set.
 fn fifty_clients(operations: usize, is_stale: bool) -> History {
     let mut history = History::default();
     let (mut value, mut before) = (String::new(), String::new());
@@ -211,7 +214,8 @@ fn fifty_thousand_operations_of_fifty_clients_need_no_search() {
     assert_eq!(violation.contradicts, [OpId(25_002)], "the first get that saw more");
 }
 
-/// The graded tests begin some keys with an empty put, and put the same values again and again in others.
+/// Both patterns occur in the graded tests: some keys start with an empty put, and others are repeatedly set to the
+/// same values.
 #[test]
 fn equal_puts_one_after_the_other_need_no_search() {
     let rounds = [&[put("0"), get("0"), put("1"), get("1")][..]; 3].concat();

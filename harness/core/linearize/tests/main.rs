@@ -1,4 +1,5 @@
-//! Integration tests of the checker. Unlike those in `staff/libraries`, they repay the optimizer: most search by brute force.
+//! Integration tests of the checker. Unlike the tests in `staff/libraries`, they are worth compiling with
+//! optimizations, because most of them search by brute force.
 
 #![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
 

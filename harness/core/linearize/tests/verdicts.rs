@@ -1,8 +1,8 @@
-//! Violations with their explanations, and histories that cannot be read.
+//! Tests how violations are explained, and how history files are parsed, including malformed ones.
 
 use linearize::{Budget, CheckResult, KvOp, check, format};
 
-/// The tests in `properties` check by brute force that the correct operations are blamed.
+/// This test covers the wording. The tests in `properties` check by brute force that the correct operations are blamed.
 #[test]
 fn contradictions_are_put_into_words() {
     for (text, expected) in [
@@ -82,7 +82,7 @@ fn calls_may_fail_or_have_an_unknown_outcome() {
     assert!(is_linearizable(&read_after("fail", "\"\"")));
     assert!(!is_linearizable(&read_after("fail", "1")));
 
-    // A question mark is a value, except in a file of the first release.
+    // A question mark is an ordinary value, except in files from the first release, where it means "unknown".
     let first = "# process, invoke|ok|fail|info, operation, value, time\n".to_owned();
     assert!(!is_linearizable(&read_after("ok", "?")));
     assert!(is_linearizable(&(first.clone() + &read_after("ok", "?"))));

@@ -1,5 +1,5 @@
-//! A checker that is as simple as possible, to compare the real one with. It uses neither the crate's search nor
-//! its partitioning by key.
+//! A brute-force checker that serves as a reference for the real one. It is as simple as possible, and uses neither the
+//! crate's search nor its partitioning by key.
 
 use std::collections::BTreeMap;
 
@@ -19,19 +19,20 @@ pub(crate) fn apply(store: &mut Store, op: &KvOp) -> KvOutput {
     KvOutput::Done
 }
 
-/// An operation of a history. To demand less of it, it is made [`Completion::Open`].
+/// An operation that a linearization must account for. Setting its outcome to [`Completion::Open`] weakens the
+/// constraint.
 pub(crate) type Constraint = (OpId, Operation);
 
 pub(crate) fn constraints(history: &History) -> Vec<Constraint> {
     history.operations().map(|(id, operation)| (id, operation.clone())).collect()
 }
 
-/// Returns the constraints on the operations on one key.
+/// Returns the constraints whose operations access `key`.
 pub(crate) fn of_key(constraints: &[Constraint], key: &str) -> Vec<Constraint> {
     constraints.iter().filter(|(_, operation)| **operation.op.key() == *key).cloned().collect()
 }
 
-/// Returns the history before the event at `place`.
+/// Returns the history as it was just before the event at `place`. Operations that had not returned yet are pending.
 pub(crate) fn before(constraints: &[Constraint], place: u64) -> Vec<Constraint> {
     let mut constraints = constraints.to_vec();
     constraints.retain(|(_, operation)| operation.called.place < place);
@@ -43,7 +44,7 @@ pub(crate) fn before(constraints: &[Constraint], place: u64) -> Vec<Constraint> 
     constraints
 }
 
-/// Returns `true` if one of all possible orders is valid.
+/// Tries every possible order of the operations, and returns `true` if any is valid.
 pub(crate) fn has_order(constraints: &[Constraint]) -> bool {
     try_all(&mut constraints.iter().map(|(_, operation)| operation).collect(), &Store::default())
 }
@@ -72,7 +73,7 @@ fn try_all(left: &mut Vec<&Operation>, store: &Store) -> bool {
     false
 }
 
-/// Checks an order of the operations in `constraints`, which all have the same key.
+/// Checks that `order` is a valid linearization of the operations in `constraints`, which must all have the same key.
 pub(crate) fn verify_order(constraints: &[Constraint], order: &[OpId]) -> Result<(), String> {
     let mut store = Store::default();
     let mut latest_call = None;

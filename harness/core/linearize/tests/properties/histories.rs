@@ -1,4 +1,4 @@
-//! Generates histories of a few clients.
+//! Generates random histories with a few clients, as input for the property tests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,14 +8,14 @@ use proptest::prelude::*;
 
 use super::brute_force::{Store, apply};
 
-/// The operations and the wrong answers of a history.
+/// A kind of history, defined by two strategies: one generates its operations, and the other its wrong answers.
 pub(crate) type Kind = (BoxedStrategy<KvOp>, BoxedStrategy<KvOutput>);
 
 fn any_key() -> impl Strategy<Value = &'static str> {
     prop_oneof![3 => Just("x"), 1 => Just("y")]
 }
 
-/// Generates a text of `count` pieces, each one of these alternatives.
+/// Generates a text by concatenating `count` pieces, each chosen from the `|`-separated alternatives in `pieces`.
 fn text(
     pieces: &'static str,
     count: std::ops::RangeInclusive<usize>,
@@ -38,7 +38,10 @@ pub(crate) fn two_keys() -> Kind {
     (ops.boxed(), answers.boxed())
 }
 
-/// Generates gets and writes to one key, with one of these values each, and these wrong answers.
+/// Generates operations on a single key.
+///
+/// `gets` is the relative weight of gets. `puts` and `appends` each hold a weight and the `|`-separated values to
+/// choose from. `answers` generates the wrong answers.
 fn one_key(
     gets: u32,
     puts: (u32, &'static str),
@@ -53,12 +56,11 @@ fn one_key(
     (ops.boxed(), answers.prop_map(KvOutput::value).boxed())
 }
 
-/// Generates histories of all kinds: those in which most values are put once, and others in which all values are
-/// similar.
+/// Generates a mix of histories. In some, most values are put only once. In others, all values look alike.
 pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = History> {
     prop_oneof![
         histories(turns, wrong, two_keys()),
-        // Each value is rarely put twice.
+        // Puts choose from many values, so the same value is rarely put twice.
         histories(
             turns,
             wrong,
@@ -85,33 +87,36 @@ pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = Hi
     ]
 }
 
-/// Generates histories of one key in which each write has its own letter. Wrong answers consist of the first letters.
+/// Generates single-key histories in which every write uses a different letter, starting from `a`. Wrong answers are
+/// built from the first four letters.
 pub(crate) fn unique(turns: usize, wrong: u32) -> impl Strategy<Value = History> {
     let kind = one_key(4, (2, FRESH), (3, FRESH), text("a|b|c|d", 0..=2));
     histories(turns, wrong, kind)
 }
 
-/// A value that is replaced by a letter that was not written before.
+/// A placeholder value, which `play` replaces with a letter that has not been written yet.
 const FRESH: &str = "?";
 
-/// One turn of one client: it calls this operation if it is idle; otherwise its current one ends like this.
+/// One step of a generated history: a client's number, an operation and an ending. If the client is idle, it calls the
+/// operation. Otherwise, its current operation ends as the `Ending` describes.
 type Turn = (usize, KvOp, Ending);
 
 #[derive(Debug, Clone)]
 enum Ending {
-    /// Takes effect and returns.
+    /// The operation takes effect and returns the correct answer.
     Right,
-    /// Takes effect, and returns when the client has its next turn.
+    /// The operation takes effect, but does not return until the client's next turn.
     Slow,
-    /// Takes effect and never returns.
+    /// The operation takes effect but never returns.
     LostReply,
-    /// Never returns, and takes effect just before the next operation does.
+    /// The operation never returns, and takes effect just before the next operation does.
     Late,
-    /// Never returns, and has no effect.
+    /// The operation never returns and has no effect.
     LostRequest,
-    /// Returns this answer. The flag is `true` if it takes effect.
+    /// The operation returns the given answer, whatever the store holds. It takes effect only if the flag is `true`.
     Wrong(KvOutput, bool),
-    /// Returns the answer that was correct this many operations ago, and has no effect.
+    /// The operation has no effect, and answers from an old state of the store. Zero means the state before the latest
+    /// operation, and each higher number goes back one more operation.
     Stale(usize),
 }
 
@@ -133,7 +138,7 @@ pub(crate) fn histories(turns: usize, wrong: u32, (ops, answers): Kind) -> Boxed
 fn play(turns: Vec<Turn>) -> History {
     let mut history = History::default();
     let mut store = Store::default();
-    // The states before the latest operations, the latest first.
+    // The state of the store before each of the last three operations, most recent first.
     let mut past = vec![store.clone(); 3];
     // The current operation of each client, with its answer if it has taken effect.
     let mut busy: BTreeMap<usize, (OpId, Option<KvOutput>)> = BTreeMap::new();

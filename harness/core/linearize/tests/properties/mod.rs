@@ -1,4 +1,4 @@
-//! The checker agrees with a brute-force one on many small histories.
+//! Property tests that compare the checker with a brute-force checker on many small random histories.
 
 mod brute_force;
 mod histories;
@@ -12,7 +12,7 @@ use linearize::{Budget, CheckResult, Completion, History, Violation, check, form
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestCaseError, TestCaseResult, TestRunner};
 
-/// Runs a test on this many histories.
+/// Runs `test` on `cases` generated histories, and panics if it fails on any of them.
 fn for_each(
     cases: u32,
     histories: impl Strategy<Value = History>,
@@ -21,7 +21,7 @@ fn for_each(
     let config = ProptestConfig {
         cases,
         failure_persistence: None,
-        // The default generator is not optimized, and would take most of the time.
+        // The default random number generator is slow without optimizations, and would take most of the test's time.
         rng_algorithm: RngAlgorithm::XorShift,
         ..ProptestConfig::default()
     };
@@ -34,11 +34,11 @@ fn bump(counter: &Cell<u32>) {
     counter.set(counter.get() + 1);
 }
 
-/// Everything in a verdict is true, and many histories are refuted without a search.
+/// Verifies every claim in each verdict by brute force. Also checks that many histories are rejected without a search.
 #[test]
 fn verdicts_agree_with_brute_force() {
     let [yes, no, immediately, contradictions] = [const { Cell::new(0) }; 4];
-    // Long enough for eight operations.
+    // Sixteen turns are enough for eight operations, since a call and a return each take a turn.
     for_each(20_000, of_all_kinds(16, 6), |history| {
         let all = constraints(&history);
         let is_legal = has_order(&all);
@@ -97,8 +97,8 @@ fn unique_values_are_decided_without_a_search() {
     assert!(yes.get() > 1000 && contradictions.get() > 50, "{yes:?} {contradictions:?}");
 }
 
-/// Checks that the reported operation is the first that cannot fit, that the prefix has the given order, and
-/// that the contradiction is real and contains no unnecessary operation.
+/// Checks that the reported operation is the first that cannot be linearized, and that `violation.prefix` linearizes
+/// the history before it. Also checks that the reported contradiction is real and contains no unnecessary operation.
 fn blame_is_true(
     all: &[Constraint],
     violation: &Violation,
@@ -129,7 +129,7 @@ fn blame_is_true(
     Ok(())
 }
 
-/// Histories that really happened are never refuted, neither before the search nor by it.
+/// A history produced by a correct store is never rejected, either by the fast checks or by the search.
 #[test]
 fn a_history_that_really_happened_is_accepted() {
     for_each(20_000, of_all_kinds(24, 0), |history| {
@@ -141,7 +141,7 @@ fn a_history_that_really_happened_is_accepted() {
     });
 }
 
-/// Correct histories that are too long for brute force are linearizable, with a valid order.
+/// These correct histories are too long for brute force, so the test verifies the order that the checker returns.
 #[test]
 fn long_correct_histories_pass() {
     for_each(100, histories(400, 0, two_keys()), |history| {
@@ -157,7 +157,8 @@ fn long_correct_histories_pass() {
 
 #[test]
 fn histories_survive_being_written_and_read() {
-    // An answer of the wrong kind cannot be written, so none is wrong here.
+    // Generate only correct answers, because the text format cannot express an answer of the wrong type, such as a get
+    // that returns `Done`.
     for_each(300, histories(40, 0, two_keys()), |history| {
         let text = format::write(&history);
         prop_assert_eq!(format::parse(&text), Ok(history), "{}", text);

@@ -1,4 +1,4 @@
-//! `check_model` agrees with brute force.
+//! Property tests that compare `check_model` with the brute-force checker.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::brute_force::{Constraint, Store, apply, constraints, has_order, of_ke
 use super::histories::{histories, of_all_kinds, two_keys};
 use super::{bump, for_each};
 
-/// Get, put and append, with or without the shortcut for reads.
+/// A model of a store with get, put and append. If `knows_reads` is set, it tells the search that gets are read-only.
 struct Strings {
     knows_reads: bool,
 }
@@ -41,7 +41,7 @@ impl Model for Strings {
     }
 }
 
-/// Returns the same history, with the same ids and places.
+/// Converts a key/value history to the generic `History` type, keeping the operation IDs and the order of events.
 fn convert(history: &linearize::History) -> History<KvOp, KvOutput> {
     let mut events = Vec::new();
     for (id, operation) in history.operations() {
@@ -89,8 +89,8 @@ fn verdicts_agree_with_brute_force() {
     assert!(yes.get() > 800 && no.get() > 800, "{yes:?} {no:?}");
 }
 
-/// Checks that the prefix explains every earlier return and leads to the state, and that no order
-/// explains the operation as well.
+/// Checks that `found.prefix` linearizes every operation that returned earlier and leads to `found.state`, and that no
+/// valid order also includes `found.operation`.
 fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) -> TestCaseResult {
     let operation = |id: OpId| &all.iter().find(|(other, _)| *other == id).unwrap().1;
     let end = operation(found.operation).returned().unwrap().0;
@@ -113,7 +113,7 @@ fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) ->
     let culprit = operation(found.operation);
     prop_assert_ne!(&apply(&mut store, &culprit.op), culprit.returned().unwrap().1);
 
-    // Try every subset of the operations that overlap the return.
+    // Try every subset of the operations that were still in progress when the culprit returned.
     let (required, others): (Vec<Constraint>, Vec<Constraint>) =
         all.iter().cloned().partition(returned_by);
     let overlapping: Vec<&Constraint> =
@@ -142,7 +142,7 @@ fn long_correct_histories_are_never_refuted() {
     assert!(passed.get() >= 10, "{passed:?}");
 }
 
-/// Twelve overlapping appends have too many orders to rule out.
+/// Twelve overlapping appends can be ordered in too many ways for the search to rule them all out within its budget.
 #[test]
 fn an_undecided_key_neither_passes_nor_hides_a_violation() {
     let mut history = History::default();
