@@ -1,4 +1,4 @@
-//! The layout of log lines.
+//! Lays out log lines with one column per server, so that a reader can follow each server separately.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -14,10 +14,10 @@ pub struct Columns {
 }
 
 impl Columns {
-    /// The width of the margin, which shows the time and the topic.
+    /// The width in characters of the left margin, which shows the time and the topic.
     const MARGIN: usize = 20;
 
-    /// The width reserved for the last server's text.
+    /// The number of characters reserved for the text in the last server's column.
     const TEXT: usize = 68;
 
     /// Formats a message from `node`. If the node is not a server, the message is prefixed with
@@ -33,7 +33,7 @@ impl Columns {
         let sign = if column.is_some() { "" } else { "== " };
         let is_named = column.is_none() && !node.starts_with('C') || text.starts_with(node);
         let mut text = if is_named { text.to_owned() } else { format!("{node} {text}") };
-        // Append an abbreviated custom topic in full, so that users can search for it.
+        // If a custom topic was abbreviated in the margin, append its full name so that users can search for it.
         if label != topic && !topic.contains("::") {
             let _ = write!(text, " [{topic}]");
         }

@@ -18,7 +18,7 @@ pub fn forward_log() {
     std::mem::forget(Forwarding::begin());
 }
 
-/// Like [`forward_log`], but disables `log`'s macros again on drop.
+/// A guard that forwards `log` records like [`forward_log`], and disables `log`'s macros again when it is dropped.
 pub struct Forwarding(LevelFilter);
 
 impl Forwarding {
@@ -38,12 +38,12 @@ impl Drop for Forwarding {
     }
 }
 
-/// Returns the topic of a line, which is its target.
+/// Returns the topic of a log line, which is the target of its `tracing` event or `log` record.
 pub fn topic<'a>(event: &'a Event<'a>) -> &'a str {
     event.normalized_metadata().map_or(event.metadata().target(), |record| record.target())
 }
 
-/// Receives log lines. [`Lines`] makes it a `tracing` subscriber.
+/// A receiver of log lines. Wrap it in [`Lines`] to use it as a `tracing` subscriber.
 pub trait Listener: Send + Sync + 'static {
     /// Returns `true` if the listener wants lines from this call site.
     fn wants(&self, metadata: &Metadata<'_>) -> bool;
@@ -62,7 +62,8 @@ impl<L: Listener> Subscriber for Lines<L> {
     }
 
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        // Not `is_event`, which would make `tracing::enabled!` return `false`.
+        // Test `!is_span()` rather than `is_event()`. A `tracing::enabled!` query is neither a span nor an event, so
+        // with `is_event()` it would always return `false`.
         !metadata.is_span() && self.0.wants(metadata)
     }
 

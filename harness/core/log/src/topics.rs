@@ -14,7 +14,8 @@ use tracing::Level;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topics(Vec<Wanted>);
 
-/// An item of the list, such as `vote@S1`: a topic and a node. `None` matches everything.
+/// One comma-separated item of a filter, such as `vote@S1`, as a pair of topic and node. `None` matches any topic or
+/// any node.
 type Wanted = (Option<String>, Option<String>);
 
 impl Topics {
@@ -35,7 +36,8 @@ impl Topics {
     }
 }
 
-/// Like [`Topics::include`], for a line that may have a level, or whose nodes are not known yet.
+/// Like [`Topics::include`], but also takes the line's level, if it has one. Pass `None` for `nodes` if they are not
+/// known yet, in which case any node matches.
 pub fn selects(topics: &Topics, topic: &str, level: Option<Level>, nodes: Option<&[&str]>) -> bool {
     topics.0.iter().any(|(wanted, node)| {
         let concerns_node = match (node, nodes) {
