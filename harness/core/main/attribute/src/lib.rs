@@ -32,15 +32,16 @@ fn register(mut function: ItemFn) -> syn::Result<TokenStream> {
             }
         }
 
-        // Editors show "run test" wherever they see the built-in attribute. Without libtest, the compiler discards this
-        // function.
+        // Emit an empty function with the built-in attribute, so that editors show their "run test" button. The
+        // compiler discards this function, because the binary does not use libtest.
         #[::core::prelude::v1::test]
         fn #name() {}
     };
     Ok(expanded.into())
 }
 
-/// Removes the named attribute. Returns an `Option` expression with its text, which may be empty.
+/// Removes the attribute called `name`, and returns its text as an expression for the generated code. The expression is
+/// `None` if there is no such attribute, and `Some("")` if the attribute has no text.
 fn take_text(attributes: &mut Vec<Attribute>, name: &str) -> syn::Result<Expr> {
     let Some(position) = attributes.iter().position(|found| found.path().is_ident(name)) else {
         return Ok(parse_quote!(None));
