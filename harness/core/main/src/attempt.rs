@@ -17,7 +17,7 @@ use labsupervisor::{abort, arguments, terminal};
 use crate::dispatch::PASSED_ON;
 use crate::exit::{FAILED, PASSED, io_error};
 
-/// How many bytes to keep from the end of a test's output.
+/// The maximum number of bytes of a test's output to keep. If there is more, the end is kept.
 const PRINT_KEPT: u64 = 1 << 20;
 
 const DIED_ONCE: &str = "the test passed when it was rerun, and the seed below may be that of another run in the same \
@@ -26,18 +26,19 @@ const DIED_ONCE: &str = "the test passed when it was rerun, and the seed below m
 pub(crate) struct Supervisor<'a> {
     pub(crate) program: PathBuf,
     pub(crate) session: Session,
-    /// The file named by `LAB_RECORDS`.
+    /// The file that run records are appended to, if `LAB_RECORDS` is set.
     pub(crate) records: Option<&'a Path>,
     pub(crate) loops: Loops,
     pub(crate) stop: &'a AtomicBool,
 }
 
-/// Who sees a worker's output and messages.
+/// Where a worker's output and messages are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Audience {
-    /// The user, subject to the output capture options.
+    /// The output is shown to the user, subject to the output capture options.
     User,
-    /// Only the report, because the user has already seen these runs.
+    /// The output is captured and used only in the report. Reruns use this, because the user has already seen the
+    /// original run.
     Report,
 }
 
@@ -52,7 +53,7 @@ impl Supervisor<'_> {
             Some(Failed { record, pending: Some(Pending::Confirmation), .. }) => {
                 !watch.accepts(record)
             }
-            // If several seeds were running, any of them may have killed the process.
+            // If the worker died while it was running several seeds in parallel, any of them may have been the cause.
             Some(Failed { record, .. }) => {
                 record.verdict == Verdict::Missing && self.session.spare_cores > 0
             }
@@ -69,7 +70,8 @@ impl Supervisor<'_> {
         if second.failed.is_none()
             && let Some(Failed { record, .. }) = lost
         {
-            // Parallel seeds need more memory, for which the system may kill the process or refuse an allocation.
+            // Running seeds in parallel needs more memory, which may be why the OS killed the first worker or refused
+            // an allocation.
             let is_out_of_memory =
                 record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
             if !first.lacks_verdict && !is_out_of_memory {
@@ -84,7 +86,8 @@ impl Supervisor<'_> {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
             terminal::err(&terminal::fit(&note));
         }
-        // Tell the watch whether the loop really is infinite, so that other tests can skip their second attempt.
+        // Tell `watch` whether the suspected infinite loop was confirmed, so that other tests that get stuck in the
+        // same place can skip their second attempt.
         if let Some(record) =
             second.failed.as_ref().map(|failed| &failed.record).or(second.about.as_ref())
         {
@@ -151,8 +154,8 @@ impl Supervisor<'_> {
         Ok(Some(outcome))
     }
 
-    /// Runs a worker. Returns its outcome, how it ended, and a description of that ending, or `None` if it was
-    /// interrupted before any failure.
+    /// Runs the test in a new worker. Returns the test's outcome, how the process ended, and a description of that for
+    /// messages. Returns `None` if the worker was interrupted before it reported a failure.
     fn run_worker(
         &self,
         test: &str,
@@ -163,7 +166,8 @@ impl Supervisor<'_> {
         let began = Stopwatch::start();
         let mut outcome = Outcome::new(test, Status::Failed);
         let mut command = Command::new(&self.program);
-        // Pass this as an argument, not in the environment, so that programs started by the test do not inherit it.
+        // Pass `LAB_SUPERVISOR` as an argument rather than an environment variable, so that programs started by the
+        // test do not inherit it.
         command.arg("LAB_SUPERVISOR=session").envs(arguments::variables()).env_remove(PASSED_ON);
         watch.prepare(&mut command);
 
@@ -215,7 +219,7 @@ impl Supervisor<'_> {
             outcome.failed = Some(death);
             abort::remove_message(&mut outcome.printed);
         } else if has_code(PASSED) {
-            // The test function passed, so any scenario failure was expected.
+            // The test function passed, so it must have expected any scenario failure that was reported.
             outcome.failed = None;
             if outcome.status == Status::Failed {
                 outcome.status = Status::Passed;

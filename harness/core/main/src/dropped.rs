@@ -1,7 +1,8 @@
 //! Finds tests that the compiler dropped from this binary.
 //!
 //! Macros such as `#[test_case]` and `#[tokio::test]` expand to the built-in `#[test]` by its full path, which bypasses
-//! ours. Without libtest, the compiler silently discards such functions, so only the sources show them.
+//! `labmain`'s attribute. Without libtest, the compiler silently discards such functions, so they can only be found by
+//! reading the source files.
 
 use std::env::consts::FAMILY;
 use std::fs;
@@ -21,7 +22,8 @@ pub(crate) fn check(arguments: &Arguments) -> Result<()> {
     let root = labrun::workspace();
     let mut folders = registered.iter().flat_map(|test| Path::new(test.file).ancestors().skip(1));
     let folder = folders.find(|folder| root.join(folder).join("main.rs").exists());
-    // Parsing takes longer than a short test, and few labs use such a macro.
+    // Parse the sources only if they mention a test macro. Few labs use one, and parsing takes longer than running a
+    // short test.
     let Some(folder) =
         folder.map(|folder| root.join(folder)).filter(|folder| mentions_test_macro(folder))
     else {
@@ -40,7 +42,8 @@ pub(crate) fn check(arguments: &Arguments) -> Result<()> {
             "`{name}` cannot run: its attribute needs libtest, which a lab's test binary does not use. Call it \
              from a plain #[test] function, use #[rstest], or move it to a separate [[test]] target"
         );
-        // The grader lists the tests. A dropped graded test must be an error there, but other tests do not affect it.
+        // The grader uses `--list` to find the tests. A dropped graded test must make the listing fail, but any other
+        // dropped test does not affect grading, and only causes a warning.
         if !arguments.has("list") || is_in_a_part(&name, &root) {
             return Err(message.into());
         }
@@ -53,7 +56,7 @@ fn is_in_a_part(test: &str, root: &Path) -> bool {
     labscan::manifest::read_all(root).is_ok_and(|labs| labs.iter().any(|lab| lab.is_named_by(test)))
 }
 
-/// Returns `true` for the path of an attribute that generates tests, other than the plain `test`.
+/// Returns `true` if `path` names an attribute that generates tests, other than the plain `#[test]`.
 fn is_test_macro(path: &str) -> bool {
     let name = path.rsplit("::").next().unwrap_or(path);
     path != "test" && (is_test_attribute(name) || name == "case")

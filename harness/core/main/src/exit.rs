@@ -8,12 +8,13 @@ use std::path::Path;
 /// `exit(0)`.
 pub(crate) const PASSED: u8 = 50;
 
-/// The exit code for failed tests. With any other code, cargo adds a message about an abnormal exit.
+/// The exit code when a test fails, which is the same as libtest's. With any other code, cargo would add a message
+/// about an abnormal exit.
 pub(crate) const FAILED: u8 = 101;
 
 pub(crate) type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Adds the action and the file to an I/O error.
+/// Adds context to an I/O error, so that its message reads "cannot ACTION PATH: ERROR".
 pub(crate) fn io_error(action: &str, path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
 }

@@ -22,9 +22,9 @@ const LISTING: &str = "listing";
 /// A test binary in the workspace.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Program {
-    /// Its package's directory.
+    /// The directory of the binary's package, relative to the workspace root.
     pub(super) folder: String,
-    /// The cargo option that selects it: `--lib` or `--test=NAME`.
+    /// The cargo option that selects the binary: `--lib` or `--test=NAME`.
     pub(super) target: String,
 }
 
@@ -36,7 +36,8 @@ pub(super) fn is_only_listing() -> bool {
     env::var_os(PASSED_ON).is_some_and(|value| value == LISTING)
 }
 
-/// Sets `stop` when the process that forwarded its filters to this one exits, which closes our standard input.
+/// If another test binary started this one with forwarded filters, sets `stop` when that binary exits. Its exit is
+/// detected by waiting for this process's standard input to close.
 pub(crate) fn stop_with_the_first_program(stop: &Arc<AtomicBool>) {
     if env::var_os(PASSED_ON).is_some() {
         let stop = Arc::clone(stop);
@@ -61,19 +62,20 @@ impl Program {
         Ok(status.success())
     }
 
-    /// Returns the names of its tests, ignoring the filters.
+    /// Returns the names of the binary's tests, ignoring the filters.
     pub(super) fn list(&self, root: &Path, arguments: &Arguments) -> io::Result<Vec<String>> {
         list(cargo_test(&root.join(&self.folder))?.arg(&self.target), arguments)
     }
 
-    /// Returns `false` for a lab that was copied from a template that predates `labmain`.
+    /// Returns `true` if the binary's package uses `labmain`. A lab that was copied from a template older than
+    /// `labmain` uses libtest instead.
     pub(super) fn uses_labmain(&self, root: &Path) -> bool {
         let manifest = fs::read_to_string(root.join(&self.folder).join("Cargo.toml"));
         manifest.is_ok_and(|manifest| manifest.contains("labmain"))
     }
 }
 
-/// Returns `true` if any test of the package in this folder matches the filter, including its doctests.
+/// Returns `true` if `filter` matches any test or doctest of the package in the folder `package`.
 pub(super) fn package_has(filter: &str, package: &Path, arguments: &Arguments) -> bool {
     let tests = cargo_test(package).and_then(|mut cargo| list(&mut cargo, arguments));
     tests.is_ok_and(|tests| tests.iter().any(|test| arguments.matches(filter, test)))
@@ -134,7 +136,8 @@ fn cargo_test(package: &Path) -> io::Result<Command> {
     Ok(cargo)
 }
 
-/// Adds the options that make cargo build into `profile`, which is `BUILD/PROFILE` or `BUILD/TARGET/PROFILE`.
+/// Adds the options that make cargo build into the directory `profile`, whose path has the form `TARGET_DIR/PROFILE` or
+/// `TARGET_DIR/TRIPLE/PROFILE`.
 fn build_in(profile: &Path, cargo: &mut Command) {
     if !profile.ends_with("debug") {
         cargo.arg("--profile").args(profile.file_name());
@@ -154,8 +157,8 @@ fn build_in(profile: &Path, cargo: &mut Command) {
 pub(super) fn outdate_builds_of_others(root: &Path, labs: &[Lab]) -> io::Result<bool> {
     let program = env::current_exe()?;
     let Some(profile) = labrun::profile_folder(&program) else { return Ok(false) };
-    // Keep one marker per version. A handout has its own version number, so it shares no builds with the staff
-    // workspace.
+    // A marker file records which workspace last used this target directory. There is one per package version, because
+    // a handout has a different version from the staff workspace, and so shares no builds with it.
     let note = profile.join(concat!("last-workspace-", env!("CARGO_PKG_VERSION")));
     let name = root.as_os_str().as_encoded_bytes();
     let was_built_here = Path::new(env!("CARGO_MANIFEST_DIR")).starts_with(root);

@@ -24,7 +24,8 @@ use crate::scoring;
 const NO_TESTS: &str =
     "this lab's test binary has no tests: add `#[macro_use] extern crate labmain;` to its main.rs";
 
-/// Runs every binary that the filters select, and returns `true` if all pass. `run_own` runs this binary's tests.
+/// Runs every test binary that the filters select, and returns `true` if all pass. `selects_own` says whether the
+/// filters select any of this binary's tests, and `run_own` runs those tests.
 pub(crate) fn run(
     arguments: &Arguments,
     selects_own: bool,
@@ -36,14 +37,16 @@ pub(crate) fn run(
     if own.is_empty() && workspace.own_program().is_some() {
         return Err(NO_TESTS.into());
     }
-    // Tools may request a list that turns out empty, which must not be an error.
+    // In the cases below, answer `--list` without checking the filters. Tools may request a list that turns out to be
+    // empty, and that must not be an error.
     let is_unfiltered = arguments.filters.is_empty() && !own.is_empty();
     let is_one_of_many = cfg!(feature = "workspace") || workspace.is_beside_a_lab();
     if arguments.has("list") && (is_unfiltered || is_one_of_many || cargo::is_only_listing()) {
         return Ok(run_own()? != Conclusion::Failed);
     }
     if is_one_of_many {
-        // Only part names can be validated here. Any other filter might match a test in another package.
+        // Cargo is running several test binaries, so a filter might match a test in another one. Only filters that look
+        // like part names can be validated here.
         let mut parts = arguments.filters.iter().filter(|filter| is_like_a_part(filter));
         if let Some(unknown) =
             parts.find(|part| !selects_own && !own.is_empty() && !workspace.has_part(part))
@@ -70,7 +73,7 @@ pub(crate) fn run(
         let is_matched = |filter: &&String| own.iter().any(|test| arguments.matches(filter, test));
         match arguments.filters.iter().find(is_matched) {
             Some(filter) => return Err(filtered_out(filter).into()),
-            // Routing has found the tests in another binary of this package.
+            // The filter matches tests in another binary of this package, which cargo runs by itself.
             None if is_first => return Ok(true),
             None => return Err(workspace.no_match(&arguments.filters[0], &own).into()),
         }
@@ -150,8 +153,8 @@ impl Workspace {
             if arguments.filters.is_empty() && is_set("LAB_TESTS") && has_no_mit_test() {
                 continue;
             }
-            // After a failure, skip labs that were neither requested nor started. Their output would only push the
-            // report off the screen.
+            // After a failure in an unfiltered run, skip the labs that the student has not started. Their output would
+            // only push the failure report off the screen.
             let may_wait = !failed.is_empty() && arguments.filters.is_empty();
             if may_wait && self.labs_of(program).all(|lab| sources::is_unwritten(&self.root, lab)) {
                 left_out.extend(self.labs_of(program).map(|lab| &*lab.name));

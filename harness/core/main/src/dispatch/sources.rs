@@ -20,7 +20,7 @@ pub(super) struct Listing {
     pub(super) tests: Vec<String>,
 }
 
-/// Returns the graded tests of a lab, and any others in their package.
+/// Returns a lab's graded tests, along with any other tests outside `src` in the same package.
 pub(super) fn of_lab(root: &Path, lab: &Lab) -> Listing {
     let package = root.join(&lab.tests);
     let mut tests = Vec::new();
@@ -48,7 +48,7 @@ pub(super) fn of_package(root: &Path, folder: &str) -> Vec<Listing> {
     listings
 }
 
-/// Returns `true` if the first part of a lab still has a `todo!`.
+/// Returns `true` if the lab's crates still contain a `todo!` for the lab's first part.
 pub(super) fn is_unwritten(root: &Path, lab: &Lab) -> bool {
     let files = lab.crates.iter().flat_map(|name| rust_files(&root.join(name).join("src")));
     let mut texts = files.flat_map(fs::read_to_string);
@@ -147,8 +147,8 @@ pub(crate) fn attribute_names(text: &str) -> impl Iterator<Item = &str> {
     attributes.filter_map(|rest| rest.trim_start().split(['(', ']', ' ']).next())
 }
 
-/// Returns `true` for `test`, `rstest`, `test_case` and the like. The tests that these generate are in a module named
-/// after the function, so its name selects them.
+/// Returns `true` if `name` is a test attribute, such as `test`, `rstest` or `test_case`. Attributes that generate
+/// several tests put them in a module named after the function, so the function's name still works as a filter.
 pub(crate) fn is_test_attribute(name: &str) -> bool {
     name.contains("test") || name.contains("quickcheck")
 }

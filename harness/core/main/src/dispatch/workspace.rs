@@ -22,7 +22,8 @@ pub(super) struct Workspace {
 impl Workspace {
     pub(super) fn read() -> Result<Workspace> {
         let root = labrun::workspace();
-        // The grader runs a test binary directly, in a sandbox that may hide a workspace above it.
+        // Read the lab manifests only under cargo. The grader runs a test binary directly, in a sandbox where the
+        // enclosing workspace may be hidden.
         let is_needed = env::var_os("CARGO").is_some() && root.join("Cargo.toml").exists();
         let labs = if is_needed { manifest::read_all(&root)? } else { Vec::new() };
         Ok(Workspace { labs, here: env::current_dir()?, root })
@@ -41,7 +42,8 @@ impl Workspace {
         lab.filter(|_| !self.is_beside_a_lab()).map(Program::of_lab)
     }
 
-    /// Returns `true` if this is an additional test binary in a lab's package. The lab's binary checks the filters.
+    /// Returns `true` if this binary is in a lab's package but is not the lab's main test binary. In that case, the
+    /// main binary checks the filters.
     pub(super) fn is_beside_a_lab(&self) -> bool {
         let Some(test) = functions::all().pop() else { return false };
         let mut labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests)).peekable();
@@ -80,7 +82,7 @@ impl Workspace {
 
         let has_active_filter = arguments.filters.iter().any(|filter| arguments.selects(filter));
         for filter in &arguments.filters {
-            // `2A 3A --skip 2A` means 3A.
+            // Ignore a filter that `--skip` cancels. For example, `2A 3A --skip 2A` selects only 3A.
             if has_active_filter && !arguments.selects(filter) {
                 continue;
             }
@@ -97,7 +99,8 @@ impl Workspace {
                     matching.map(|listing| listing.program).collect::<Vec<_>>()
                 };
                 found = search(self.unit_tests());
-                // In a crate's folder, its unit tests take precedence, and cargo runs those itself.
+                // When run from a student crate's folder, that crate's unit tests take precedence. Cargo runs them
+                // itself, so there is nothing to forward.
                 if is_in_a_crate && found.iter().any(|program| self.is_here(&program.folder)) {
                     continue;
                 }
@@ -107,7 +110,7 @@ impl Workspace {
                         other_labs().map(|lab| sources::of_lab(&self.root, lab)).collect(),
                     ));
                 }
-                // After unit tests, prefer the lab that this crate belongs to.
+                // If the lab that this crate belongs to has a matching test, run only that lab.
                 let has_crate = |lab: &&Lab| lab.crates.iter().any(|name| self.is_here(name));
                 let mut nearest = self.labs.iter().filter(has_crate).map(Program::of_lab);
                 if let Some(program) = nearest.find(|program| found.contains(program)) {
@@ -115,8 +118,8 @@ impl Workspace {
                 }
             }
             if found.is_empty() && !is_own && (is_like_a_part(filter) || !package_has(filter)) {
-                // Not an error: cargo may be testing that package too, as in `cargo test -p raft -p labgob NAME`, and
-                // does not tell us.
+                // A match in another package is not an error. Cargo may be testing that package too, as in
+                // `cargo test -p raft -p labgob NAME`, and this binary has no way to tell.
                 if is_in_a_crate && let Some(folder) = self.member_with(filter, arguments) {
                     err(&fit(&format!(
                         "note: `{filter}` matches tests in {folder}, but none in this crate\n"
@@ -153,7 +156,7 @@ impl Workspace {
             .map(|listing| listing.program.folder)
     }
 
-    /// Returns the ordinary tests in the student crates and in this package.
+    /// Returns the ordinary, ungraded tests in the student crates and in this package.
     fn unit_tests(&self) -> Vec<sources::Listing> {
         let own = self.labs.iter().map(|lab| &lab.tests).filter(|folder| self.is_here(folder));
         let mut folders: Vec<&String> =
@@ -216,7 +219,8 @@ pub(super) fn names(filter: &str, lab: &Lab) -> bool {
         || !filter.is_empty() && lab.parts.iter().any(|part| part.starts_with(filter))
 }
 
-/// Returns `true` for filters such as `3a` or `9Z`, which are unlikely to refer to a unit test.
+/// Returns `true` if the filter looks like a part name: a digit and a letter, such as `3a` or `9Z`. Such a filter is
+/// unlikely to refer to a unit test.
 pub(super) fn is_like_a_part(filter: &str) -> bool {
     matches!(filter.as_bytes(), [digit, letter] if digit.is_ascii_digit() && letter.is_ascii_alphabetic())
 }
@@ -228,7 +232,7 @@ fn nearest<'a>(filter: &str, parts: &[&'a str], tests: &'a [String]) -> Option<&
     let by_case =
         all().find_map(|name| name[name.to_ascii_lowercase().find(&filter)?..].get(..filter.len()));
 
-    // People type the end of a name, such as `3A::re_election`.
+    // Users often type only the end of a test's name, such as `3A::re_election`, so compare with suffixes too.
     let ends = |name: &'a str| {
         name.match_indices(['_', ':']).map(move |(at, _)| &name[at + 1..]).chain([name])
     };
