@@ -81,7 +81,7 @@ pub(crate) fn verdict(outcome: &Outcome, is_optional: bool, arguments: &Argument
             event(&result);
         }
         (Format::Junit, _) => {}
-        // Print nothing for a `todo!`: the summary says what remains to be written.
+        // Print nothing for a test that reached a `todo!`. The summary lists the code that remains to be written.
         (Format::Lab | Format::Terse, _) if is_unwritten => {}
         (Format::Terse, Status::Passed) => out(&painted(".", status).to_string()),
         (Format::Terse, Status::Ignored(_)) => out(&painted("i", status).to_string()),
@@ -92,7 +92,7 @@ pub(crate) fn verdict(outcome: &Outcome, is_optional: bool, arguments: &Argument
     }
 }
 
-/// Returns `test NAME ... ok`.
+/// Formats a test's result line, such as `test NAME ... ok`.
 fn line(
     Outcome { name, status, failed, took, .. }: &Outcome,
     is_optional: bool,
@@ -115,7 +115,8 @@ fn line(
     with_verdict(&format!("test {name} ..."), status, &details)
 }
 
-/// Prints the totals. `selected` includes tests that were selected but never run.
+/// Prints the totals, and writes the `--logfile` if one was requested. `selected` is the number of tests that the
+/// command line selected, including any that never ran.
 pub(crate) fn end(
     outcomes: &[Outcome],
     selected: usize,
@@ -160,8 +161,10 @@ pub(crate) fn end(
         .map_err(|error| io_error("write", file.as_ref(), &error))
 }
 
-/// Formats results as libtest does for `--format junit`. The grader has a separate writer because it follows nextest,
-/// whose elements and attributes differ, and scripts depend on both.
+/// Formats results as libtest does for `--format junit`.
+///
+/// The grader has a separate writer, which follows nextest's format. The two formats use different elements and
+/// attributes, and scripts depend on both.
 fn junit(outcomes: &[Outcome], failed: usize, ignored: usize, arguments: &Arguments) -> String {
     let mut xml = r#"<?xml version="1.0" encoding="UTF-8"?><testsuites>"#.to_owned();
     let counts =
@@ -214,7 +217,8 @@ fn painted<'a>(text: &'a str, status: &Status) -> StyledObject<&'a str> {
     }
 }
 
-/// Formats a line with a coloured status. The colour is added after wrapping, because escape codes take up no columns.
+/// Formats a line with a coloured status. The colour is added after wrapping, so that its escape codes do not count
+/// towards the line's width.
 fn with_verdict(before: &str, status: &Status, after: &str) -> String {
     let word = word(status);
     let line = fit(&format!("{before} {word}{after}\n"));

@@ -22,29 +22,29 @@ pub(crate) fn all() -> Vec<&'static TestFn> {
 
 /// The metadata that `#[test]` registers for a function.
 pub struct TestFn {
-    /// Its path, starting with the binary's crate name.
+    /// The function's path, starting with the binary's crate name.
     pub path: &'static str,
-    /// Its source file.
+    /// The source file that defines the function.
     pub file: &'static str,
-    /// The line on which its name appears.
+    /// The line on which the function's name appears.
     pub line: usize,
-    /// The columns that its name spans.
+    /// The columns that the function's name spans.
     pub columns: Range<usize>,
-    /// The reason given in `#[ignore]`, which may be empty.
+    /// The reason given in `#[ignore]`, which may be empty. `None` if the test does not have that attribute.
     pub ignored: Option<&'static str>,
-    /// The message expected by `#[should_panic]`, which may be empty.
+    /// The message expected by `#[should_panic]`, which may be empty. `None` if the test does not have that attribute.
     pub expected_panic: Option<&'static str>,
     /// Calls the test, and reports the error if it returns `Err`.
     pub function: fn() -> ExitCode,
 }
 
 impl TestFn {
-    /// Returns the name that libtest would give it.
+    /// Returns the test's name as libtest would print it: its path without the crate name.
     pub(crate) fn name(&self) -> &'static str {
         self.path.split_once("::").map_or(self.path, |(_program, name)| name)
     }
 
-    /// Returns the crate name of its test binary.
+    /// Returns the crate name of the binary that contains this test.
     pub(crate) fn binary(&self) -> &'static str {
         self.path.split("::").next().unwrap_or_default()
     }

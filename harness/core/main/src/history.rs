@@ -8,8 +8,10 @@ use std::time::Duration;
 use labsupervisor::outcome::{Outcome, Status};
 use serde::{Deserialize, Serialize};
 
-/// A test's previous result. Greater values run first: failed tests, because the student is waiting for their verdicts,
-/// and then slow tests, so that none is left running alone at the end.
+/// A test's previous result, ordered so that tests with greater values should run first.
+///
+/// Tests that failed come first, because the student is waiting for their verdicts. Slow tests come next, so that a
+/// slow test is not left running alone at the end.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct LastTime {
     pub(crate) has_failed: bool,
@@ -20,7 +22,8 @@ pub(crate) fn of(test: &str) -> LastTime {
     serde_json::from_slice(&fs::read(file(test)).unwrap_or_default()).unwrap_or_default()
 }
 
-/// Stores the outcome of a graded test. Other tests stay in alphabetical order, as in libtest.
+/// Stores the outcome of a graded test. Nothing is stored for ungraded tests, so they keep running in alphabetical
+/// order, as in libtest.
 pub(crate) fn note(outcome: &Outcome) {
     if outcome.about.as_ref().is_none_or(|about| about.points == 0) {
         return;

@@ -77,7 +77,8 @@ fn run() -> Result<ExitCode> {
     terminal::detect(arguments.has_colours);
     let settings = Settings::from_env()?;
     dropped::check(&arguments)?;
-    // Pin the binary first, because other labs may run for minutes before this one starts.
+    // Pin (hard-link) the binary now, so that the workers run this build even if it is rebuilt. Other labs' tests may
+    // run for minutes before this lab's tests start.
     let needs_workers =
         !tests.is_empty() && !arguments.has("list") && !session::runs_in_process(&arguments);
     let binary = needs_workers.then(|| Pinned::new(&env::current_exe()?)).transpose()?;

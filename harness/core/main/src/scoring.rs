@@ -21,19 +21,21 @@ use crate::course::read_course;
 use crate::exit::{Result, io_error};
 use crate::functions::{self, TestFn};
 
-/// If any of these variables is set, a run's duration does not predict how long grading will take.
+/// The variables that make runs slower. If any is set, a run's duration does not predict how long grading will take.
 const SLOW_MODES: [&str; 7] =
     ["LAB_BACKEND", "LAB_CHECK", "LAB_CLOCK", "LAB_LOG", "LAB_LOG_FILE", "LAB_SPEC", "LAB_TRACE"];
 
 pub(crate) struct Scoring {
     pub(crate) course: Course,
     pub(crate) warning: Warning,
-    /// The points for each graded test, or `None` if the points in the source apply.
+    /// The points for each graded test according to the rubric, keyed by test name. `None` if the rubric does not
+    /// change any points, in which case each test is worth what its source declares.
     points: Option<BTreeMap<String, f64>>,
 }
 
 impl Scoring {
-    /// Prepares to score these tests. Call it before they run, since the user may edit the sources meanwhile.
+    /// Prepares to score these tests. Call this before running them, because the user may edit the sources while they
+    /// run.
     pub(crate) fn prepare(tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
         let course = read_course();
         let Some(host) = host(&course) else {
@@ -44,8 +46,8 @@ impl Scoring {
             tests.iter().filter_map(|test| by_name(test.name())).collect();
         let mut points = None;
         if course.rubric.changes_points() {
-            // Describe all the tests: one test's fraction of its part's points also depends on those that are filtered
-            // out.
+            // Describe every test, including those that were filtered out, because a part's points are divided among
+            // all its tests.
             selected = describe(binary)?;
             points = Some(course.points(host, &selected));
             selected.retain(|about| tests.iter().any(|test| test.name() == about.test));
@@ -55,7 +57,7 @@ impl Scoring {
         Ok(Scoring { course, warning, points })
     }
 
-    /// Scores each test with the points in its source, ignoring the rubric and the scan.
+    /// Creates a `Scoring` that uses the points declared in each test's source, ignoring the rubric and the scan.
     pub(crate) fn plain(course: Course) -> Scoring {
         let course = Course { rubric: Rubric::default(), ..course };
         Scoring { course, warning: Warning::default(), points: None }
@@ -93,7 +95,8 @@ impl Scoring {
         self.mark(outcome).is_some_and(|mark| mark.is_optional())
     }
 
-    /// Returns the closing lines of the output. If only one test ran, they omit the counts of passed tests.
+    /// Returns the score lines that end the output. If `is_alone` is set, only one test was selected, so the counts of
+    /// passed tests are omitted.
     pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
         let mut marks: Vec<Mark> =
             outcomes.iter().filter_map(|outcome| self.mark(outcome)).collect();
@@ -115,7 +118,8 @@ impl Scoring {
     }
 }
 
-/// Returns the warnings for a lab that runs under libtest, whose own `Points:` lines ignore the scan and the rubric.
+/// Returns the warnings for a lab that runs under libtest. The `Points:` lines that such a lab prints do not take the
+/// source scan or the rubric into account.
 pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
     let course = read_course();
     let names = lab.crates.iter().map(|name| format!("{name}_{}::", lab.parts[0]));
@@ -131,11 +135,12 @@ pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
 fn host(course: &Course) -> Option<&Lab> {
     let test = functions::all().pop()?;
     let labs = course.labs.iter().filter(|lab| lab.binary.replace('-', "_") == test.binary());
-    // Binaries in different packages may have the same name.
+    // Binaries in different packages may have the same name, so prefer the lab whose directory contains the test.
     labs.max_by_key(|lab| Path::new(test.file).starts_with(&lab.tests))
 }
 
-/// Describes a graded test as far as its name allows, which is enough for the scan.
+/// Builds a partial description of a graded test from its name alone. The title and the points are left empty, because
+/// the source scan does not need them.
 fn by_name(test: &str) -> Option<About> {
     let (lab, part) = test_names::crate_and_part(test)?;
     let [test, lab, part, title] = [test, lab, part, ""].map(str::to_owned);

@@ -26,13 +26,15 @@ use crate::{dispatch, formats, history, statics, summary};
 /// How often the progress line is updated.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Without a live progress line, as in a pipe, progress is printed after this long without a verdict.
+/// How long to wait for a verdict before printing progress when there is no live progress line, as in a pipe.
 const SILENCE: Duration = Duration::from_secs(30);
 
-/// Stop starting tests if none has passed and the hanging ones have taken this long in total.
+/// The total time that hung tests may take before the session stops starting new ones. It applies only if no test has
+/// passed and at least three have hung or exceeded their budgets.
 const HOPELESS: Duration = Duration::from_secs(30);
 
-/// Returns `true` if the tests run without workers. A debugger sees only this process, and needs Ctrl-C for itself.
+/// Returns `true` if the tests run in this process instead of in workers. Debugging requires this, because a debugger
+/// sees only this process and needs to handle Ctrl-C itself.
 pub(crate) fn runs_in_process(arguments: &Arguments) -> bool {
     variables::is_set("LAB_STOP")
         || env::var_os(NO_SUPERVISOR).is_some()
@@ -50,10 +52,11 @@ pub(crate) fn run(
     let began = Instant::now();
     let is_in_process = binary.is_none();
     let program = binary.map_or_else(env::current_exe, |binary| Ok(binary.path().to_owned()));
-    // The grader's sandbox hides this path. It hides the course too, so scoring does not need the path there.
+    // The binary's path is unavailable in the grader's sandbox. That is harmless: the sandbox hides the course too, and
+    // without a course, scoring does not use the path.
     let program = program.unwrap_or_default();
     let scoring = Arc::new(match Scoring::prepare(tests, &program) {
-        // Under an emulator, this process may be unable to start another.
+        // Scoring may have to start a worker, which can be impossible under an emulator.
         Err(error) if is_in_process => {
             terminal::err(&terminal::fit(&format!("warning: using the default points: {error}\n")));
             Scoring::plain(read_labs())
@@ -71,8 +74,8 @@ pub(crate) fn run(
     }
     dispatch::stop_with_the_first_program(&stop);
     let cores_per_test = arguments.threads.div_ceil(tests.len().max(1));
-    // Spare cores are not used with `LAB_RECORDS`: a test is rerun if parallel seeds kill its worker, which would
-    // duplicate its records.
+    // Decide whether a test may use spare cores to run its seeds in parallel. It may not with `LAB_RECORDS`: if the
+    // parallel seeds kill the worker, the test is rerun, and its records would be written twice.
     let may_share = cores_per_test > 1
         && arguments.hides_output()
         && settings.records.is_none()

@@ -1,7 +1,8 @@
-//! Looks for statics, which parallel seeds would share. With shared state, the number of cores could change a verdict.
+//! Checks whether the tests or the solution declare any statics. Seeds that run in parallel would share them, so a
+//! test's verdict could depend on the number of cores.
 //!
-//! The source scan is not enough: it does not read tests, and a course may allow what it finds. A false positive here
-//! only makes the seeds run one at a time, so a text search is sufficient.
+//! The source scan is not enough for this: it does not read the tests, and a course may allow the statics that it
+//! finds. A false positive here only makes the seeds run one at a time, so a text search is sufficient.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,5 @@
-//! Counts failures by kind, since one bug often fails many tests. The verdict lines have already named those tests.
+//! Counts failures by kind, since one bug often fails many tests. The list omits the tests' names, which have already
+//! been printed with their verdicts.
 
 use labrecord::words::clip;
 use labrecord::{Cause, RunRecord, Verdict, command_line, labelled_line, width, wrap};
@@ -6,10 +7,11 @@ use labsupervisor::event::Failed;
 
 use crate::formats::count;
 
-/// The maximum number of kinds to list. The rest are usually consequences of these.
+/// The maximum number of failure kinds to list. Any further kinds are usually consequences of the listed ones.
 const LISTED: usize = 4;
 
-/// Summarizes failures, which must be sorted in the order they should be fixed. A single failure needs no summary.
+/// Summarizes the failures, which must be sorted in the order they should be fixed. Returns an empty string if there is
+/// only one failure, or if every failure is a `todo!`.
 pub(super) fn of(failures: &[&Failed]) -> String {
     if failures.len() == 1 || failures.iter().all(|failed| failed.record.is_unwritten()) {
         return String::new();
@@ -57,7 +59,7 @@ pub(super) fn where_to_begin(first: &RunRecord) -> String {
     }
 }
 
-/// Returns one line with as many names of these tests as fit.
+/// Formats `introduction` followed by as many test names as fit on one line. Returns `None` if `tests` is empty.
 pub(super) fn names(introduction: &str, tests: &[&str]) -> Option<String> {
     let names: Vec<&str> = tests.iter().filter_map(|test| test.rsplit("::").next()).collect();
     let line = |count: usize| {

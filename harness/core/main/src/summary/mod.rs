@@ -20,8 +20,8 @@ use crate::attempt::Supervisor;
 use crate::formats::count;
 use crate::scoring::Scoring;
 
-/// The number of lines available for the conclusion and the points. Cargo's last lines and the prompt take up the rest
-/// of a 24-line screen.
+/// The number of lines available for the report's conclusion and the points. Cargo's final lines and the shell prompt
+/// take up the rest of a 24-line screen.
 const LAST_SCREEN: usize = 20;
 
 /// Prints the summary. `left_out` is the message about tests that did not run.
@@ -33,7 +33,8 @@ pub(crate) fn print(
     arguments: &Arguments,
 ) {
     outcomes.sort_by(|a, b| a.about.as_ref().map(position).cmp(&b.about.as_ref().map(position)));
-    // After a failure on a terminal, these lines would only separate the verdicts from the report.
+    // Print the Go-style result lines, unless a test failed and the output is a terminal. In that case they would only
+    // push the verdicts further away from the report.
     if terminal::columns().is_none()
         || outcomes.iter().all(|outcome| outcome.status != Status::Failed)
     {
@@ -134,7 +135,8 @@ fn in_order<'a>(outcomes: &'a [Outcome], scoring: &Scoring) -> Vec<(&'a Outcome,
     failures
 }
 
-/// Returns the warning about the most expensive slow pattern in each part.
+/// Returns warnings about code patterns that make the solution slow. Only the most expensive pattern in each lab part
+/// is reported.
 fn habits(outcomes: &[Outcome]) -> String {
     let mut by_part = BTreeMap::new();
     for outcome in outcomes {

@@ -7,7 +7,7 @@ use labscan::course::Course;
 use labscan::work::Work;
 use labscan::{Warning, scanner};
 
-/// Returns the warnings to print after running these parts, or an empty string.
+/// Returns the warnings to print after running these lab parts, or an empty string if there are none.
 pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
     let mut text = warning.text.clone() + &warning.hash_order.local_note();
     if !parts.is_empty() && env::var_os("RUST_LOG").is_some() && env::var_os("LAB_LOG").is_none() {
@@ -16,11 +16,12 @@ pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
     text
 }
 
-/// If the scan found code that escapes the simulation, makes that the first hint. Using std's clock, for example, can
-/// make correct code appear to break rules. The other hints are kept, because the scan cannot tell whether that code
-/// affected the run.
+/// If the source scan found code that bypasses the simulation, adds a first hint that points to that code.
+///
+/// Using std's clock, for example, can make otherwise correct code appear to break rules. The other hints are kept,
+/// because the scan cannot tell whether the code it found affected this run.
 pub(crate) fn blame(warning: &Warning, record: &mut RunRecord) {
-    // Leave a panic's hint alone: it gives the panic's location, which is not a guess.
+    // Leave a panic's hint unchanged, because it gives the panic's actual location rather than a guess.
     if !matches!(record.verdict, Verdict::Panic | Verdict::Tester)
         && let Some(forbidden) = &warning.forbidden
         && let Some(report) = &mut record.report
@@ -29,8 +30,8 @@ pub(crate) fn blame(warning: &Warning, record: &mut RunRecord) {
     }
 }
 
-/// If a task is blocked outside labrt, adds the solution's uses of std's locks and channels to the hint. Grading allows
-/// them, so the scan's warning does not list them.
+/// If a task is blocked outside labrt, extends the hint with the places where the solution uses std's locks and
+/// channels. The grader allows these uses, so the source scan's warning does not list them.
 pub(crate) fn locate_blocking(course: &Course, record: &mut RunRecord) {
     const SHOWN: usize = 3;
     if let Some(lab) = course.labs.iter().find(|lab| lab.parts.contains(&record.part))
