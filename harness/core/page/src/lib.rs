@@ -24,11 +24,11 @@
 //!
 //! - labels do not overlap, and nine servers fit in 1400 × 900 pixels;
 //! - every control works with a keyboard and a screen reader;
-//! - a run with 10,000 messages renders in 300 ms of CPU time or, on a slow machine, in four times
-//!   as long as a tiny run.
+//! - a run with 10,000 messages renders within 300 ms of CPU time or, on a slow machine, within
+//!   four times the time that a tiny run takes.
 //!
-//! Add `PICTURES=folder` to save screenshots, or `PAINT=9` to run only the rendering benchmark,
-//! nine times.
+//! Add `PICTURES=folder` to save screenshots. Add `PAINT=9` to run the rendering benchmark nine
+//! times and skip the other tests.
 
 mod compat;
 #[doc(hidden)]

@@ -10,7 +10,7 @@ use crate::steps::quoted_steps;
 
 const TEMPLATE: &str = include_str!("../page/page.html");
 
-/// The style sheet of the page.
+/// The timeline page's style sheet.
 pub const STYLE: &str = include_str!("../page/page.css");
 
 /// The page's scripts, in dependency order.
@@ -61,9 +61,9 @@ pub fn page_with(run: &Run, analysis: &impl Serialize, other: Option<&Run>) -> S
     // A run is repetitive, so it compresses well. Base64 needs no escaping in HTML.
     let json = serde_json::to_vec(&Data { run, analysis, other }).expect("plain data");
     let packed = BASE64_STANDARD.encode(compress_to_vec_zlib(&json, 6));
-    // Shown until the script has drawn the run.
+    // The page shows this headline until its script has drawn the run.
     let headline = run.verdict.as_ref().map_or(&run.title, |verdict| &verdict.title);
-    // Insert text from the run last, so that anything in it that looks like a placeholder is left alone.
+    // Substitute the run's own text last, so that anything in it that looks like a placeholder is left unchanged.
     TEMPLATE
         .replace("{{style}}", STYLE)
         .replace("{{script}}", &SCRIPTS.concat())

@@ -11,20 +11,20 @@ use std::ops::Range;
 use labrecord::model::{Call, EventKind, Fate, Leg, Micros, Run};
 pub use labrecord::model::{Jump, Risk, Sample};
 
-/// Samples are taken at multiples of this time.
+/// The sampling resolution, in microseconds. Samples are taken at multiples of it.
 const RESOLUTION: Micros = 1000;
 
-/// Samples divide a run into at least this many intervals.
+/// The minimum number of intervals into which the samples divide a run.
 const INTERVALS: u64 = 15;
 
-/// Samples a run that failed at time `end`.
+/// Samples the failure probability at several points in a run that failed at time `end`.
 ///
-/// It first locates jumps in the failure rate by bisection, then samples the rest of the run.
-/// `measure` takes one sample, or returns `None` when there is no time left.
+/// Jumps in the failure rate are located first, by bisection. The rest of the run is sampled afterwards. `measure`
+/// takes one sample at the given time, or returns `None` if the time allowed for sampling has run out.
 pub fn sample(end: Micros, mut measure: impl FnMut(Micros) -> Option<Sample>) -> Vec<Sample> {
     let Some(first) = measure(0) else { return Vec::new() };
     let mut samples = vec![first, Sample { at: end, runs: 1, failures: 1 }];
-    // If every run fails, no choice matters.
+    // If every continuation from the start fails, the failure does not depend on any random choice, so stop there.
     while first.failures < first.runs
         && let Some(next) = next_instant(&samples, end).and_then(&mut measure)
     {
@@ -46,7 +46,7 @@ fn next_instant(samples: &[Sample], end: Micros) -> Option<Micros> {
 /// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
 pub fn of(run: &Run, samples: Vec<Sample>) -> Option<Risk> {
     let mut pairs: Vec<[Sample; 2]> = samples.array_windows().copied().collect();
-    // A run starts with many random choices at once, so a jump there singles out no event.
+    // Ignore a jump at time 0. A run starts with many random choices at once, so no single event can be blamed.
     pairs.retain(|&[from, to]| from.at > 0 && from.jump_to(to).is_some());
     pairs.sort_by_key(|&[from, to]| Reverse((from.jump_to(to), to.at)));
     let jump = |[from, to]: [Sample; 2]| Jump {
@@ -60,7 +60,7 @@ pub fn of(run: &Run, samples: Vec<Sample>) -> Option<Risk> {
     (!samples.is_empty()).then_some(Risk { samples, jumps })
 }
 
-/// Returns `false` if too much happens in an interval to pick one event.
+/// Returns `true` if an interval is short enough (at most 50 ms) to attribute a jump in it to a single event.
 pub fn is_narrow(within: &Range<Micros>) -> bool {
     within.end - within.start <= 50_000
 }
@@ -84,7 +84,8 @@ fn most_notable(run: &Run, within: &Range<Micros>) -> String {
         .unwrap_or_else(|| "a server or the test chooses how long to wait".to_owned())
 }
 
-/// Returns the messages of a call that were sent in an interval, each with its fault, if any.
+/// Describes the request and the reply of a call, if they were sent within the interval. Each description is paired
+/// with the network fault that affected the message, if any.
 fn messages(run: &Run, call: &Call, within: &Range<Micros>) -> Vec<(String, Option<&'static str>)> {
     let (from, to) = (&run.peers[call.from], &run.peers[call.to]);
     let method = run.methods[call.method].rsplit('.').next().unwrap_or_default();

@@ -9,7 +9,7 @@ const MAX_SERVERS: usize = 1000;
 /// The latest allowed time, about 285 years. JavaScript cannot represent larger integers exactly.
 const MAX_TIME: Micros = 1 << 53;
 
-/// Checks a run, and returns a description of the first problem as the error.
+/// Validates a run and its server groups. The error describes the first problem found.
 pub(crate) fn check(run: &Run) -> Result<(), String> {
     let mut all_servers: usize = 0;
     let mut left = vec![run];

@@ -1,4 +1,4 @@
-//! The steps that a page lists under *why*: those that the report quotes.
+//! Builds the list of steps in the timeline page's *why* tab. They are the same steps that the failure report quotes.
 
 use labrecord::model::{Mark, Micros, Run};
 use serde::Serialize;
@@ -8,18 +8,18 @@ use crate::happened::{self, Protocol};
 /// One step in the explanation of a failure.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Step {
-    /// When it happened.
+    /// The virtual time of the step.
     pub at: Micros,
     /// The server or client, as an index into the run's peers. The index is out of range if the
     /// step has no lane in the timeline.
     pub server: usize,
-    /// The corresponding event in the run, if there is one.
+    /// The index of the corresponding event in the run, if there is one.
     pub event: Option<usize>,
-    /// The call whose message the step is about, if there is one.
+    /// The index of the call whose request or reply the step describes, if there is one.
     pub call: Option<usize>,
     /// What happened.
     pub text: String,
-    /// `true` if it violates the protocol.
+    /// `true` if the step violates the protocol.
     pub wrong: bool,
 }
 
@@ -31,7 +31,8 @@ pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
         let name = peer.map(|peer| &run.peers[peer]);
         let wrong =
             call.is_none() && culprit.is_some_and(|op| (op.from, Some(&op.client)) == (at, name));
-        // The page can refer to a call by index only if the run has no groups.
+        // The page can refer to a call by index only if the run has no server groups. A step inside a group has no
+        // `peer`, so this drops its call.
         let call = peer.and(call);
         Step { at, server: peer.unwrap_or(run.peers.len()), event: None, call, text, wrong }
     };

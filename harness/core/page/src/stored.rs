@@ -1,4 +1,5 @@
-//! Reads recorded runs back, from a page or from JSON. A student may have written the file, so nothing in it is trusted.
+//! Loads a recorded run from a timeline page or a JSON file. A student may have written the file, so its contents are
+//! untrusted.
 
 use std::borrow::Cow;
 
@@ -16,7 +17,7 @@ use crate::sanity;
 /// Maximum number of values in a run's JSON. The longest runs have about a fifth as many.
 const MAX_VALUES: usize = 40_000_000;
 
-/// Approximate bytes of memory per value, counting the [`Run`] and everything derived from it.
+/// The approximate memory needed per JSON value, in bytes. It covers the [`Run`] and everything derived from it.
 const MEMORY_PER_VALUE: usize = 80;
 
 /// Reads a run from the contents of a file, which is either a timeline page or a JSON export.
@@ -29,8 +30,8 @@ pub fn run_of_file(text: &str) -> Result<Run> {
     Stored::open(text)?.run()
 }
 
-/// Returns the raw JSON of the run in a file, for a caller that migrates it. This takes several times as much memory as
-/// [`run_of_file`].
+/// Returns the raw JSON of the run in a file, so that the caller can migrate it to another format version. This takes
+/// several times as much memory as [`run_of_file`].
 ///
 /// # Errors
 ///
@@ -47,7 +48,7 @@ pub fn json_of_file(text: &str) -> Result<Value> {
 #[doc(hidden)]
 pub struct Stored<'a> {
     json: Cow<'a, [u8]>,
-    /// In a page, the run is one field of the JSON.
+    /// `true` if the JSON came from a timeline page, where the run is nested in the `run` field.
     is_page: bool,
     /// Estimated memory for the parsed run, in bytes.
     memory: usize,
@@ -84,7 +85,7 @@ impl Stored<'_> {
         Ok(run)
     }
 
-    /// Parses the run as any type.
+    /// Deserializes the run's JSON as a `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T> {
         let parsed = if self.is_page {
             serde_json::from_slice(&self.json).map(|page: Page<T>| page.run)
@@ -123,10 +124,11 @@ fn count_values(json: &[u8]) -> Result<usize> {
     Ok(count)
 }
 
-/// The length of a gzip header without a name or a time. The first release compressed its pages in this format.
+/// The length in bytes of a gzip header with no optional fields. Pages from the first release are compressed with gzip
+/// instead of zlib.
 const GZIP_HEADER: usize = 10;
 
-/// Returns the JSON in a page.
+/// Extracts and decompresses the JSON embedded in a timeline page.
 fn data_of_page(page: &str) -> Result<Vec<u8>> {
     let (_, data) =
         page.split_once("id=\"data\">").ok_or_else(|| Error::custom("the page contains no run"))?;
@@ -144,7 +146,7 @@ fn data_of_page(page: &str) -> Result<Vec<u8>> {
     Ok(json)
 }
 
-/// Passes the inflated data to `keep`, and returns its size.
+/// Decompresses the data and passes it to `keep`, one piece at a time. Returns the total decompressed size in bytes.
 fn inflate_in_pieces(
     mut deflated: &[u8],
     format: DataFormat,
