@@ -26,7 +26,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut out = io::stdout().lock();
     writeln!(out, "runs  over  lowest  highest  limit     test, budget")?;
     for ((test, what), spent) in found {
-        // In thousandths, so that integers are precise enough.
+        // The fraction of the budget that a run used, in thousandths so that integer division is precise enough.
         let share = |(spent, limit): &(u64, u64)| spent.saturating_mul(1000) / (*limit).max(1);
         let over = spent.iter().filter(|(spent, limit)| spent > limit).count();
         let lowest = spent.iter().map(share).min().unwrap_or_default() / 10;

@@ -1,4 +1,4 @@
-//! Items that only code written for earlier releases uses.
+//! Items that are kept only so that code written for earlier releases still compiles.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,11 +6,11 @@ use crate::order::{from_line, to_line};
 use crate::record::{About, Record};
 use crate::run_record::{HAPPENED, RunRecord};
 
-/// An `Answer` that holds a version 1 record. Each of the two types can parse the other's lines.
+/// The equivalent of `Answer` for version 1 records. `Message` and `Answer` can parse each other's lines.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Message {
-    /// This test is about to run.
+    /// The description of the test that is about to run.
     About(About),
     /// The result of a run.
     Record(Box<Record>),
@@ -39,7 +39,8 @@ impl Record {
 }
 
 impl RunRecord {
-    /// Shadows `Record::happened`, which searches the warnings and would find nothing here.
+    /// Returns the `happened` field. This shadows `Record::happened`, which would find nothing, because a `RunRecord`
+    /// does not keep the events among its warnings.
     #[doc(hidden)]
     pub fn happened(&self) -> Option<&str> {
         self.happened.as_deref()

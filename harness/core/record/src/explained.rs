@@ -1,6 +1,7 @@
-//! Renders a failure report, for the terminal, libtest, sweeps and the grader alike.
+//! Renders a failure report. The terminal, libtest, sweeps and the grader all use this rendering.
 //!
-//! A report has two parts. The evidence comes first, so that the conclusion ends up on the last screen.
+//! A report has two parts: the evidence and the conclusion. The conclusion is printed last, so that it is still on
+//! screen when the output ends.
 
 use std::fmt;
 
@@ -12,14 +13,15 @@ use crate::{advice, shell};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 
-/// Options for rendering a report, with information that is not in its record.
+/// Options for rendering a report, including details that the run's record does not contain.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RenderOptions<'a> {
     /// Where the test begins, as `file:line`.
     pub place: Option<&'a str>,
     /// The command that reproduces the shrunk run.
     pub replay: Option<&'a str>,
-    /// The maximum number of rows in the conclusion. Whatever does not fit moves to the evidence.
+    /// The maximum number of rows in the conclusion, or `None` for no limit. Text that does not fit moves to the
+    /// evidence.
     pub rows: Option<usize>,
 }
 
@@ -52,7 +54,8 @@ impl RunRecord {
         let rows = options.rows.unwrap_or(usize::MAX);
         let mut conclusion = Conclusion::of(self, report, options.replay);
 
-        // A `todo!` needs neither evidence nor a seed, and its to-do list matters most.
+        // A run that reached a `todo!` needs no evidence or rerun command. Its hint, which lists the code to write,
+        // takes priority over the other lines.
         if self.is_unwritten() {
             evidence.clear();
             conclusion.report.rerun.clear();
@@ -79,7 +82,8 @@ impl RunRecord {
         }
         lines.extend(self.environment.iter().map(|setup| labelled_line("setup", setup)));
         if let Some((shrunk, report)) = self.shrunk.as_ref().zip(self.report.as_ref()) {
-            // The two observations differ if shrinking was interrupted.
+            // The report normally has the shrunk run's observation. It keeps the original one if shrinking was
+            // interrupted.
             let scope = if shrunk.observed == report.observed {
                 "This report describes the shrunk run (`replay`), not the original one (`rerun`)"
             } else {
@@ -96,7 +100,7 @@ impl RunRecord {
 
         for (number, event) in self.happened.as_deref().unwrap_or_default().lines().enumerate() {
             let line = format!("  {:<10} {event}", if number == 0 { "happened" } else { "" });
-            // The first column is reserved for times.
+            // Each event starts with its time, so indent continuation lines past the time column.
             lines.push(wrap(&line, 24));
         }
         lines.extend(self.spec.iter().map(|refusal| labelled_line("spec", refusal)));
@@ -112,15 +116,17 @@ impl RunRecord {
         let mut warnings = Vec::new();
         for warning in &self.warnings {
             match warning.strip_prefix(SHOWN_BY_VIEW) {
-                // The analysis has seen the same views, and picked the violation that explains the failure.
+                // Omit this warning if the report has an `earlier` line. The analysis saw the same `view()` results,
+                // and has already picked the violation that explains the failure.
                 Some(_) if self.earlier.is_some() => {}
-                // Replace the prefix, which says that the violation costs no points: it may be why this test failed.
+                // The usual prefix says that the violation costs no points. Replace it, because here the violation may
+                // be the reason that the test failed.
                 Some(what) => warnings.push(format!("view() shows: {what}")),
                 None => warnings.push(warning.clone()),
             }
         }
-        // Omit the CPU warning for a shrunk run, because the time is the original run's, and for a run that ended
-        // abnormally, because the time then says nothing about the servers.
+        // Omit the CPU warning if the run was shrunk, because the CPU time was measured on the original run. Also omit
+        // it if the run ended abnormally, because the CPU time then says nothing about the servers.
         let early = [Verdict::Panic, Verdict::Deadlock, Verdict::Stuck, Verdict::Tester];
         if self.shrunk.is_none() && !early.contains(&self.verdict) {
             warnings.extend(effort_line(self.cpu));
@@ -157,7 +163,8 @@ impl Conclusion {
         }
         if let Some(earlier) = &record.earlier {
             conclusion.earlier = Some(labelled_line("earlier", &earlier.to_string()));
-            // A stored hint quotes its evidence so that it can stand alone. Here the `earlier` line already shows it.
+            // A stored hint quotes the earlier violation so that it can be read on its own. Remove the quotation,
+            // because the `earlier` line shows the same text.
             let quotation = format!("; the run shows: {}", earlier.text);
             conclusion.report.hint = report.hint.replace(&quotation, "");
         }
@@ -186,8 +193,8 @@ impl Conclusion {
         self.text().lines().count()
     }
 
-    /// Removes lines, least important first, until at most `rows` remain. Returns the text to print above the
-    /// conclusion instead.
+    /// Removes lines, least important first, to fit the conclusion into `rows` rows. Returns the displaced text, which
+    /// should be printed above the conclusion.
     fn fit(&mut self, rows: usize) -> Vec<String> {
         let mut overflow = Vec::new();
         if self.height() > rows {
@@ -226,7 +233,7 @@ fn shortened(whole: &str, excess: usize) -> Option<String> {
     Some(lines.join("\n"))
 }
 
-/// Returns the legend for a report that mentions log entries.
+/// Returns a line that explains the `T3:i5` notation, or `None` if the report does not mention any log entry.
 fn notation(report: &str) -> Option<String> {
     let mut words = report.split([' ', '\n', ',', ';']);
     let has_count = words.any(|word| word.starts_with('+') && word.parse::<u64>().is_ok());

@@ -8,7 +8,7 @@ pub const WIDTH: usize = 120;
 /// The column in which the text after a label begins.
 pub const LABELS: usize = 13;
 
-/// The minimum width. Narrower lines would leave too little room beside their labels.
+/// The minimum line width. Narrower lines would leave too little room for the text after a label.
 const NARROWEST: usize = 50;
 
 static CHOSEN_WIDTH: AtomicUsize = AtomicUsize::new(WIDTH);
@@ -18,7 +18,7 @@ pub fn set_width(columns: usize) {
     CHOSEN_WIDTH.store(columns.clamp(NARROWEST, WIDTH), Relaxed);
 }
 
-/// Returns [`WIDTH`], or less for a narrow terminal.
+/// Returns the current line width: [`WIDTH`], or less if the terminal is narrow.
 pub fn width() -> usize {
     CHOSEN_WIDTH.load(Relaxed)
 }
@@ -61,7 +61,8 @@ pub fn wrap(line: &str, indent: usize) -> String {
 pub fn labelled_line(label: &str, text: &str) -> String {
     let lines = text.trim_end().split('\n').enumerate().map(|(number, line)| {
         let label = if number == 0 { label } else { "" };
-        // Some texts are aligned already, because they are also printed without a label.
+        // Some texts are already indented to this column, because they are also printed without a label. Avoid
+        // indenting them twice.
         let line = line.strip_prefix(&" ".repeat(LABELS)).unwrap_or(line);
         let indent = line.len() - line.trim_start().len();
         wrap(&format!("  {label:<10} {line}"), LABELS + indent)
@@ -74,8 +75,8 @@ pub fn labelled_line(label: &str, text: &str) -> String {
 pub fn command_line(label: &str, command: &str) -> String {
     let mut text = format!("  {label:<10}");
     let command = crate::shell::local(command);
-    // Do not wrap on Windows, where each shell has different continuation syntax, or if the command has quotes, inside
-    // which continuation does not work.
+    // Do not wrap on Windows, where each shell has its own continuation syntax. Do not wrap a command with quotes
+    // either, because a backslash does not continue a line inside quotes.
     if LABELS + command.chars().count() <= width() || cfg!(windows) || command.contains('\'') {
         return format!("{text} {command}");
     }
@@ -86,7 +87,7 @@ pub fn command_line(label: &str, command: &str) -> String {
         let length = word.chars().count();
         // Start a new line at `cargo`, to separate the variables from the command.
         if number > 0 && (column + 1 + length > room || word == "cargo") {
-            // Indent a long name or path less, rather than let it overflow the line.
+            // Reduce the indentation if a long name or path would otherwise overflow the line.
             column = LABELS.min(room.saturating_sub(length)).max(3) - 1;
             text += " \\\n";
             text += &" ".repeat(column);

@@ -1,7 +1,8 @@
 //! Lists the tests that come from the 2024 MIT 6.5840 labs, under their raftlab names. Other labs list theirs in the
 //! `mit` key of their manifests.
 
-/// MIT's tests in Labs 3 and 4. They are listed here because the first releases had no manifests.
+/// The names of MIT's tests in Labs 3 and 4. They are listed here, rather than in the labs' manifests, because the
+/// first releases had no manifests.
 pub const OF_LABS_3_AND_4: [&str; 51] = [
     "raft_3A::initial_election",
     "raft_3A::re_election",

@@ -1,7 +1,7 @@
 //! The data model of a recorded run, as written by `--json` and read by the timeline page. Start with [`Run`].
 //!
-//! Times are in microseconds of virtual time since the start of the run. Servers are numbered from 0, and other message
-//! senders follow them in [`Run::peers`].
+//! Times are in microseconds of virtual time since the start of the run. Servers are numbered from 0. Other nodes that
+//! send messages, such as clients, come after the servers in [`Run::peers`].
 
 mod describe;
 
@@ -21,17 +21,17 @@ pub use crate::track::{Marker, Span, Track};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Run {
-    /// Version of this format: [`Run::VERSION`].
+    /// The format version of this recording. New recordings use [`Run::VERSION`].
     pub version: u32,
     /// The test's name, such as `raft_3A::re_election`.
     pub test: String,
-    /// Its title.
+    /// The test's title.
     pub title: String,
     /// The seed, such as `0x5eed`.
     pub seed: String,
     /// Number of servers.
     pub servers: usize,
-    /// All senders of messages: the servers, then clients.
+    /// The names of all nodes that send messages: first the servers, then the clients.
     pub peers: Vec<String>,
     /// A hash of all the run's steps. Identical runs have the same hash.
     pub trace: String,
@@ -39,34 +39,35 @@ pub struct Run {
     pub end: Micros,
     /// Why the run failed; `None` if it passed.
     pub verdict: Option<FailureReport>,
-    /// What could not be recorded, one sentence each.
+    /// Notes on information that is missing from the recording, one sentence each.
     pub gaps: Vec<String>,
     /// All events other than messages, in order.
     pub events: Vec<Event>,
-    /// Every call from one server to another, in the order of the requests.
+    /// Every RPC, in the order in which the requests were sent.
     pub calls: Vec<Call>,
-    /// The test's expectations, and when it waited for each.
+    /// The conditions that the test waited for, with the start and end of each wait.
     pub checks: Vec<Check>,
     /// Client operations, in invocation order.
     pub operations: Vec<Operation>,
-    /// Contents of messages, without duplicates; [`Leg::content`] is an index into them.
+    /// The distinct message contents. [`Leg::content`] is an index into this list.
     pub contents: Vec<String>,
-    /// Names of methods; [`Call::method`] is an index into them.
+    /// The RPC method names. [`Call::method`] is an index into this list.
     pub methods: Vec<String>,
-    /// Servers whose state is partly inferred: those that do not implement `view`, whose roles, terms and votes are
-    /// inferred from their messages, and those whose view omits the log.
+    /// The servers whose state could not be fully observed, because they do not implement `view` or their view omits
+    /// the log. Without `view`, a server's role, term and vote are inferred from its messages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub derived: Vec<usize>,
-    /// Tasks of servers that were waiting when the run ended.
+    /// The server tasks that were waiting when the run ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<Waiting>,
     /// The last lock that blocked a task for a long time because its holder was itself waiting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocking_lock: Option<BlockingLock>,
-    /// For servers without a view, when `get_state` first reported them as the leader of a term.
+    /// The leadership claims of servers that do not implement `view`. Each records when `get_state` first reported the
+    /// server as the leader of a term.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub elected: Vec<Elected>,
-    /// For servers without a view, the state they restarted with, where known.
+    /// The states with which servers restarted, where known. Only servers that do not implement `view` are included.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub restarts: Vec<Restart>,
     /// How the probability of the failure changed during the run, if that was measured.
@@ -85,8 +86,9 @@ pub struct Run {
 }
 
 impl Run {
-    /// Version of the format. It changes whenever names or meanings do. Version 1 is the same without groups, tracks
-    /// and extensions, and its servers always run Raft.
+    /// The current format version. It changes whenever a field's name or meaning changes.
+    ///
+    /// Version 1 differs only in that it has no groups, tracks or extensions, and its servers always run Raft.
     pub const VERSION: u32 = 2;
 
     /// Returns the track with this name, creating it if necessary. Tracks are drawn in creation order.
@@ -94,7 +96,7 @@ impl Run {
         self.find_or_add_track(None, name)
     }
 
-    /// Like [`Run::track`], for a track below the lane of a server.
+    /// Like [`Run::track`], but the track is drawn below the given server's lane.
     pub fn server_track(&mut self, server: usize, name: &str) -> &mut Track {
         self.find_or_add_track(Some(server), name)
     }
@@ -109,8 +111,10 @@ impl Run {
         &mut self.tracks[position]
     }
 
-    /// Adds a history's operations to the run. Each item in `orders` is a valid linearization, given as indices into
-    /// `operations`. Any consistent linearization points would do, so each operation gets the earliest one.
+    /// Adds a history's operations to the run, and assigns their linearization points.
+    ///
+    /// Each item in `orders` is a valid linearization, given as indices into `operations`. Many points are consistent
+    /// with a given order, and each operation gets the earliest possible one.
     #[doc(hidden)]
     pub fn add_history(
         &mut self,
@@ -154,9 +158,9 @@ impl Risk {
 /// One of several groups of servers in a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
-    /// Its name, such as `G2`.
+    /// The group's name, such as `G2`.
     pub name: String,
-    /// Its servers, numbered from 0, with their events and the calls to them.
+    /// The group's part of the recording: its servers, numbered from 0, their events and the calls made to them.
     pub run: Run,
 }
 
@@ -165,25 +169,25 @@ pub struct Group {
 pub struct BlockingLock {
     /// When the wait ended, or when the run failed if the task was still blocked.
     pub until: Micros,
-    /// Where the lock was taken, and where both tasks waited.
+    /// A description of where the lock was acquired, and where the holder and the blocked task each waited.
     pub text: String,
 }
 
 /// A task that was waiting when the run ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waiting {
-    /// The server to which it belongs.
+    /// The server that the task belongs to.
     pub server: usize,
     /// The task's name, or the source line that spawned it if it is unnamed.
     pub task: String,
-    /// What it waits for, such as `a condition variable`.
+    /// What the task is waiting for, such as `a condition variable`.
     pub what: String,
-    /// A machine-readable form of `what`, for the kinds of wait that the diagnosis uses.
+    /// A machine-readable form of `what`. It is `None` for the kinds of wait that failure analysis does not use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaited: Option<Awaited>,
-    /// The line at which it waits.
+    /// The source line at which the task is waiting.
     pub at: String,
-    /// The lines at which it acquired the locks that it holds.
+    /// The source lines at which the task acquired the locks that it holds.
     #[serde(default)]
     pub holds: Vec<String>,
 }
@@ -194,7 +198,7 @@ pub struct Waiting {
 pub enum Awaited {
     /// The reply to a call.
     Reply,
-    /// A notification of a condition variable.
+    /// A notification on a condition variable.
     Condvar,
 }
 
@@ -218,7 +222,7 @@ pub struct FailureReport {
     pub rerun: String,
     /// When the failure was noticed.
     pub at: Micros,
-    /// What the failure is about.
+    /// The servers, term, log index and resource involved in the failure.
     #[serde(default)]
     pub subject: Subject,
 }
@@ -229,9 +233,9 @@ pub struct FailureReport {
 pub struct Subject {
     /// The servers involved, ending with the most recently observed one.
     pub servers: Vec<usize>,
-    /// A term.
+    /// The term involved, if any.
     pub term: Option<u64>,
-    /// A log index.
+    /// The log index involved, if any.
     pub index: Option<u64>,
     /// The resource whose budget was exceeded.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -244,13 +248,13 @@ pub struct Subject {
 pub enum Resource {
     /// Requests sent or handled.
     Requests,
-    /// Bytes of messages.
+    /// The total size of the messages, in bytes.
     Bytes,
     /// Snapshots sent to a follower.
     Snapshots,
     /// Terms, as a measure of the number of elections.
     Terms,
-    /// Time until commands are applied.
+    /// The time taken for commands to be applied.
     Time,
 }
 
@@ -289,20 +293,20 @@ pub enum EventKind {
     State(Change),
     /// A server saved its state.
     Saved {
-        /// Size of the Raft state.
+        /// The size of the Raft state, in bytes.
         bytes: usize,
-        /// Size of the snapshot.
+        /// The size of the snapshot, in bytes.
         snapshot: usize,
         /// `true` if the snapshot is identical to the one in the previous save.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         same: bool,
-        /// What this save changes in the state that the server would restart with; `None` if that is not known.
+        /// How this save changes the state that the server would restart with; `None` if that is not known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         disk: Option<Change>,
     },
     /// A server delivered a command to its service.
     Applied {
-        /// Log index.
+        /// The log index of the entry.
         index: u64,
         /// Term of the entry.
         term: u64,
@@ -313,7 +317,7 @@ pub enum EventKind {
     Installed {
         /// The snapshot's last included index.
         index: u64,
-        /// Term of that entry.
+        /// The term of the snapshot's last included entry.
         term: u64,
     },
     /// A server's state became unobservable because its lock was held.
@@ -339,23 +343,23 @@ pub enum EventKind {
     Link {
         /// The server at the other end.
         to: usize,
-        /// `true` if messages pass from now on.
+        /// `true` if the link went up, and `false` if it went down.
         up: bool,
     },
     /// The test injected a fault or otherwise acted on the cluster.
     Fault(String),
-    /// A message from the test.
+    /// A log message from the test.
     Test(String),
     /// A line of a server's log output.
     Log {
-        /// Its topic.
+        /// The log topic.
         topic: String,
-        /// The line.
+        /// The text of the line.
         text: String,
     },
 }
 
-/// One call: a request, and the reply if there was one.
+/// An RPC: a request, and its reply if there was one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
     /// The caller, as an index into [`Run::peers`].
@@ -374,20 +378,20 @@ pub struct Call {
     pub copies: Vec<Micros>,
 }
 
-/// One message, from sender to receiver.
+/// A single message of a call: either its request or its reply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leg {
     /// When the message was sent.
     pub sent: Micros,
-    /// When it arrived, if it did.
+    /// When the message arrived; `None` if it never did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrived: Option<Micros>,
-    /// What happened to it.
+    /// Whether the message was delivered normally, lost, delayed or discarded.
     #[serde(default, skip_serializing_if = "Fate::is_usual")]
     pub fate: Fate,
-    /// Its length in bytes.
+    /// The message's size in bytes.
     pub bytes: usize,
-    /// Its content, as an index into [`Run::contents`].
+    /// The message's content, as an index into [`Run::contents`]; `None` if it was not recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<usize>,
 }
@@ -396,16 +400,16 @@ pub struct Leg {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fate {
-    /// It arrived, or was in flight when the run ended.
+    /// The message arrived, or was still in flight when the run ended.
     #[default]
     Usual,
-    /// It was lost at random.
+    /// The network dropped the message at random.
     Lost,
-    /// Its link or its receiver was down.
+    /// The message was not delivered, because its link or its receiver was down.
     NoPath,
-    /// It was delayed, and may arrive after its caller has given up.
+    /// The message was delayed, and may arrive after the caller has given up.
     Late,
-    /// It was discarded, because its caller had given up.
+    /// The message was discarded, because the caller had given up.
     Discarded,
 }
 
@@ -419,11 +423,11 @@ impl Fate {
 /// A condition that the test waited for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// When the test began to wait for it.
+    /// When the test started waiting.
     pub from: Micros,
     /// When the test stopped waiting; the end of the run if it never did.
     pub to: Micros,
-    /// What was expected.
+    /// A description of the expected condition.
     pub what: String,
     /// `true` if the expectation was met.
     pub ok: bool,
@@ -434,34 +438,35 @@ pub struct Check {
 pub struct Operation {
     /// The client's name.
     pub client: String,
-    /// The key that it works on.
+    /// The key that the operation reads or writes.
     pub key: String,
     /// The operation and its arguments.
     pub call: String,
     /// `true` if the operation is read-only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reads: bool,
-    /// `true` if it replaces the whole value of its key.
+    /// `true` if the operation replaces its key's whole value.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replaces: bool,
-    /// The value that it writes, quoted and shortened like an answer.
+    /// The value that the operation writes, if any. It is quoted and shortened in the same way as `answer`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// The answer that it got.
+    /// The result that the client received, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,
-    /// When it was called.
+    /// When the operation was invoked.
     pub from: Micros,
-    /// When it returned; `None` if it never did.
+    /// When the operation returned; `None` if it never did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Micros>,
-    /// When it took effect, in the linearization that was found.
+    /// The linearization point: when the operation took effect, according to the linearization that was found. `None`
+    /// if no linearization that includes the operation was found.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub point: Option<Micros>,
     /// The operation's role in a linearizability violation, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mark: Option<Mark>,
-    /// Index and term of the log entries that contain it, as far as they are known.
+    /// The index and term of each log entry that is known to contain the operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub entries: Vec<(u64, u64)>,
 }

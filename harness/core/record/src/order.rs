@@ -1,10 +1,10 @@
 //! The protocol between a test process and the supervisor that started it (`LAB_SUPERVISOR=stdin`).
 //!
-//! Standard input is a socket. The supervisor writes one line, the order; the process answers, for
-//! each test that it runs, with one line that describes the test, and one line for each seed.
+//! The test process's standard input is a socket. The supervisor writes a single line to it, called the order. For each
+//! test that it runs, the process answers with one line that describes the test, followed by one line per seed.
 //!
-//! Every answer starts with the order's token. Before any server starts, the tester reads the order and
-//! replaces standard input. So a server cannot forge an answer by writing to the descriptors it finds.
+//! Every answer starts with the secret token from the order. The tester reads the order and replaces standard input
+//! before any server starts, so a server cannot forge an answer by writing to an open file descriptor.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -16,11 +16,11 @@ use crate::seed::Seed;
 /// A request from a supervisor to a test process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
-    /// A secret shared by this process and its supervisor, without spaces.
+    /// A secret that the test process includes in every answer, to authenticate it. It must not contain spaces.
     pub token: String,
     /// The seeds to run each test on, in this order. If there are none, the tests are described but not run.
     pub seeds: Vec<Seed>,
-    /// `true` to continue after a failure, which otherwise ends the test.
+    /// `true` to run the remaining seeds after a failure. Otherwise, the first failure ends the test.
     pub keep_going: bool,
     /// `true` to run each seed twice and compare the runs, as `LAB_CHECK=determinism` does.
     #[serde(default)]
@@ -28,8 +28,8 @@ pub struct Order {
 }
 
 impl Order {
-    /// The environment variable with which a supervisor sets how many milliseconds of CPU time make a task count as
-    /// stuck.
+    /// The environment variable with which a supervisor overrides the timeout for stuck tasks. Its value is in
+    /// milliseconds of CPU time.
     pub const PATIENCE_MS: &str = "SUPERVISOR_PATIENCE_MS";
 }
 
@@ -37,20 +37,20 @@ impl Order {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Answer {
-    /// This test is about to run.
+    /// The description of the test that is about to run.
     About(About),
     /// The result of a run.
     Record(Box<RunRecord>),
 }
 
 impl Answer {
-    /// Returns the line that carries this answer, authenticated by `token`.
+    /// Serializes this answer as one line, prefixed with `token` to authenticate it.
     #[must_use]
     pub fn to_line(&self, token: &str) -> String {
         to_line(self, token)
     }
 
-    /// Parses a line. Returns `None` if the token differs, or the rest is not an answer.
+    /// Parses a line. Returns `None` if it does not start with `token`, or if the rest is not a valid answer.
     #[must_use]
     pub fn from_line(line: &str, token: &str) -> Option<Answer> {
         from_line(line, token)

@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use crate::layout::{WIDTH, width, wrap};
 use crate::record::{Record, effort_line};
 
-/// The minimum width at which a result is printed on one line. Truncating titles further would make them ambiguous.
+/// The minimum terminal width at which a result is printed on one line. In a narrower terminal, the titles would have
+/// to be truncated so much that they would become ambiguous.
 const ONE_LINE: usize = 100;
 
 /// The totals for one test's passing runs.
 #[derive(Debug, Default)]
 pub struct Passes {
-    /// The first record, with each printed field replaced by its sum over all runs.
+    /// The first run's record, with its times and its RPC, byte and command counts replaced by their sums over all
+    /// runs. `None` until a run is added.
     sums: Option<Record>,
     count: u64,
     cpu: (u64, u64),

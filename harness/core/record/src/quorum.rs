@@ -11,7 +11,7 @@
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quorum {
-    /// A bit for each voter.
+    /// The voters as a bit set: bit `n` is set if server `n` votes.
     voters: u64,
     count: usize,
 }
@@ -33,7 +33,7 @@ impl Quorum {
         self.count / 2 + 1
     }
 
-    /// Returns `true` if this server votes.
+    /// Returns `true` if this server is a voter.
     pub fn has(self, server: usize) -> bool {
         self.voters & bits([server]) != 0
     }

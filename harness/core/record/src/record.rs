@@ -13,7 +13,7 @@ use crate::report::{Report, Verdict};
 use crate::seed::Seed;
 use crate::shrunk::{EarlierViolation, Shrunk};
 
-// A record encodes the kind of each warning as one of these prefixes, so they are part of the stored format.
+// A warning's prefix identifies its kind, so the following prefixes are part of the stored format.
 
 /// The warning prefix for a violation that is only visible through a server's `view` method.
 pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points: ";
@@ -27,14 +27,14 @@ pub const GRADED_ELSEWHERE: &str = "a flaw that costs points only in other tests
 /// A violation that `view` revealed in a passing run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ViewViolation {
-    /// The title that its failure would have.
+    /// The title that the violation would have if it were reported as a failure.
     pub title: String,
-    /// The command that turns it into a failure, with a full report.
+    /// The command that reruns the seed and treats the violation as a failure, so that it gets a full report.
     pub rerun: String,
 }
 
 impl ViewViolation {
-    /// Returns the violation among the warnings of a record, if there is one.
+    /// Extracts the first such violation from a record's warnings, if there is one.
     pub fn of(Record { test, seed, warnings, .. }: &Record) -> Option<ViewViolation> {
         let text = warnings.iter().find_map(|warning| warning.strip_prefix(SHOWN_BY_VIEW))?;
         Some(ViewViolation {
@@ -55,14 +55,14 @@ pub struct About {
     pub part: String,
     /// What the test is about, in a few words.
     pub title: String,
-    /// Points for passing, unless a policy says otherwise.
+    /// The points for passing, unless the course's grading policy overrides them.
     pub points: u32,
 }
 
 /// The result of running one test on one seed, in version 1 of the record format.
 ///
 /// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields. The harness
-/// passes a bare `Record` only where a released signature or a stored file requires one.
+/// uses a bare `Record` only where a released API or a stored file requires one.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Path of the test, such as `raft_3A::re_election`.
@@ -77,8 +77,8 @@ pub struct Record {
     pub seed: Seed,
     /// The verdict.
     pub verdict: Verdict,
-    /// The kind of failure, without times and numbers: failures with equal signatures are counted
-    /// together. `None` for a pass.
+    /// A description of the failure without its times and numbers, used to group failures of the same kind. `None` for
+    /// a pass.
     pub signature: Option<String>,
     /// The failure report; `None` for a pass.
     pub report: Option<Report>,
@@ -86,11 +86,11 @@ pub struct Record {
     pub virtual_seconds: f64,
     /// Duration of the run in real time.
     pub wall_seconds: f64,
-    /// Servers in the cluster.
+    /// The number of servers in the cluster.
     pub servers: usize,
-    /// Requests sent.
+    /// The number of RPC requests sent.
     pub rpcs: u64,
-    /// Bytes of requests sent and replies delivered.
+    /// The total size of the requests sent and the replies delivered, in bytes.
     pub bytes: u64,
     /// Highest index that any server applied.
     pub commands: u64,
@@ -102,11 +102,12 @@ pub struct Record {
     pub warnings: Vec<String>,
     /// The paths of the files written for this run, keyed by kind.
     pub artefacts: BTreeMap<String, String>,
-    /// The run's CPU time, and the reference solution's estimated CPU time for the same number of messages on the same
-    /// machine, both in microseconds; `None` if either is unknown. These values vary between runs of the same seed.
+    /// The run's CPU time and an estimate of the reference solution's, both in microseconds; `None` if either is
+    /// unknown. The estimate is for the same number of messages on the same machine. Both values vary between runs of
+    /// the same seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu: Option<(u64, u64)>,
-    /// For each budget that the test checks, how much was spent, and the limit.
+    /// The amount spent and the limit for each budget that the test checks, keyed by the budget's name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub budgets: BTreeMap<String, (u64, u64)>,
     /// A human-readable description of the environment that a stress test generated from the seed.
@@ -124,8 +125,8 @@ pub struct Record {
     /// A description of when the failure became likely, if measured. See [`Risk`](crate::model::Risk).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
-    /// The result of shrinking, if a smaller run was found. The report, the warnings and the analysis then describe that
-    /// run. The seed, `rerun` and the measurements belong to the original run.
+    /// The result of shrinking, if a smaller failing run was found. In that case the report, the warnings and the
+    /// analysis describe the shrunk run, while the seed, `rerun` and the measurements still describe the original run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrunk: Option<Shrunk>,
 }
@@ -188,7 +189,7 @@ pub(crate) fn append_line(file: &Path, mut line: String) -> io::Result<()> {
     OpenOptions::new().create(true).append(true).open(file)?.write_all(line.as_bytes())
 }
 
-/// Returns the line printed when a test has failed and its run is about to be analysed, which takes a moment.
+/// Returns the line that announces a failure before its run is analysed. The analysis may take up to `limit`.
 #[doc(hidden)]
 #[must_use]
 pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Duration) -> String {
@@ -199,10 +200,12 @@ pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Dura
     wrap(&line, 2) + "\n"
 }
 
-/// CPU time below this multiple of the reference solution's is not reported, because that figure is only an estimate.
+/// The smallest ratio of a solution's CPU time to the reference solution's that is reported. It is well above 1 because
+/// the reference solution's time is only an estimate.
 const MUCH_CPU: f64 = 3.0;
 
-/// Smaller differences from the reference's CPU time, in microseconds, are mostly noise and are not reported.
+/// The smallest excess over the reference solution's CPU time that is reported, in microseconds. Smaller differences
+/// are mostly noise.
 const SOME_CPU: u64 = 20_000;
 
 /// Returns a warning if the runs used much more CPU time than the reference solution. Each item is a [`Record::cpu`]

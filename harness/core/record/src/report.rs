@@ -11,7 +11,8 @@ pub const ENDLESS_OPERATION: &str = "an operation does not end";
 /// The failure title for a test that reached its virtual time limit.
 pub const TOO_LONG: &str = "the test took too long";
 
-/// The failure title for reaching the time limit because a task held a lock while waiting, and so blocked other tasks.
+/// The failure title for a test that reached its time limit because a task held a lock while waiting, which blocked
+/// other tasks.
 pub const LOCKED_WAIT: &str = "a lock is held during a wait";
 
 /// The hint for a lock that blocked other tasks. It is printed after the word "check".

@@ -29,7 +29,7 @@ pub struct Sample {
     pub at: Micros,
     /// The number of continuations.
     pub runs: u32,
-    /// How many of them ended with the same failure.
+    /// The number of continuations that ended with the same failure as the original run.
     pub failures: u32,
 }
 
@@ -49,19 +49,19 @@ impl Sample {
 /// An interval in which the failure became much more likely.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Jump {
-    /// When it begins.
+    /// The start of the interval.
     pub from: Micros,
-    /// When it ends.
+    /// The end of the interval.
     pub to: Micros,
-    /// The probability at its beginning, in percent.
+    /// The failure probability at the start of the interval, in percent.
     pub before: u32,
-    /// The probability at its end, in percent.
+    /// The failure probability at the end of the interval, in percent.
     pub after: u32,
-    /// The most notable event in it.
+    /// A description of the event in the interval that is most likely to have caused the jump.
     pub what: String,
 }
 
-/// Formats the `lost` line of a report.
+/// Formats the report line labelled `lost`, which says when the failure became likely.
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Jump { from, to, before, after, what }) = self.jumps.first() {

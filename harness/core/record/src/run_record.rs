@@ -41,7 +41,8 @@ use crate::stop::Stop;
 #[serde(try_from = "Stored", into = "Stored")]
 #[non_exhaustive]
 pub struct RunRecord {
-    /// The verdict, report and measurements. The fields below are not duplicated in its `warnings`.
+    /// The verdict, report and measurements. Unlike in a stored `Record`, its `warnings` do not contain copies of the
+    /// fields below.
     pub base: Record,
     /// The test's line number in its source file; `None` in records from earlier releases.
     pub line: Option<u32>,
@@ -58,7 +59,8 @@ pub struct RunRecord {
     /// Instructions that the grader adds to help students reproduce the failure locally. Each line is preceded by a
     /// newline.
     pub at_home: Option<String>,
-    /// The CPU time that the worker spent on this seed. Only a supervisor gets it; it is never stored.
+    /// The CPU time that the worker spent on this seed, in seconds. It is set only in records sent to a supervisor, and
+    /// is never stored.
     #[doc(hidden)]
     pub cpu_seconds: Option<f64>,
 }

@@ -30,14 +30,15 @@ impl Seed {
         Seed(hash >> 32)
     }
 
-    /// Tags this seed with an enumerated case. The tag goes in the upper 32 bits, which derived seeds do not use.
+    /// Tags this seed with a case number, for tests that enumerate their scenarios instead of sampling them. The tag
+    /// goes in the upper 32 bits, which derived seeds do not use.
     #[doc(hidden)]
     #[must_use]
     pub fn with_case(self, case: u64) -> Seed {
         Seed(((case + 1) << 32) | (self.0 & u64::from(u32::MAX)))
     }
 
-    /// Returns the case from [`with_case`](Self::with_case), if any.
+    /// Returns the case number that [`with_case`](Self::with_case) stored in this seed, if any.
     #[doc(hidden)]
     pub fn case(self) -> Option<u64> {
         (self.0 >> 32).checked_sub(1)
@@ -50,13 +51,13 @@ impl fmt::Display for Seed {
     }
 }
 
-/// Accepts `0x5eed` and `24301`.
+/// Parses a seed in hexadecimal (`0x5eed`) or decimal (`24301`).
 impl FromStr for Seed {
     type Err = std::num::ParseIntError;
 
     fn from_str(text: &str) -> Result<Seed, Self::Err> {
         let number = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
-            // `from_str_radix` accepts a sign, which no seed has.
+            // `from_str_radix` would accept a leading `+`, but `0x+5` is not a valid seed.
             Some(hex) if !hex.starts_with('+') => u64::from_str_radix(hex, 16),
             _ => text.parse(),
         };

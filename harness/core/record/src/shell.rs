@@ -3,7 +3,7 @@
 //! Records store commands in `sh` syntax: `LAB_SEED=1 cargo test NAME -- --exact`. Windows shells cannot set a variable
 //! for a single command, so tests also accept variables as arguments: `cargo test NAME -- --exact LAB_SEED=1`.
 
-/// The program that runs `lint`, `points` and the other short commands on this system.
+/// The program through which users run commands such as `lint` and `points`: `cargo` on Windows, and `make` elsewhere.
 pub const MAKE: &str = if cfg!(windows) { "cargo" } else { "make" };
 
 /// Splits an argument such as `LAB_SEED=1` into its name and its value.
@@ -22,7 +22,7 @@ pub fn quoted(text: &str) -> String {
     }
 }
 
-/// Converts a record's command to a form that works in every shell.
+/// Moves a command's leading variables to its end, as arguments, so that the command works in every shell.
 pub fn portable(command: &str) -> String {
     match command.rsplit_once(" cargo test ") {
         Some((variables, rest)) => format!("cargo test {rest} {variables}"),

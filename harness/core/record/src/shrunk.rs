@@ -1,4 +1,4 @@
-//! The analysis of a failed run: an earlier violation, and the result of shrinking it.
+//! The results of analysing a failed run: any violation that preceded the failure, and how far the run was shrunk.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::time::{micros, seconds};
 pub struct EarlierViolation {
     /// The virtual time of the violation, in seconds.
     pub virtual_seconds: f64,
-    /// What a server did, as a sentence without its final period.
+    /// A description of what the server did, as a sentence without a final full stop.
     pub text: String,
 }
 
@@ -38,7 +38,7 @@ impl fmt::Display for EarlierViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
         let when = format!("at {}", seconds(micros(at)));
-        // A contradiction's text already includes the times of both events.
+        // The text for two contradictory events already includes the time of each, so do not repeat it.
         if self.text.contains(&when) {
             return f.write_str(&self.text);
         }
@@ -49,9 +49,9 @@ impl fmt::Display for EarlierViolation {
 /// A count before and after shrinking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reduction {
-    /// In the original run.
+    /// The count in the original run.
     pub from: usize,
-    /// In the shrunk run.
+    /// The count in the shrunk run.
     pub to: usize,
 }
 
@@ -59,19 +59,20 @@ pub struct Reduction {
 /// failure.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shrunk {
-    /// Crashes, partitions and the like.
+    /// The number of injected faults, such as crashes and partitions.
     pub faults: Reduction,
-    /// Commands submitted to servers, and client operations.
+    /// The number of client operations and commands submitted to servers.
     pub commands: Reduction,
-    /// Messages that were lost, duplicated, delayed or held back.
+    /// The number of messages that were lost, duplicated, delayed or held back.
     pub messages: Reduction,
-    /// Virtual time of the failure in the reduced run, in seconds.
+    /// The virtual time of the failure in the shrunk run, in seconds.
     pub virtual_seconds: f64,
     /// The number of candidate runs tried.
     pub runs: u64,
     /// Wall-clock time spent shrinking, in seconds.
     pub seconds: f64,
-    /// `true` if the search finished: if any single remaining item is removed, the run no longer fails.
+    /// `true` if shrinking ran to completion, so that removing any one of the remaining items makes the failure
+    /// disappear.
     pub minimal: bool,
     /// What was observed in the shrunk run.
     #[serde(alias = "happened")]

@@ -7,7 +7,7 @@ use crate::layout::wrap;
 use crate::report::Verdict;
 use crate::run_record::{Cause, RunRecord};
 
-/// An (achieved, total) pair for each part. It counts either tests or points.
+/// A tally for each lab part, as an (achieved, total) pair. It counts either tests or points.
 #[derive(Debug, Default)]
 struct Shares(BTreeMap<String, (f64, f64)>);
 
@@ -45,7 +45,7 @@ pub enum Group {
     Optional,
 }
 
-/// The results of graded tests.
+/// The number of tests passed and points earned in each lab part.
 #[derive(Debug, Default)]
 pub struct Scores {
     mits: Shares,
@@ -55,7 +55,7 @@ pub struct Scores {
 }
 
 impl Scores {
-    /// Counts a test.
+    /// Counts a test as passed or failed in its part and group.
     pub fn count(&mut self, part: &str, group: Group, has_passed: bool) {
         let tests = match group {
             Group::Mit => &mut self.mits,
@@ -65,7 +65,7 @@ impl Scores {
         tests.add(part, has_passed.into(), 1.0);
     }
 
-    /// Adds the points of a test.
+    /// Records that a test in `part` earned `earned` points out of a possible `worth`.
     pub fn award(&mut self, part: &str, earned: f64, worth: f64) {
         self.points.add(part, earned, worth);
     }
@@ -102,9 +102,9 @@ pub fn position(record: &RunRecord) -> (&str, &str, Option<u32>, &str) {
 
 /// Returns the failures, starting with the one to fix first. `records` has one record for each test that ran.
 ///
-/// Earlier parts come first, because later parts build on them. Within a part, its first test comes first. If that test
-/// and most others pass, the bug probably concerns a single rule. In that case the additional tests, which are each
-/// named after a rule, come before MIT's.
+/// Earlier parts come first, because later parts build on them. Within a part, the first test in the source comes
+/// first. If that test and most others pass, the bug probably violates just one rule. The additional tests then come
+/// before MIT's, because each of them is named after the rule that it checks.
 pub fn failures_in_order<'a>(
     records: &[&'a RunRecord],
     is_mits: &dyn Fn(&str) -> bool,

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use crate::time::Micros;
 
-/// A server or client at a virtual time: `S1@2.996`.
+/// A point at which to stop in a debugger: a server or client, and a virtual time. It is written as `S1@2.996`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stop {
     /// The node's name, such as `S1`, `G2.S0` or `C3`.
@@ -39,10 +39,10 @@ impl Stop {
     /// The directory for debugger scripts, relative to the workspace. `.vscode/launch.json` also refers to it.
     pub const SCRIPTS: &str = "target/debugger";
 
-    /// The script that a test writes to tell lldb where to go after each stop.
+    /// The name of the script that a test writes to tell lldb where to go after each stop.
     pub const LLDB_FILE: &str = "arrive.lldb";
 
-    /// The script that a test writes to tell gdb how to continue once it reaches the solution.
+    /// The name of the script that a test writes to tell gdb how to continue once it reaches the solution's code.
     pub const GDB_FILE: &str = "arrive.gdb";
 }
 

@@ -9,10 +9,10 @@ use std::path::Path;
 /// The maximum file size, in MiB. The JSON for the longest runs is about a fifth of this.
 pub const MAX_FILE_MIB: usize = 512;
 
-/// The approximate memory needed for each parsed line of these files, in bytes.
+/// The approximate memory needed to parse one line of a file, in bytes. It is used to reject files that would not fit.
 const MEMORY_PER_LINE: usize = 512;
 
-/// An excerpt keeps this many bytes from the start of a text, and half as many from the end.
+/// The number of bytes that an excerpt keeps from the start of a long text. It keeps half as many from the end.
 const EXCERPT: usize = 160;
 
 /// Reads a text file, removing any byte order mark and normalizing line endings to `\n`.
@@ -36,7 +36,7 @@ pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
     let file = File::open(path)?;
     let size = file.metadata()?.len();
     let mut bytes = Vec::new();
-    // Limit the read too: a pipe or a device reports no size, and may never end.
+    // Limit the read as well as checking the size, because a pipe or a device reports no size and may never end.
     if size <= most {
         file.take(most.saturating_add(1)).read_to_end(&mut bytes)?;
     }
@@ -57,7 +57,8 @@ pub fn read_text_within(path: &Path, mib: usize) -> io::Result<String> {
     Ok(text)
 }
 
-/// Checks that this process can allocate `bytes` more bytes. A failed allocation later on would abort the process.
+/// Checks that this process can allocate another `bytes` bytes. This lets the caller report an error, whereas a failed
+/// allocation would abort the process.
 ///
 /// # Errors
 ///
@@ -74,7 +75,8 @@ pub fn ensure_memory(bytes: usize) -> io::Result<()> {
     })
 }
 
-/// Shortens text from a file, or an error message that quotes it, to its start and end. Replaces control characters.
+/// Makes text from a file safe to quote in a message. Long text is shortened to its start and end, and control
+/// characters other than tabs are replaced with `?`. It also works on error messages that already quote such text.
 pub fn excerpt(text: &str) -> String {
     let shown = if text.chars().nth(2 * EXCERPT).is_some() {
         let start = &text[..text.floor_char_boundary(EXCERPT)];
@@ -87,7 +89,8 @@ pub fn excerpt(text: &str) -> String {
 }
 
 fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    // These files start with an ASCII character, so its zero byte reveals UTF-16 even without a byte order mark.
+    // These files start with an ASCII character, which has a zero byte in UTF-16. That identifies the encoding even
+    // without a byte order mark.
     let unit = match bytes[..] {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,

@@ -20,21 +20,21 @@ pub struct Track {
     pub markers: Vec<Marker>,
 }
 
-/// A period on a track.
+/// A labelled time interval on a track.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Span {
-    /// When it begins.
+    /// When the span begins.
     pub from: Micros,
-    /// When it ends; `None` if it lasts until the run ends.
+    /// When the span ends; `None` if it lasts until the end of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Micros>,
-    /// A label of one or two words. The first word determines the colour, which matches that of a server group with the
-    /// same name.
+    /// A label of one or two words. The first word determines the span's colour. If that word is the name of a server
+    /// group, the span has the group's colour.
     pub label: String,
 }
 
-/// An instant on a track.
+/// A point event on a track.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Marker {

@@ -1,7 +1,7 @@
 //! General advice for reports that have no hint. None of it is inferred from the run.
 //!
-//! `tests.tsv` describes the single-purpose tests. `symptoms.tsv` lists the usual causes of each failure. It is
-//! generated from the book, so to change it, edit "Bugs by symptom" and run
+//! `tests.tsv` describes the tests that each check a single rule. `symptoms.tsv` lists the usual causes of each
+//! failure, and is generated from the book. To change it, edit "Bugs by symptom" and run
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
 
 use crate::report::Verdict;
@@ -12,7 +12,7 @@ const SYMPTOMS: &str = include_str!("symptoms.tsv");
 
 const SYMPTOMS_PAGE: &str = "book/en/src/debugging/symptoms.md";
 
-/// The fallback advice for a title that the book does not list, such as one from an instructor's test.
+/// The fallback advice for a failure whose title the book does not list, such as a failure in an instructor's own test.
 const METHOD: &str = "general: find the first event that you did not expect, and work backwards \
     from there to the code that caused it.\nbook/en/src/debugging/index.md#working-backwards";
 
@@ -26,7 +26,7 @@ pub(crate) fn of(record: &RunRecord) -> Option<String> {
 }
 
 struct Row {
-    /// A test's name, or a failure's title.
+    /// A test name in `tests.tsv`, or a failure title in `symptoms.tsv`.
     key: &'static str,
     section: &'static str,
     text: &'static str,
@@ -44,10 +44,10 @@ fn purpose(part: &str, test: &str, verdict: Verdict) -> Option<String> {
     let Row { section, text, .. } = rows(TESTS).find(|row| row.key == name)?;
     let applies = match part {
         "3A" | "3B" | "3C" | "3D" => true,
-        // These tests all end with a retry, and in 4B with a restart, so a wrong answer may be unrelated to the test's
-        // purpose.
+        // The tests in these parts all end with a retry, and those in 4B with a restart. A safety failure may come from
+        // those final steps, and be unrelated to the test's purpose.
         "4A" | "4B" => verdict != Verdict::Safety,
-        // Other labs reuse some names.
+        // The table does not cover other labs, although some of their tests have the same names.
         _ => false,
     };
     applies.then(|| format!("this test checks that {text}\n{section}"))
@@ -61,7 +61,8 @@ fn usual_causes(part: &str, title: &str) -> Option<String> {
     Some(format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
 }
 
-/// Returns `true` if a title matches the book's `pattern`, which may omit a number or the details after a colon.
+/// Returns `true` if a failure title matches a `pattern` from the book. A pattern may have `...` in place of a number,
+/// or omit the details that follow a colon in the title.
 fn matches(pattern: &str, title: &str) -> bool {
     match pattern.split_once("...") {
         Some((start, end)) => title.starts_with(start) && title.ends_with(end),
@@ -69,8 +70,8 @@ fn matches(pattern: &str, title: &str) -> bool {
     }
 }
 
-/// Returns the book sections relevant to a part, most specific first. The same title has different causes in different
-/// labs.
+/// Returns the book sections relevant to a lab part, most specific first. The sections depend on the part because the
+/// same failure has different causes in different labs.
 fn sections(part: &str) -> &'static [&'static str] {
     const ELECTIONS: &str = "elections";
     const LOG: &str = "the-log";

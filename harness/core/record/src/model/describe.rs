@@ -3,12 +3,13 @@
 use super::{Event, EventKind, Role, Run};
 
 impl Run {
-    /// Returns whether the whole state of this server was observed. If not, rules about it are not checked.
+    /// Returns `true` if this server's whole state was observed. Otherwise, rules about its state are not checked.
     pub fn shows(&self, server: usize) -> bool {
         !self.derived.contains(&server)
     }
 
-    /// Returns whether its servers run Raft: their states were observed, or inferred from their messages.
+    /// Returns `true` if this run's servers run Raft, meaning that their Raft state was observed or was inferred from
+    /// their messages.
     pub fn is_raft(&self) -> bool {
         let is_state = |event: &Event| matches!(event.what, EventKind::State(_));
         !self.derived.is_empty() || self.events.iter().any(is_state)

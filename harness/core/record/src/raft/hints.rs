@@ -1,21 +1,21 @@
 //! Hints shared by the tester and the timeline, so that a report does not give the same advice twice. Each is printed
 //! after the word "check".
 
-/// For a server that campaigns although it has a leader.
+/// The hint for a server that starts an election although it has a leader.
 pub const HEEDS_LEADER: &str = "what resets the election timer (5.2): any request from the current leader, even a \
     rejected one, and no matter whom this server voted for. A candidate that receives one becomes a follower";
 
-/// For a new leader that is silent.
+/// The hint for a newly elected leader that sends no heartbeats.
 pub const FIRST_HEARTBEAT: &str = "what a server does each time it wins an election (5.2): it \
     sends heartbeats immediately, and starts or wakes whatever repeats them, even if it has led \
     before";
 
-/// For a leader that lacks a majority.
+/// The hint for a server that becomes leader without a majority of the votes.
 #[doc(hidden)]
 pub const COUNTED_VOTES: &str = "which votes a candidate counts (5.2): it needs a majority of all servers. Count each \
     vote once, and only while still a candidate in the term for which it was granted";
 
-/// For a snapshot that is delivered out of order.
+/// The hint for a snapshot that is delivered to the service out of order.
 #[doc(hidden)]
 pub const SNAPSHOT_ORDER: &str = "the order on the apply channel (7): one task sends \
     commands and snapshots. A snapshot is delivered only if it is ahead of what was applied, and \

@@ -14,12 +14,12 @@ use crate::time::Micros;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// Only answers requests.
+    /// A passive server, which only answers requests.
     #[default]
     Follower,
-    /// Asks for votes.
+    /// A server that is asking for votes.
     Candidate,
-    /// Replicates its log.
+    /// A server that has won an election, and replicates its log to the others.
     Leader,
 }
 
@@ -30,20 +30,20 @@ pub struct Change {
     /// Current term.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
-    /// Role.
+    /// The server's role.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
-    /// The leader that it follows; -1 for none.
+    /// The leader that the server follows, or -1 if it has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<i64>,
-    /// The candidate that got its vote; -1 for none.
+    /// The candidate that the server voted for, or -1 if it has not voted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vote: Option<i64>,
     /// Index and term of the last entry in the snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base: Option<(u64, u64)>,
-    /// The part of the log that changed: the last index before it, and the terms of all entries
-    /// after that index.
+    /// The change to the log, as a pair: the last index that is unchanged, and the terms of all entries after that
+    /// index.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<(u64, Vec<u64>)>,
     /// Commit index.
@@ -52,7 +52,7 @@ pub struct Change {
     /// Last index applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied: Option<u64>,
-    /// On a leader, the number, next index and match index of each other server.
+    /// A leader's replication progress: the server number, next index and match index of each other server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub followers: Option<Vec<(usize, u64, u64)>>,
 }
@@ -62,9 +62,9 @@ pub struct Change {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Extension {
-    /// Servers ask whether they could win before they campaign, and ignore candidates while they have a leader.
+    /// Servers ask whether they could win before starting an election, and ignore candidates while they have a leader.
     PreVote,
-    /// A leader may tell another server to campaign immediately.
+    /// A leader may transfer leadership by telling another server to start an election immediately.
     Transfer,
     /// The log has entries that are not commands, such as a new leader's no-op.
     OtherEntries,
@@ -75,28 +75,29 @@ pub enum Extension {
 /// A server's claim to be the leader of a term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Elected {
-    /// When it first made the claim.
+    /// When the server first made the claim.
     pub at: Micros,
-    /// The server.
+    /// The server that made the claim.
     pub server: usize,
-    /// The term.
+    /// The term that the server claimed to lead.
     pub term: u64,
 }
 
 /// The state with which a server restarted.
 ///
-/// Only the server's own code can read its disk. So the tester starts an isolated copy from the same disk, and waits
-/// for its first vote request, which reveals the end of its log.
+/// Only the server's own code can decode what is on its disk. The tester therefore starts an isolated copy of the
+/// server from the same disk, and waits for the copy's first vote request, which reveals where its log ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restart {
-    /// When the server restarted, or the time of the failure if this describes its disk at that moment.
+    /// When the server restarted, or the time of the failure if this `Restart` describes the server's disk at that
+    /// moment.
     pub at: Micros,
-    /// The server.
+    /// The server that restarted.
     pub server: usize,
-    /// The term in which the copy started.
+    /// The term in which the isolated copy of the server started.
     pub term: u64,
-    /// The method of the copy's first request.
+    /// The RPC method of the first request that the isolated copy sent.
     pub method: String,
-    /// The contents of that request.
+    /// The contents of the first request that the isolated copy sent.
     pub request: String,
 }

@@ -1,4 +1,5 @@
-//! The titles of failures that get a specialized explanation. The tester uses these constants when it raises them.
+//! The titles of failures that get a specialized explanation. The tester raises these failures with the same constants
+//! that the analysis uses to recognize them.
 
 /// A leader was replaced although nothing was wrong with it.
 pub const NEEDLESS_ELECTION: &str = "a needless election";
@@ -18,7 +19,7 @@ pub const APPLY_OUT_OF_ORDER: &str = "apply out of order";
 pub const SLOW_OPERATION: &str = crate::report::SLOW_OPERATION;
 /// No server was elected in time.
 pub const NO_LEADER: &str = "no leader";
-/// The server with the best log was not elected in time.
+/// Only one server's log was up to date enough to win an election, but that server was not elected in time.
 pub const ONLY_CANDIDATE_LOSES: &str = "the only server that can win is not elected";
 /// Connected servers stay in different terms.
 pub const TERMS_DIFFER: &str = "servers disagree on the term";
@@ -26,7 +27,7 @@ pub const TERMS_DIFFER: &str = "servers disagree on the term";
 pub const NO_AGREEMENT: &str = "no agreement";
 /// A command was not applied, although the leader did not change.
 pub const NOT_APPLIED: &str = "an accepted command was not applied";
-/// Heartbeats do not repair a log.
+/// Heartbeats alone do not bring a follower's log up to date.
 pub const FOLLOWER_BEHIND: &str = "a follower does not catch up without a new command";
 /// A client operation never returned.
 pub const ENDLESS_OPERATION: &str = crate::report::ENDLESS_OPERATION;
@@ -42,6 +43,6 @@ pub const SNAPSHOT_LOST: &str = "a snapshot was lost in a crash";
 pub const SNAPSHOT_NOT_SAVED: &str = "a snapshot was not saved";
 /// A crash of all servers could lose an applied entry.
 pub const ENTRY_NOT_ON_DISKS: &str = "an applied entry is lost if a majority restarts";
-/// When restarted from copies of its disks, a majority elects a second leader for the same term.
+/// A majority of servers, restarted from copies of their disks, elected a second leader for the same term.
 #[doc(hidden)]
 pub const VOTE_NOT_ON_DISKS: &str = "a term gets a second leader if a majority restarts";

@@ -1,7 +1,9 @@
-//! The two JSON formats for records. This is the only module that recognizes data by its wording.
+//! Converts between the two JSON formats for records. This is the only module that identifies data by matching its
+//! text.
 //!
-//! Version 1 is a [`Record`]. It has no version number, and stores four fields as prefixed warnings. Version 2 adds a
-//! key for each field. It still includes those warnings, for the scripts and grading runs that look for them.
+//! Version 1 is a [`Record`]. It has no version number, and encodes four of `RunRecord`'s fields as warnings with
+//! special prefixes. Version 2 gives each field its own key. It still includes those warnings, because some scripts and
+//! grading runs look for them.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +12,7 @@ use crate::record::Record;
 
 const VERSION: u32 = 2;
 
-/// The prefix of [`RunRecord::happened`] among the warnings.
+/// The prefix of the warning in which version 1 stores [`RunRecord::happened`].
 pub(crate) const HAPPENED: &str = "what happened:\n";
 const STOP: &str = "a debugger can stop at ";
 const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
@@ -81,8 +83,8 @@ impl TryFrom<Stored> for RunRecord {
     }
 }
 
-/// Keeps everything that version 1 can store, which excludes the line, the cause, and whether the scenario was
-/// generated.
+/// Converts a record to version 1. This drops the fields that version 1 cannot store: `line`, `cause`, `is_generated`
+/// and `cpu_seconds`.
 impl From<RunRecord> for Record {
     fn from(new: RunRecord) -> Record {
         let hidden = [
@@ -117,7 +119,8 @@ impl From<Record> for RunRecord {
     }
 }
 
-/// Removes the first warning that has this prefix and a valid remainder, and returns the parsed value.
+/// Finds the first warning that starts with `prefix` and whose remaining text `parse` accepts. Removes that warning and
+/// returns the parsed value.
 fn take<T>(warnings: &mut Vec<String>, prefix: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
     let mut numbered = warnings.iter().enumerate();
     let (n, field) =
@@ -126,7 +129,8 @@ fn take<T>(warnings: &mut Vec<String>, prefix: &str, parse: fn(&str) -> Option<T
     Some(field)
 }
 
-/// Infers the cause of a version 1 record. These strings must not change, even if the current titles do.
+/// Infers a version 1 record's cause from its failure title. These strings match stored records, so they must not
+/// change even if the current titles do.
 fn cause_of(title: &str) -> Option<Cause> {
     match title {
         "too many tasks" => Some(Cause::TooManyTasks),
