@@ -53,7 +53,8 @@ pub(crate) fn current_test_name(test: &str) -> &str {
     DIRECTED.iter().find(|(former, _)| Some(*former) == name).map_or(test, |(_, current)| current)
 }
 
-/// Pairs of an old failure title and a current title that covers some of the same failures.
+/// Pairs of (old, current) failure titles. A failure that a replay file records under the old title may be reported
+/// under the current one.
 const TITLES: &[(&str, &str)] = &[
     ("a clerk panicked", "a client panicked"),
     ("a get returned a wrong value", "a get did not return the value that the test expects"),
@@ -125,7 +126,7 @@ const OUTPUT: [&[&str]; 2] = [
     ],
 ];
 
-/// Returns `true` if a failure with this title may be the one recorded in a replay file.
+/// Returns `true` if a failure titled `title` may be the same failure that a replay file records as `in_file`.
 pub(crate) fn is_same_failure(in_file: &str, title: &str) -> bool {
     in_file == title
         || TITLES.contains(&(in_file, title))

@@ -21,8 +21,8 @@ use labworld::Failure;
 pub trait Kit: Debug + Sync {
     /// Analyses a recorded run.
     ///
-    /// Recordings are made by running a seed again. If `is_same` is `false`, the rerun diverged from the original run,
-    /// so it can be drawn but must not be used to explain the failure.
+    /// A recording is made by running the seed again. If `is_same` is `false`, that rerun diverged from the original
+    /// run. The recording can then still be drawn as a timeline, but must not be used to explain the failure.
     fn analyse(&self, recording: Run, is_same: bool) -> Box<dyn Analysis> {
         Box::new(recording)
     }
@@ -39,7 +39,7 @@ pub trait Kit: Debug + Sync {
         &()
     }
 
-    /// Never called, because failures are grouped by title alone.
+    /// Unused: the runner never calls this method, because it groups failures by title alone.
     #[doc(hidden)]
     fn early_cause(&self, beginning: &Run) -> Option<&'static str> {
         None
@@ -60,7 +60,8 @@ impl Kit for () {}
 
 /// A kit's analysis of one recorded run, returned by [`Kit::analyse`].
 pub trait Analysis {
-    /// Looks for the cause at the start of a run whose end was analysed. Calling `record` records that start.
+    /// Extends the analysis of a partial recording by looking for the failure's cause at the start of the run. Calling
+    /// `record` produces a recording of the start.
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
@@ -69,8 +70,8 @@ pub trait Analysis {
     #[doc(hidden)]
     fn discard_omissions(&mut self) {}
 
-    /// Adds the findings to the run's record, and returns the suspected cause. Implementations must preserve what the
-    /// failed check observed, but may replace its hint if the run shows another cause.
+    /// Adds the findings to the run's record, and returns the suspected cause. Implementations must preserve the failed
+    /// check's observation, but may replace its hint if the recording shows a different cause.
     fn explain(&mut self, _record: &mut Record) -> Blame {
         Blame::default()
     }
@@ -107,7 +108,7 @@ pub struct Blame {
 pub struct Conformance {
     /// The first step that violates the specification, if any.
     pub refusal: Option<Refusal>,
-    /// What could not be checked. Each item completes the sentence "the specification did not check ...".
+    /// The things that could not be checked. Each item completes the sentence "the specification did not check ...".
     pub unchecked: Vec<String>,
 }
 

@@ -8,25 +8,25 @@ pub(crate) enum Method {
     Hunt(HuntTarget),
 }
 
-/// The bounds of an exploration.
+/// The limits of a systematic exploration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// The maximum number of runs.
     pub runs: u64,
-    /// The maximum number of deviations in one run.
+    /// The maximum number of choices forced in one run.
     pub deviations: usize,
 }
 
 /// The feedback that guides a hunt. Unguided hunts are a baseline for measuring how much guidance helps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Guide {
-    /// The default, which is the same as [`Guide::Coverage`].
+    /// The default. It behaves the same as [`Guide::Coverage`].
     Both,
-    /// The corpus of rare states.
+    /// Coverage guidance: runs continue from the rare states in the corpus.
     Coverage,
-    /// The same as [`Guide::None`].
+    /// No guidance. It behaves the same as [`Guide::None`].
     Lineage,
-    /// Nothing: every run has a new seed and random choices.
+    /// No guidance: every run has a new seed and random choices.
     None,
 }
 
@@ -35,6 +35,6 @@ pub enum Guide {
 pub enum HuntTarget {
     /// The protocol between the servers. Some runs are checked against its specification.
     Servers,
-    /// A service built on top of that protocol.
+    /// A service built on top of the servers' protocol.
     Service,
 }

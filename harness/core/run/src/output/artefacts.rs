@@ -25,13 +25,13 @@ pub(crate) fn write<'a>(
     attachments.map(one).collect()
 }
 
-/// Writes a replay file. Returns its path, or why it was not written.
+/// Writes a replay file. Returns its path, or an error message if it could not be written.
 pub(crate) fn replay(test: &str, seed: Seed, contents: &str) -> String {
     write_one(test, seed, "replay", contents)
 }
 
-/// Removes stale timelines and histories once a test passes; with `LAB_SEED`, only those for that seed. Replay files
-/// are kept, because they are used to verify a fix.
+/// Removes a test's stale timeline and history files once it passes. With `LAB_SEED`, only that seed's files are
+/// removed. Replay files are kept, because they are used to verify a fix.
 pub(crate) fn remove_pages(test: &str, settings: &Settings) {
     if settings.timelines == Timelines::Always || settings.supervised {
         return;
@@ -64,24 +64,26 @@ fn write_one(test: &str, seed: Seed, ending: &str, contents: &str) -> String {
     }
 }
 
-/// Returns a path as a user would type it in the workspace.
+/// Formats a path as a user would type it in the workspace root: relative if possible, and with forward slashes.
 pub(crate) fn as_typed(path: &Path, workspace: &Path) -> String {
     with_slashes(&path.strip_prefix(workspace).unwrap_or(path).to_string_lossy())
 }
 
-/// Resolves a path that a user typed in the workspace, because cargo runs tests in their package's directory.
+/// Resolves a user-supplied path relative to the workspace root. The current directory would be the wrong base, because
+/// cargo runs each test in its package's directory.
 pub(crate) fn place(path: &Path) -> PathBuf {
     workspace().join(path)
 }
 
-/// Returns the workspace that contains the current directory, or else the current directory.
+/// Returns the root of the workspace that contains the current directory. Outside a workspace, returns the current
+/// directory.
 pub fn workspace() -> PathBuf {
     let here = env::current_dir().unwrap_or_default();
     let is_workspace = |path: &&Path| path.join("Cargo.lock").exists();
     here.ancestors().find(is_workspace).unwrap_or(&here).to_path_buf()
 }
 
-/// Returns the directory for this test binary's files.
+/// Returns the directory to which this test binary writes timelines, replay files and other output.
 ///
 /// This is `target/lab` for a binary named `lab-<hash>` or `lab2-<hash>` anywhere under `target/<profile>`. Other test
 /// binaries, some of which fail on purpose, get separate directories.
@@ -91,7 +93,7 @@ pub fn folder() -> PathBuf {
 
 fn folder_of(program: &Path) -> PathBuf {
     let name = program.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
-    // `grade` runs a renamed copy of the binary in a separate directory.
+    // The name has no hash if `grade` is running a renamed copy of the binary, which it does in a separate directory.
     let Some((name, _hash)) = name else { return "target/lab".into() };
     let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
     let target = profile_of(program).and_then(Path::parent);

@@ -1,4 +1,4 @@
-//! `LAB_LOG`: prints a run as it goes, with a column for each server.
+//! Implements `LAB_LOG`, which prints a run's log while it runs, with a column for each server.
 //!
 //! ```text
 //!    0.312044 elect   S0 campaigns in T1
@@ -9,9 +9,9 @@
 //! Lab code logs with the macros of `tracing` or `log`; the topic is the event's target. Without `LAB_LOG`
 //! no subscriber is installed, and no line is formatted.
 //!
-//! Lines in the format of older guides to these labs, `<time> <TOPIC> S<n> message`, are recognized as
-//! well, whether they are printed with `labrt::println!` or with a macro of `tracing`. They get that topic
-//! and that server.
+//! Older guides to these labs recommend the format `<time> <TOPIC> S<n> message`. Lines in that format are recognized
+//! too, whether they are printed with `labrt::println!` or with a `tracing` macro. Such a line is shown under the topic
+//! and server that it names.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -54,10 +54,10 @@ static STATE: LazyLock<State> = LazyLock::new(State::default);
 /// The process-wide logging state.
 #[derive(Default)]
 struct State {
-    /// The topics and the destination. Set when the first run is logged.
+    /// The selected topics and the log's destination. They are set when the first run is logged.
     chosen: OnceLock<Log>,
     turn: Mutex<()>,
-    /// The minimum number of columns for the run being logged, or 0 if there is none.
+    /// The minimum number of server columns for the run being logged, or 0 if no run is being logged.
     servers: AtomicUsize,
     /// The measurements of the run being logged, which include its server count.
     world: Mutex<Option<Arc<Measures>>>,
@@ -88,15 +88,15 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
     }
     STATE.servers.store(servers, Ordering::Relaxed);
     put(&format!("{HEADING}{heading}\n"));
-    // Another test in this process may be rerunning a seed, and logging must affect all its runs in the same way, so
-    // leave forwarding on permanently.
+    // If other tests share this process, one of them may be rerunning a seed. Forwarding `log` records can change a
+    // run, so leave it on permanently rather than switching it off between that seed's runs.
     if !worker::is_exclusive() {
         lines::forward_log();
     }
     Ok(Turn { _forwarding: Forwarding::begin(), _guard: guard })
 }
 
-/// The prefix of each run's heading. Every log file therefore starts with it.
+/// The prefix of each run's heading. Every log file starts with it, which is how an existing log is recognized.
 const HEADING: &str = "---- ";
 
 /// Creates the log file, if one is configured, before workers start appending to it.
@@ -123,7 +123,8 @@ fn create(path: &Path) -> io::Result<File> {
     File::create(path)
 }
 
-/// If logging is on, gives each of the world's servers a column, and logs its messages if that topic is selected.
+/// If logging is on, gives each of the world's servers a column. Also logs the network's messages if the RPC topic is
+/// selected.
 pub(crate) fn watch(world: &World, kit: &'static dyn Kit) {
     let Some(log) = STATE.chosen.get().filter(|_| STATE.servers.load(Ordering::Relaxed) > 0) else {
         return;
@@ -138,7 +139,7 @@ pub(crate) fn watch(world: &World, kit: &'static dyn Kit) {
     }
 }
 
-/// Marks the simulation that is being logged.
+/// A simulation-local flag that is set in the simulation being logged.
 #[derive(Default)]
 struct IsWatched(AtomicBool);
 
@@ -160,7 +161,7 @@ pub fn print(text: &str) {
     worker::say(text, None);
 }
 
-/// Prints log lines at every level.
+/// The listener that prints `tracing` events to the log. It accepts events at every level.
 struct Printer;
 
 /// The `tracing` target used by `labrt::println!`.
@@ -206,8 +207,8 @@ impl Listener for Printer {
             return false;
         }
         let (topic, level) = (metadata.target(), Some(*metadata.level()));
-        // An event without an explicit target defaults to its module path. Its text may be in the old format and name a
-        // topic itself, so it cannot be filtered yet.
+        // The target of an event defaults to its module path. Such an event, or one from `labrt::println!`, may name
+        // its real topic in its text (see `old_style`), so it cannot be filtered until the text is known.
         let may_name_another = topic == PRINT || topic.contains("::");
         may_name_another
             || STATE

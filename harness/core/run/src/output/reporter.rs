@@ -22,11 +22,11 @@ const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the 
 
 /// The destination of a scenario's results. Dropping it marks the end of the scenario.
 pub(crate) enum Reporter {
-    /// The `cargo test` supervisor that started this process.
+    /// Results are sent to the `cargo test` supervisor that started this process.
     Session(&'static Link),
-    /// A `grade` command, which only needs records.
+    /// Results are sent to a `grade` command, which needs only the records.
     Order(&'static Link),
-    /// The user, when there is no supervisor: under libtest, or in an example.
+    /// Results are printed directly, because there is no supervisor. This is the case under libtest and in examples.
     Plain(Box<RefCell<Outcome>>),
 }
 
@@ -112,7 +112,8 @@ fn print(outcome: &mut Outcome) {
     let Some(failed) = &outcome.failed else { return };
     let Rendered { evidence, conclusion } = report::of(failed, None);
     let report = report::paint(&(evidence + &conclusion));
-    // labheap may have stopped the task inside a `println!`, holding a lock that libtest would wait for forever.
+    // With a heap limit, labheap may have stopped the task inside a `println!`. The task would then still hold the
+    // output lock and libtest would wait for it forever, so print the report and exit instead.
     let is_heap_limited = labrt::budget::heap::held() != 0;
     if failed.record.cause == Some(Cause::StuckTask) && is_heap_limited {
         terminal::err(&(report + &terminal::fit(STUCK_UNDER_LIBTEST)));

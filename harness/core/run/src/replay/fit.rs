@@ -1,9 +1,9 @@
 //! Checks whether a replayed run still matches its replay file.
 //!
-//! A name such as `crash 17` identifies a position in a scenario. After the scenario or the servers change, it may
-//! refer to a different crash, or to none. The run then passes or fails for unrelated reasons, and says nothing about
-//! the original failure. The file's comments record when each event happened and to which servers, so they reveal such
-//! a mismatch.
+//! A replay file names each event by its position in the scenario, as in `crash 17`. After the scenario or the servers
+//! change, that name may refer to a different crash, or to none. The run then passes or fails for unrelated reasons,
+//! and says nothing about the original failure. The file's comments record the time and the servers of each event, so
+//! comparing them with the run reveals such a mismatch.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use crate::compat::is_same_failure;
 use crate::run::Run;
 
 impl Replay {
-    /// Compares a replayed run with its file, whose contents are `text`. Clears any failure caused only by the file's
-    /// omissions, and returns warnings if the run did not end as the file describes.
+    /// Compares a replayed run with its replay file, whose contents are `text`. Returns warnings if the run did not end
+    /// as the file describes. Also clears the run's failure if it may be due only to steps that the file omits.
     pub(crate) fn review(&self, text: &str, run: &mut Run) -> Vec<String> {
         let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
             run.signature = None;
@@ -32,8 +32,8 @@ impl Replay {
 
     /// Returns `true` if replaying this file could make a correct server fail in this way.
     ///
-    /// Shrinking removes commands when the broken rule must hold in every run. Once that bug is fixed, the scenario
-    /// gets further, and expects results from commands that were never submitted.
+    /// If the violated rule is an invariant, shrinking removes commands as well as faults. Once the bug is fixed, the
+    /// replayed scenario gets further than before, and may expect results from commands that were never submitted.
     fn causes(&self, failure: &Failure) -> bool {
         if failure.title == FAULT_IS_MISSING {
             return true;
@@ -90,9 +90,10 @@ impl Replay {
 
 /// A fault, command, message or choice that a file lists.
 struct Listed {
-    /// Its name, such as `crash 17`.
+    /// The event's name, such as `crash 17`.
     name: String,
-    /// The tester's comment on it, such as `S2, at 3.214 s`.
+    /// The file's comment on how the event originally happened, such as `S2, at 3.214 s`. `None` if the line has no
+    /// comment that ends with a time.
     then: Option<String>,
 }
 
@@ -111,7 +112,7 @@ impl Listed {
         };
         // Compare only the time and the servers: the rest of the comment is worded differently in each release.
         let then = self.then.as_ref()?;
-        // Earlier releases did not list the servers in a partition.
+        // Earlier releases did not list the servers in a partition, so a comment without servers matches any.
         let has_same_servers = servers(then).next().is_none() || servers(then).eq(servers(now));
         let is_same = time(then) == time(now) && has_same_servers;
         let then = labrecord::excerpt(then);
@@ -119,7 +120,7 @@ impl Listed {
     }
 }
 
-/// Returns the seconds at the end of a comment.
+/// Returns the time at the end of a comment, such as `3.214` for `S2, at 3.214 s`.
 fn time(comment: &str) -> Option<&str> {
     comment.rsplit_once(", at ")?.1.strip_suffix(" s")
 }

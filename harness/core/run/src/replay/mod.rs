@@ -14,12 +14,13 @@
 //! Lines may be in any order, and `#` starts a comment. For each kind (`fault`, `command`, `message`), only the listed
 //! events happen, and `all` enables every event of that kind. The names come from [`labworld::choices`]. A `choice`
 //! line forces a choice in a run of [`crate::search`] or [`crate::hunt`]. `fails` is the failure's title at the time
-//! the file was written. Neither it nor the comments affect the run, but a replay warns if its run differs from them.
+//! the file was written. The `fails` line and the comments do not affect the run, but a replay prints a warning if the
+//! run does not match them.
 //!
 //! Files are written with the lowest version that can describe their run:
 //!
-//! - Version 1 has no names for faults that the scenario injects itself, such as `resend 3` or `pause-client 1`, so
-//!   all of those happen.
+//! - Version 1 has no names for faults that the scenario injects itself, such as `resend 3` or `pause-client 1`, so a
+//!   replay injects all of them.
 //! - Version 2 names those faults too.
 //! - Version 3 adds the disk fault `fault torn-size 1`, and `fault short-wait 4`, which cuts the scenario's fourth long
 //!   wait to a tenth of its length.
@@ -48,7 +49,7 @@ pub struct Replay {
     pub test: String,
     /// The seed of the run.
     pub seed: Seed,
-    /// The title of its failure.
+    /// The title of the failure that the file reproduces; empty if the file has no `fails` line.
     pub fails: String,
     /// The faults, commands and messages to keep, and the choices to force.
     pub kept: Subset,
@@ -109,9 +110,9 @@ struct Line<'a> {
     number: usize,
     /// The line as it was written, without its comment.
     text: &'a str,
-    /// Its first word, in lower case.
+    /// The line's first word, in lower case.
     key: String,
-    /// The other words, with one space between them.
+    /// The words after the key, separated by single spaces.
     value: String,
     comment: &'a str,
 }
@@ -164,7 +165,8 @@ fn what_is_accepted(key: &str) -> &'static str {
     }
 }
 
-/// Adds the parsed item to `selection`, or selects everything for `all`. Returns `None` if the value is invalid.
+/// Adds `one`, the item parsed from `value`, to `selection`. If `value` is `all`, selects everything instead. Returns
+/// `None` if the value is invalid.
 fn add<T: Ord>(selection: &mut Option<BTreeSet<T>>, value: &str, one: Option<T>) -> Option<()> {
     if value == "all" {
         *selection = None;
@@ -177,7 +179,7 @@ fn add<T: Ord>(selection: &mut Option<BTreeSet<T>>, value: &str, one: Option<T>)
     Some(())
 }
 
-/// Parses the name of a message: `S1>S2 request 44`.
+/// Parses a message name, such as `S1>S2 request 44`.
 fn message(text: &str) -> Option<MessageId> {
     let (from, rest) = text.split_once('>')?;
     let from = Some(from.trim()).filter(|from| !from.is_empty())?;
@@ -223,8 +225,9 @@ impl Replay {
         Some(())
     }
 
-    /// Formats the file with comments that give what was observed, the original numbers of faults, commands and
-    /// messages, and a description of each one that remains.
+    /// Formats the file with explanatory comments. A header gives the observed failure and the numbers of faults,
+    /// commands and messages in the original run (`all`). Each listed event is described as it happened in the shrunk
+    /// run (`left`).
     pub(crate) fn annotated(&self, observed: &str, all: &Happened, left: &Happened) -> String {
         let mut text = format!("# {}\n", self.fails);
         for line in observed.lines() {

@@ -1,4 +1,7 @@
 //! The corpus of a hunt: every state reached so far, with the input that reaches it soonest.
+//!
+//! States are identified by two kinds of hash. An *outline* summarizes an event and the state of the cluster at that
+//! event. A *shape* summarizes the differences between the servers' logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,22 +17,25 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use super::input::Input;
 use super::mix::Mix;
 
-/// The tournament size: the next run starts from the rarest and cheapest of this many randomly chosen states.
+/// The number of states drawn at random when choosing where the next run starts. The best of them is used, favouring
+/// states that are rarely visited and cheap to reach (tournament selection).
 const TOURNAMENT: usize = 4;
 
-/// The fixed cost of a run, in choice points, on top of the points needed to reach its state.
+/// The fixed cost of a run, measured in choice points. The cost of a state is this plus the number of points needed to
+/// reach it.
 const OVERHEAD: u32 = 100;
 
 #[derive(Default)]
 pub(super) struct Corpus {
-    /// Grouped by kind of event, so that rare kinds get as many runs as common ones.
+    /// The states identified by their outline, which is a summary of an event and the cluster's state. They are grouped
+    /// by kind of event, so that rare kinds get as many runs as common ones.
     outlines: BTreeMap<Kind, States>,
     shapes: States,
     /// Inputs from an earlier hunt. They are rerun before use, because the server code may have changed.
     pub(super) inherited: Vec<Input>,
 }
 
-/// An event's RPC method, if any, and the choices that the event offers.
+/// A kind of event, identified by its RPC method (if any) and the choices that it offers.
 type Kind = (&'static str, &'static [Choice]);
 
 #[derive(Default)]
@@ -87,7 +93,8 @@ impl Corpus {
 
     /// Returns an input that continues from a rare state, or `None` if the corpus is empty.
     pub(super) fn child(&self, mix: Mix, rng: &mut Rng) -> Option<Input> {
-        // Reaching a new shape requires leader changes, which the harsh mix provides.
+        // In the harsh mix, usually continue from a rare log shape. Reaching a new shape requires leader changes, which
+        // that mix provides.
         let states = match mix {
             Mix::Harsh if rng.random_bool(0.75) => &self.shapes,
             _ => self.outlines.values().choose(rng)?,
@@ -113,7 +120,7 @@ impl Corpus {
         Ok(Corpus { inherited, ..Corpus::default() })
     }
 
-    /// Replaces the file atomically, so that Ctrl-C cannot corrupt it.
+    /// Saves the corpus, one input per line. The file is replaced atomically, so that Ctrl-C cannot corrupt it.
     pub(super) fn write(&self, file: &Path) -> Result<(), String> {
         let inputs: BTreeSet<&Input> = self
             .outlines

@@ -10,14 +10,16 @@ use super::mix::Mix;
 use crate::method::Guide;
 use crate::run::repeat::{in_parallel, workers};
 
-/// The number of runs per batch. They are chosen together, so they can run in parallel.
+/// The number of runs per batch. A batch's inputs are all chosen in advance, so that they can run in parallel.
 const BATCH: usize = 12;
 
 /// The fraction of runs that replay inputs from an earlier hunt, while any remain.
 const INHERITED: f64 = 0.3;
 
-/// The fraction of the other runs that continue from a rare state. It ramps up from zero, reaching half this value
-/// after `WARM_UP` runs, because early on fresh seeds find more: they repeat no steps.
+/// The fraction of new runs (those not replayed from an earlier hunt) that continue from a rare state.
+///
+/// The actual fraction ramps up from zero, and reaches half this value after `WARM_UP` runs. Early in a hunt, fresh
+/// seeds find more, because they do not spend time repeating the steps of an earlier run.
 const CONTINUED: f64 = 0.8;
 const WARM_UP: u64 = 100;
 
@@ -27,7 +29,8 @@ pub(super) struct Hunter {
     mixes: &'static [Mix],
     pub(super) corpus: Corpus,
     pub(super) runs: u64,
-    /// The latest run that reached a new state.
+    /// The input of the latest run that reached a new state. The hunt takes it to check that run against the
+    /// specification.
     pub(super) novel: Option<Input>,
 }
 
@@ -73,7 +76,7 @@ impl Hunter {
         Input::random(mix, &mut self.rng)
     }
 
-    /// Adds a run to the corpus, or returns it if it failed.
+    /// Adds a passing run to the corpus. For a failing run, returns its input and failure signature instead.
     fn learn(&mut self, seed: Seed, Tried { points, failure }: &Tried) -> Option<(Input, String)> {
         self.runs += 1;
         let input = Input::of(seed, points);

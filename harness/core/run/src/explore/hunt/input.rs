@@ -11,13 +11,13 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use super::mix::Mix;
 
-/// How many choice points ahead random choices are generated.
+/// How far ahead random choices are generated, in choice points.
 const HORIZON: u32 = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Input {
     pub(super) seed: Seed,
-    /// A choice has no effect if its point does not offer it.
+    /// The choices to force, keyed by choice point. A choice has no effect if its point does not offer it.
     pub(super) forced: Forced,
 }
 
@@ -54,7 +54,7 @@ impl Input {
         child
     }
 
-    /// Replaces all choices after a point.
+    /// Replaces all choices after `point` with new random ones.
     fn redraw_after(&mut self, point: u32, mix: Mix, rng: &mut Rng) {
         let (kinds, spacing) = mix.draw(rng);
         self.forced.split_off(&(point + 1));
@@ -83,7 +83,7 @@ impl Input {
     }
 }
 
-/// Writes `0x5eed, 17 lose, 20 crash`.
+/// Formats the input as its seed followed by its forced choices, as in `0x5eed, 17 lose, 20 crash`.
 impl fmt::Display for Input {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.seed)?;

@@ -8,18 +8,19 @@ use rand::seq::IndexedRandom as _;
 
 #[derive(Clone, Copy)]
 pub(super) enum Mix {
-    /// About half of all kinds. Leaders rarely last.
+    /// Uses about half of all kinds of choices, picked at random. Leaders rarely last long.
     Harsh,
-    /// A few kinds that a leader usually survives. A new term would make late messages harmless, and reset what the
-    /// leader knows of its followers.
+    /// Uses a few kinds of choices that a leader usually survives. A stable leader exposes other bugs, because a new
+    /// term makes late messages harmless and resets what the leader knows about its followers.
     Mild,
-    /// Servers are occasionally partitioned but keep running, so an old leader can serve clients alongside a new one.
+    /// Occasionally partitions servers without stopping them, so an old leader can serve clients alongside a new one.
     Rivalry,
 }
 
 impl Mix {
     pub(super) const SERVERS: &[Mix] = &[Mix::Harsh, Mix::Mild];
-    /// Replication hides most faults from a service, but not leader changes, so `Rivalry` has double weight.
+    /// The mixes for hunting bugs in a service. `Rivalry` is listed twice to double its weight, because replication
+    /// hides most faults from a service, but does not hide leader changes.
     pub(super) const SERVICE: &[Mix] = &[Mix::Harsh, Mix::Mild, Mix::Rivalry, Mix::Rivalry];
 
     /// Returns the kinds of choices to use, and the maximum number of points between two forced choices.

@@ -37,14 +37,14 @@ use crate::run::repeat::{Allowance, now};
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::Settings;
 
-/// The number of runs, unless the environment sets a limit.
+/// The number of runs in a hunt, unless an environment variable sets a run limit or a time limit.
 const RUNS: u64 = 100;
 
-/// The number of runs between checks against the specification. A check needs a recording, so only the latest run that
-/// reached a new state is checked.
+/// The number of runs between checks against the formal specification. Each check has to record a run, so it covers
+/// only the latest run that reached a new state.
 const SPEC_INTERVAL: u64 = 60;
 
-/// How often the corpus is saved, and progress is printed on a terminal.
+/// How often the hunt saves its corpus and, on a terminal, prints its progress.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Hunts until a run fails or a configured limit is reached. Returns an error if the corpus file cannot be read or
@@ -115,7 +115,8 @@ pub(crate) fn hunt(
     if let Some(allowance) =
         settings.shrink.filter(|_| whole.is_worth_analysing()).map(Allowance::of)
     {
-        // All runs in a hunt are about the same length, so charge each one the cost of the original.
+        // All runs in a hunt are about the same length, so each shrinking attempt is charged to the allowance at the
+        // cost of the original run.
         let charged = |input: &Input| {
             allowance.charge(&whole);
             outcome(input, spec)

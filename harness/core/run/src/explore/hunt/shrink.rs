@@ -10,7 +10,8 @@ use labworld::forced::Point;
 
 use super::input::{Input, Tried};
 
-/// Returns an input that fails in the same way, with as few choices as could be found while `may_go_on` holds.
+/// Returns an input that fails in the same way with as few forced choices as possible. Stops early if `may_go_on`
+/// returns `false`.
 pub(super) fn shrink(
     input: Input,
     run: impl Fn(&Input) -> Tried,
@@ -41,8 +42,10 @@ struct Smallest<'a> {
 }
 
 impl Smallest<'_> {
-    /// Removes the choices at these positions and all later ones, then restores the later ones one at a time until the
-    /// failure returns. Leaves the input unchanged if it never does.
+    /// Tries to remove the forced choices at the positions in `chunk`.
+    ///
+    /// All later choices are removed too, and then restored one at a time until the run fails in the same way again.
+    /// If it never does, the input is left unchanged.
     fn try_without(&mut self, chunk: Range<usize>) {
         let Some(first) = self.input.forced.keys().nth(chunk.start) else { return };
         let mut smaller = self.input.clone();
@@ -67,7 +70,8 @@ impl Smallest<'_> {
     }
 }
 
-/// Returns the number of the point after `last` that best matches `wanted`, preferring one in the same state.
+/// Returns the number of the choice point after `last` that best matches `wanted`. The point must have the same kind of
+/// event. Points that are close in time and have the same state are preferred.
 fn nearest(wanted: &Point, points: &[Point], last: u32) -> Option<u32> {
     const OTHER_STATE: Duration = Duration::from_millis(200);
     let later = (1..).zip(points).skip(last as usize);

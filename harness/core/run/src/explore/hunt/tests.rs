@@ -23,7 +23,8 @@ fn point(input: &Input, number: u32, state: u64) -> Point {
     }
 }
 
-/// Fails if the server crashes at each of the first twelve points. The state is the number of crashes in a row.
+/// A toy system that fails only if the server crashes at each of the first twelve choice points. Its state is the
+/// number of consecutive crashes so far.
 fn combination_lock(input: &Input) -> Tried {
     let crashes =
         (1..=12).take_while(|n| input.forced.get(n) == Some(&Choice::Crash)).last().unwrap_or(0);
@@ -74,7 +75,8 @@ fn a_large_corpus_does_not_hold_up_new_runs() {
 
 #[test]
 fn shrinking_follows_an_event_whose_number_changes() {
-    // Each restart adds a point at the same instant. Only a crash at 10 s fails.
+    // In this toy system, each restart adds an extra choice point at the same instant, which renumbers the later
+    // points. Only a crash at 10 s causes a failure.
     let run = |input: &Input| {
         let (mut points, mut seconds, mut failure) = (Vec::new(), 1, None);
         for number in 1..=20 {

@@ -1,4 +1,4 @@
-//! Explores one test on one seed, and reports the result.
+//! Runs a systematic exploration of one test on one seed, and summarizes the result.
 
 use std::fmt::Write as _;
 
@@ -19,13 +19,13 @@ pub(crate) struct Found {
     pub(crate) forced: Forced,
     /// The failure signature, if the run failed.
     pub(crate) signature: Option<String>,
-    /// `true` if the run must be checked against the specification.
+    /// `true` if the run must be checked against the formal specification when it is replayed.
     pub(crate) spec: bool,
     pub(crate) summary: String,
 }
 
 /// Runs the test with successive lists of forced choices, until a run fails or every list within the limits has been
-/// tried. Does nothing on the wall clock, where choices cannot be forced.
+/// tried. Does nothing if the test runs in real time, because choices can only be forced in a simulation.
 pub(crate) fn search(case: &TestCase, seed: Seed, settings: &Settings, usual: Limits) -> Found {
     let began = now();
     let mut walk = Frontier::new(Limits {

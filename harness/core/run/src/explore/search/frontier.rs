@@ -1,5 +1,7 @@
-//! The order in which the tree of choices is explored. Nothing here depends on a cluster: the caller runs
-//! what [`Frontier::next`] returns, and reports the points of the run.
+//! Decides the order in which the tree of choices is explored. A *deviation* is a choice forced at one choice point.
+//!
+//! Nothing here depends on a cluster: the caller performs the run that [`Frontier::next`] returns, and then reports the
+//! choice points that the run encountered.
 //!
 //! ```text
 //!  ─●──●──●──●──●──▶            0 deviations: the usual run, with five points
@@ -23,9 +25,9 @@ use crate::method::Limits;
 #[derive(Debug)]
 pub struct Frontier {
     limits: Limits,
-    /// Lists of `depth` deviations.
+    /// The queued runs at the current depth. Each is a list of `depth` forced choices.
     now: VecDeque<Vec<ForcedChoice>>,
-    /// Lists of `depth + 1` deviations.
+    /// The queued runs at the next depth. Each is a list of `depth + 1` forced choices.
     next: VecDeque<Vec<ForcedChoice>>,
     depth: usize,
     /// The (state, choice) pairs that have been tried or queued.
@@ -34,16 +36,16 @@ pub struct Frontier {
     levels: Vec<Level>,
 }
 
-/// Counts for all runs with the same number of deviations.
+/// Statistics for all runs with the same number of deviations (forced choices).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Level {
     /// The number of runs.
     pub runs: u64,
-    /// The number of points after the last deviation of each run.
+    /// The number of choice points after each run's last deviation, summed over the runs.
     pub points: u64,
-    /// The number of choices at these points.
+    /// The total number of choices offered at the points counted in `points`.
     pub choices: u64,
-    /// How many of these choices had already been tried in the same state.
+    /// The number of offered choices that were skipped, because they had already been seen in the same state.
     pub repeated: u64,
 }
 
@@ -62,7 +64,7 @@ impl Frontier {
         }
     }
 
-    /// Returns the deviations of the next run, or `None` at the end of the exploration.
+    /// Returns the choices to force in the next run, or `None` if the exploration is over.
     #[expect(clippy::should_implement_trait, reason = "each run decides what follows")]
     pub fn next(&mut self) -> Option<Vec<ForcedChoice>> {
         if self.runs() >= self.limits.runs {
@@ -86,7 +88,7 @@ impl Frontier {
         let after = run.last().map_or(0, |last| last.point);
         let level = &mut self.levels[self.depth];
         let numbered = (1..).zip(points).filter(|(number, _)| *number > after);
-        // The latest first, as in depth-first search.
+        // Queue the branches from the latest point first, as a depth-first search would.
         for (point, Point { state, choices, .. }) in numbered.collect::<Vec<_>>().into_iter().rev()
         {
             level.points += 1;
@@ -109,13 +111,13 @@ impl Frontier {
         self.levels.iter().map(|level| level.runs).sum()
     }
 
-    /// Returns the number of different states so far.
+    /// Returns the number of distinct states seen so far.
     #[must_use]
     pub fn states(&self) -> usize {
         self.states.len()
     }
 
-    /// Returns the counts by number of deviations.
+    /// Returns the statistics for each level, indexed by the number of deviations.
     #[must_use]
     pub fn levels(&self) -> &[Level] {
         &self.levels

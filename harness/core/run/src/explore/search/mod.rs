@@ -1,4 +1,5 @@
-//! The order in which systematic exploration tries forced choices. `labstress::search` describes the choices.
+//! Systematic exploration, which tries every combination of a few forced choices. This module decides the order in
+//! which they are tried. `labstress::search` describes the choices themselves.
 
 mod found;
 mod frontier;
