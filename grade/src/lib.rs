@@ -23,7 +23,7 @@
 //! | `commands` | one module per subcommand; `grade --help` lists them |
 //! | `grading` | builds and tests a class's submissions in parallel |
 //! | `outputs` | writes the results of a grading run in each output format |
-//! | `compat` | the paths and output files of earlier releases |
+//! | `compat` | supports the module paths and output files of earlier releases |
 //! | `class` | tracks who submitted what and when, and each submission's grade |
 //! | `testing` | builds test binaries, runs their tests, and aggregates the results |
 //! | `policy` | parses `grade.toml`: points, seeds, limits and deadlines |
@@ -42,7 +42,7 @@
 //! - `labworkspace` (`workspace/`) provides `labs` and most of `files`.
 //! - `labscan` implements the source scan.
 //!
-//! The checks that tests perform (`labtester`) and the record format (`labrecord`) are out of scope.
+//! This crate does not define the checks that tests perform (see `labtester`) or the record format (see `labrecord`).
 //!
 //! # Invariants
 //!
@@ -51,7 +51,8 @@
 //!   of which preserve edits. `workspace::write` deletes files without asking, so use it only for
 //!   folders that users never write to.
 //! - If a results folder lacks the `Ledger`'s checksums, `grade` recognizes unedited files by
-//!   rendering them again and comparing. Rewording those files makes older copies look edited.
+//!   rendering them again and comparing. Changing the wording of those files would therefore make
+//!   copies written by earlier releases look edited.
 //! - No command parses cargo's internal files. The only names that `grade` relies on in cargo's
 //!   build folder are `debug` and `release`. `learn` copies its entire `debug` folder, so that a
 //!   learner does not have to build the same libraries again.

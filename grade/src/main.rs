@@ -1,4 +1,4 @@
-//! The command line of `grade`.
+//! The entry point of `grade`: parses the command line and runs the chosen subcommand.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

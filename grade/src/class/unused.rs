@@ -7,16 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// The unused input, keyed by student.
+/// The uploads and table cells that were not used, keyed by student name.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Unused(BTreeMap<String, BTreeSet<Fact>>);
 
+/// One upload or table cell that was not used.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Fact {
     pub(crate) kind: Kind,
-    /// Names the file or the column. The student sees this.
+    /// A description of the file or column that was not used. It is shown to the student.
     pub(crate) subject: String,
-    /// The contents of the cell, or an error. Only staff see this: it may be a private note, or name other students.
+    /// The contents of the cell, or an error message. It is shown only to staff, because it may be a private note or
+    /// name other students.
     pub(crate) detail: String,
 }
 
@@ -32,18 +34,18 @@ pub(crate) enum Kind {
     /// A grade cell that is neither empty, a number, nor a known status.
     UnknownGrade,
     Excused,
-    /// Deadline information that cannot be parsed.
+    /// A deadline or late status that cannot be parsed.
     Deadline,
     /// A grade that the platform already has for this assignment.
     Grade,
-    /// Any other upload without a workspace.
+    /// An upload that contains no workspace and does not count as `LaterCode`.
     Upload,
-    /// Any other cell of a table.
+    /// An unused table cell that fits none of the other kinds.
     Cell,
 }
 
 impl Kind {
-    /// The kinds that leave a student without a score until staff decide.
+    /// The kinds of unused input that cause a student's score to be withheld until staff have reviewed it.
     pub(crate) const DOUBTS: [Kind; 4] =
         [Kind::LaterCode, Kind::Draft, Kind::Unmatched, Kind::UnknownGrade];
 
@@ -86,7 +88,7 @@ impl Unused {
         }
     }
 
-    /// Adds each fact in `optional` whose kind and subject appear in `earlier` for any student.
+    /// Copies facts from `optional`, but only those whose kind and subject also appear in `earlier`, for any student.
     pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
         let known = earlier.subjects();
         for (student, facts) in &optional.0 {

@@ -24,15 +24,15 @@ pub struct Options {
     new: PathBuf,
 }
 
-/// The values of a grading run that are compared.
+/// The scores, times and settings of one grading run, formatted as text for comparison with another run.
 #[derive(Default, PartialEq)]
 struct Values(BTreeMap<Key, String>);
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
-    /// Empty for a setting that applies to the whole run.
+    /// The student that the value belongs to, or an empty string for a setting that applies to the whole run.
     student: String,
-    /// Empty for the student's score.
+    /// The name under which the value is printed, or an empty string if the value is the student's overall score.
     label: String,
 }
 
@@ -59,7 +59,7 @@ impl Values {
         let (book, circumstances) = (Gradebook::read(folder)?, Circumstances::read(folder)?);
         let mut values = Values::default();
         values.add("", "full marks", points(Some(book.max_score())));
-        // These settings matter even without a deadline, because `grade term` uses them.
+        // Compare the lateness settings even if this run has no deadline, because `grade term` uses them.
         let deadlines = &circumstances.deadlines;
         if book.rows.iter().any(|row| row.time.is_some()) || !deadlines.claims.is_empty() {
             values.add("", "late days", deadlines.clock.describe());

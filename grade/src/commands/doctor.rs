@@ -12,7 +12,7 @@ use crate::policy::Policy;
 use crate::sandbox;
 use crate::testing::cargo;
 
-/// Checks the toolchain, the machine, the sandbox, the speed, and whether runs are reproducible.
+/// Checks the toolchain, system resources, the sandbox, test speed, and whether runs are reproducible.
 pub fn run(root: &Path) -> Result<ExitCode> {
     doctor::run_with(root, |root| {
         if !cfg!(unix) {
@@ -34,7 +34,7 @@ fn confinement() -> Result<Vec<Finding>> {
     Ok(missing.map(|what| note(&format!("grade run: not available: {what}"), advice)).collect())
 }
 
-/// Tries a build in the sandbox, with the limits of the workspace's policy.
+/// Checks that the compiler works in the sandbox, under the resource limits set in the workspace's policy.
 fn sandboxed_build(root: &Path) -> Result<Vec<Finding>> {
     let work = std::path::absolute(cargo::target(root))?.join("tmp");
     fs::create_dir_all(&work).with_context(|| work.display().to_string())?;

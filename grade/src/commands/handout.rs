@@ -1,8 +1,8 @@
 //! `grade handout`: generates and checks the workspace that students receive.
 //!
-//! `lablearn` generates the tree. This module adds the course's deadlines and rubric, and checks that the skeleton
-//! builds without warnings and that every graded test names the missing part. The rest of the policy, the hidden tests
-//! and the seeds stay secret.
+//! `lablearn` generates the files. This module adds the course's deadlines and rubric. It then checks that the skeleton
+//! builds without warnings, and that every graded test fails with a report naming the part that students have yet to
+//! write. The rest of the policy, the hidden tests and the seeds stay secret.
 
 mod check;
 mod course;
@@ -81,8 +81,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Extends the selection with any `earlier` labs whose crates must remain the students' own. Existing work would not
-/// compile without its lab, and a supplied crate would overwrite it.
+/// Adds to `labs` those labs of the existing handout (`earlier`) that cannot safely be dropped.
+///
+/// A lab is kept if one of its crates is in `with_work`, because that code would not compile without the lab. It is
+/// also kept if the new handout would supply one of its crates, which would overwrite what students have written.
 fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> Result<Labs> {
     let (included, supplied) = (labs.and_needed_unless_supplied(), labs.supplied());
     let mut names: Vec<String> = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
@@ -123,13 +125,13 @@ pub fn labs(staff: &Files) -> Result<Labs> {
     Labs::of(staff)?.with(&Choice::parse(&policy.unwrap_or_default()).context("grade.toml")?)
 }
 
-/// Like [`write_for`], for the labs that `grade.toml` names.
+/// Like [`write_for`], but uses the labs selected in `grade.toml`.
 pub fn write(staff: &Files, reader: Reader, folder: &Path) -> Result<Files> {
     write_for(staff, reader, &labs(staff)?, folder)
 }
 
-/// Checks the tree for `reader` for leaked secrets, writes it, and returns it. An existing handout in the folder is
-/// updated in place, keeping any additions and edits.
+/// Generates the workspace that `reader` receives, checks it for leaked secrets, writes it to `folder`, and returns its
+/// files. An existing handout in the folder is updated in place, keeping any additions and edits.
 pub fn write_for(staff: &Files, reader: Reader, labs: &Labs, folder: &Path) -> Result<Files> {
     let mut handout = Handout::open(folder)?;
     let mut tree = announced(staff, reader, labs)?;
@@ -147,7 +149,7 @@ pub(super) fn files(root: &Path) -> Result<Files> {
     Ok(complete(&staff, Reader::Student, &labs(&staff)?)?.files)
 }
 
-/// Generates the tree's files, and prints the result of the leak check.
+/// Generates the handout's files, and prints the result of the leak check.
 fn announced(staff: &Files, reader: Reader, labs: &Labs) -> Result<Files> {
     let Tree { files, secret_lines } = complete(staff, reader, labs)?;
     print(&format!("checked the handout against {secret_lines} secret lines: no leaks found\n"));
@@ -159,7 +161,7 @@ fn complete(staff: &Files, reader: Reader, labs: &Labs) -> Result<Tree> {
         Reader::Student => {
             (course::assignments(&course::read(staff)?)?, course::rubric(staff, labs)?)
         }
-        // The grader's package includes the whole policy, so it needs neither.
+        // The autograder package includes the whole policy, so it needs neither the assignment list nor the rubric.
         Reader::Grader => Default::default(),
     };
     handout::complete(staff, reader, labs, Some(&assignments), &rubric)

@@ -26,12 +26,13 @@ pub struct Options {
     tests: NonZeroU32,
 }
 
+/// The number of grading runs to simulate for each failure rate.
 const GRADINGS: u64 = 10_000;
 
 /// The failure rates to simulate, in percent.
 const RATES: [f64; 4] = [0.1, 1.0, 5.0, 20.0];
 
-/// How many times a student resubmits in the hope of a lucky run.
+/// The number of times that a student is assumed to submit the same code in the hope of getting full marks once.
 const TRIES: u64 = 20;
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {

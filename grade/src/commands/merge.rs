@@ -52,7 +52,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         );
     }
     Results::check(out, whole.sheet.as_ref())?;
-    // Keep the folder private, because it contains the secret.
+    // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(out, 0o700)?;
     let settings = shards[0].join("grading.json");
     replace_text(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;

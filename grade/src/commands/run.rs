@@ -40,7 +40,7 @@ use crate::testing::process::{stop_after, stop_at_signals};
 use crate::testing::shard::Shard;
 use crate::testing::{cargo, parallel};
 
-/// PrairieLearn discards the results of a grader that takes more than 600 s.
+/// The default for `--time` on PrairieLearn, which discards the results of a grader that takes more than 600 s.
 const PRAIRIELEARN_TIME: Duration = Duration::from_secs(570);
 
 /// Grade submissions.
@@ -132,7 +132,7 @@ pub struct Options {
 /// Grades submissions. A submission that cannot be graded does not cause an error; the reason is recorded in its grade.
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     ensure!(cfg!(unix), sandbox::NEEDS_UNIX);
-    // `--list` works without a workspace, so defer any error.
+    // `--list` works without a workspace, so do not fail yet if there is none.
     let root = workspace::find(root);
     let all = root.as_deref().map_or_else(|_| Ok(Labs::default()), Labs::read)?;
     let scope = Scope::new(options, root.as_deref().unwrap_or(Path::new(".")), all)?;
@@ -181,14 +181,16 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
     check_places(&root, &out, &build, &options.submissions)?;
     Results::check(&out, class.sheet.as_ref())?;
-    // Keep the folder private, because it contains the secret.
+    // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(&out, 0o700)?;
 
     let mut pristine = workspace::read(&root)?;
-    // An autograder package cannot generate a handout, but it contains most of the handout's files.
+    // Generating the handout fails in an autograder package. Submissions are then compared with the package's own
+    // files, which include most of the handout.
     let originals =
         Originals::new(&pristine, move || super::handout::files(&root).unwrap_or_default());
-    // The policy is compared separately, because parts of it may change when a grading run resumes.
+    // Leave the policy out of the workspace's hash. It is compared separately, because some of its settings may change
+    // before a grading run is resumed.
     pristine.remove("grade.toml");
     let mut settings = options.settings(&out, &scope, &policy, &pristine)?;
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
@@ -222,8 +224,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         confinement,
         progress: Progress::new(entries.len(), options.quiet),
     };
-    // Skip the sandbox check if nothing is left to grade. It costs as much as building a submission, and staff rerun a
-    // finished class after every roster change.
+    // Skip the sandbox check if nothing is left to grade. It takes as long as building a submission, and staff rerun
+    // this command on a fully graded class after every roster change.
     if !entries.iter().all(|entry| grader.is_finished(entry)) {
         grader.try_sandbox()?;
     }
@@ -238,7 +240,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(if good && is_settled && !has_findings { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Returns the grading terms for the tests that `filters` select.
+/// Returns the grading settings (points, seeds and so on) of each test that `filters` selects.
 ///
 /// With no filters, this selects the graded tests, except for parts that the policy gives 0 points, plus any stress
 /// tests and real-process tests that the policy gives points.
@@ -317,7 +319,7 @@ impl Options {
             Some(assignment) => assignment.clock(),
             None => Clock::find(self.policy.as_deref(), root)?,
         };
-        // If the gradebook cannot be read, it is simply regenerated.
+        // Ignore a missing or unreadable gradebook in `out`, because this run regenerates it.
         if let Ok(first) = Circumstances::read(out) {
             clock = clock.continuing(&first.deadlines.clock);
             class.continue_from(&first);
@@ -367,7 +369,8 @@ impl Options {
         policy: &Policy,
         files: &Files,
     ) -> Result<Settings> {
-        // Ignore an earlier command that failed before grading anything, for example because of a policy error.
+        // Settings without a gradebook were left by a command that failed before grading anything, for example because
+        // of a policy error. There is nothing to resume, so ignore them.
         let before = Settings::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
         let regraded = self.regrade.as_deref().map(Settings::read).transpose()?;
         let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
@@ -393,7 +396,7 @@ impl Options {
         let grading = Grading {
             secret,
             sources: hash::of_files(files),
-            // These two settings apply to finished grades, so they can change without rerunning any test.
+            // Leave out `late` and `counts`. They are applied after testing, so changing them must not rerun any test.
             policy: Policy { late: None, counts: Counts::default(), ..policy.clone() },
             choice: first
                 .map_or_else(|| Ok(scope.choice.clone()), |first| first.choice_for(scope))?,
@@ -409,7 +412,7 @@ impl Options {
 
 fn commit_time(folder: &Path) -> Result<String> {
     let mut git = Command::new("git");
-    // In a container, the checkout belongs to another user.
+    // In a container, the checkout belongs to another user, and by default git refuses to read such a repository.
     git.args(["-c", "safe.directory=*"]);
     git.args(["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"]);
     let output = git.current_dir(folder).env("TZ", "UTC").output().context("git")?;

@@ -1,4 +1,4 @@
-//! Finds submissions that share code.
+//! `grade similar`: finds pairs of submissions that share code, so that staff can check them for copying.
 
 mod fingerprint;
 mod page;
@@ -51,7 +51,8 @@ pub struct Options {
     common: usize,
 }
 
-/// The minimum number of shared fingerprints, roughly one per line. Fewer could be a coincidence.
+/// The number of fingerprints that two submissions must share to be reported, since fewer could be a coincidence. There
+/// is roughly one fingerprint per line of code.
 const LEAST_SHARED: usize = 20;
 
 struct Work {
@@ -65,14 +66,15 @@ struct Work {
 struct Pair<'a> {
     works: [&'a Work; 2],
     shared: BTreeSet<u64>,
-    /// The shared fingerprints as a percentage of the smaller submission's, so that adding code does not hide copying.
+    /// The percentage of the smaller submission's fingerprints that are shared. Measuring against the smaller one means
+    /// that a student cannot hide copying by adding code.
     percent: usize,
 }
 
 /// Crates that are compared together.
 #[derive(Debug)]
 struct Subject<'a> {
-    /// The names of the labs in which students write them.
+    /// The names of the labs in which students write these crates.
     labs: Vec<&'a str>,
     crates: Vec<&'a str>,
 }
@@ -92,8 +94,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut submissions = Vec::new();
     let find =
         |platform| Class::find(&options.submissions, &Tables::of(platform), Layout::Class, &labs);
-    // Fall back to plain names. Work from several years may come from different platforms, and no score depends on who
-    // wrote it.
+    // If the submissions do not fit one platform's naming scheme, fall back to plain file names. Work from several
+    // years may come from different platforms, and no score here depends on identifying the students correctly.
     let class = find(options.platform).or_else(|error| {
         let class = find(Some(Platform::Plain))?;
         eprintln!("{error:#}\ncontinuing with --platform none");
@@ -130,7 +132,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes the page. It overwrites a page from an earlier release, but no other unrecognized file.
+/// Writes the HTML report without overwriting a file that `grade` did not write. A report from an earlier release is
+/// recognized by its contents, and is replaced.
 fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
         fs::read_to_string(file).ok().filter(|page| is_unstamped_similarity_page(page))
@@ -160,7 +163,8 @@ impl Subject<'_> {
     }
 }
 
-/// Returns the hashes of all passages, not just the fingerprints, because a nearby edit can turn any passage into one.
+/// Returns the hashes of all passages in `files`. Fingerprints alone would not be enough to exclude the skeleton,
+/// because a student's edit nearby can cause any of its passages to be selected as a fingerprint.
 fn hashes(files: &Files) -> BTreeSet<u64> {
     files.values().flat_map(|text| passages(text)).map(|passage| passage.hash).collect()
 }
@@ -184,7 +188,8 @@ impl Pair<'_> {
     }
 }
 
-/// Returns the pairs of submissions by different students that share code, most similar first.
+/// Returns the pairs of submissions by different students that share code, most similar first. Code that more than
+/// `common` students have is ignored.
 fn pairs(works: &[Work], common: usize) -> Vec<Pair<'_>> {
     let mut owners: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
     for (n, work) in works.iter().enumerate() {

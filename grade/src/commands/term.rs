@@ -72,7 +72,7 @@ pub struct Options {
 /// A course's grading runs, and each student's results.
 struct Term {
     course: Course,
-    /// One for each assignment of the course; `None` until it is graded.
+    /// The grading run for each of the course's assignments, in the same order. `None` if it has not been graded yet.
     gradings: Vec<Option<Graded>>,
     accounts: Vec<Account>,
 }

@@ -1,4 +1,5 @@
-//! The tables of `grade.toml` that describe a term: `[term]` and `[assignments.NAME]`.
+//! Parses the `[term]` and `[assignments.NAME]` tables of `grade.toml`, which define a course's assignments, deadlines
+//! and late policy.
 
 #[cfg(test)]
 mod tests;
@@ -26,7 +27,7 @@ pub(crate) const MOST_SLIP_DAYS: u64 = 365;
 pub struct Course {
     /// The number of penalty-free late days that each student has for the whole term.
     pub slip_days: u64,
-    /// Sorted by deadline, then by name. Assignments without a deadline come first.
+    /// The assignments, sorted by deadline and then by name. Those without a deadline come first.
     pub assignments: Vec<Assignment>,
 }
 
@@ -35,19 +36,19 @@ pub struct Course {
 #[non_exhaustive]
 pub struct Assignment {
     pub name: String,
-    /// Its name on the platform [default: `name`].
+    /// The assignment's name on the course platform. Defaults to `name`.
     pub title: String,
-    /// The labs that it includes in whole or in part.
+    /// The names of the labs that the assignment covers, in whole or in part.
     pub labs: Vec<String>,
-    /// The filters that select its tests. Empty if it consists only of whole labs.
+    /// The filters that select the assignment's tests. Empty if the assignment consists only of whole labs.
     pub tests: Vec<String>,
-    /// Its parts, including those of whole labs.
+    /// All parts that the assignment covers, such as `3A`, whether it names them directly or includes their whole lab.
     pub parts: Vec<String>,
     /// The deadline, or `None` if work is never late.
     pub due: Option<Time>,
     /// The deadline as the instructor wrote it, which preserves the class's time zone.
     pub due_as_written: Option<String>,
-    /// How much full marks contribute to the term total [default: its points].
+    /// The assignment's maximum contribution to the term total. If `None`, this is the sum of its tests' points.
     pub weight: Option<f64>,
     pub rules: Rules,
 }
@@ -56,13 +57,13 @@ pub struct Assignment {
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Rules {
-    /// Number of late days that cost neither points nor slip days.
+    /// The number of late days that cost neither points nor slip days.
     pub free_days: u64,
     /// The percentage of the score that is lost for each late day not covered by free days or slip days.
     pub percent_per_day: f64,
-    /// The maximum number of slip days that a student can spend on this assignment.
+    /// The maximum number of slip days that a student can spend on this assignment, or `None` for no limit.
     pub max_slip_days: Option<u64>,
-    /// A submission that is more than this many days late is not accepted.
+    /// The maximum number of days late that a submission can be and still be accepted, or `None` for no limit.
     pub max_days_late: Option<u64>,
     /// The grace period added to the deadline and to the end of each late day.
     pub grace_minutes: u64,
@@ -75,7 +76,8 @@ struct File {
     assignments: BTreeMap<String, AssignmentTable>,
 }
 
-// Both tables duplicate the fields of `Rules`, because serde does not report unknown keys in a flattened struct.
+// `TermTable` and `AssignmentTable` repeat the fields of `Rules` instead of flattening it, because serde does not
+// report unknown keys in a flattened struct.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "the table [term]")]
 struct TermTable {
@@ -107,8 +109,8 @@ pub(super) fn has(key: &str) -> bool {
     TABLES.contains(&key)
 }
 
-/// Fails if a top-level key looks like a misspelling of one of these tables. The policy's own error message would not
-/// suggest them.
+/// Fails if a top-level key looks like a misspelling of `term` or `assignments`, or belongs inside a table. `Policy`
+/// does not have these two tables as fields, so its error for an unknown key would not suggest them.
 pub(super) fn check_spelling(policy: &str) -> Result<()> {
     let keys: toml::Table = lenient::parse(policy, |key| !has(key))?;
     for key in keys.keys() {
@@ -123,7 +125,8 @@ pub(super) fn check_spelling(policy: &str) -> Result<()> {
 }
 
 impl Course {
-    /// Reads the course from the policy `file`, or else from the policy of the workspace at `root`, if there is one.
+    /// Reads the course from the policy in `file`, or from the `grade.toml` in `root` if `file` is `None`. If there is
+    /// no policy, the course has no assignments.
     pub fn find(file: Option<&Path>, root: &Path, labs: &Labs) -> Result<Course> {
         lenient::find(file, root, |text| Course::parse(text, labs))
     }

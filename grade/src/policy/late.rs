@@ -12,14 +12,14 @@ use crate::files::lenient;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-/// The table `[late]` of `grade.toml`.
+/// The late policy for a single deadline, from the `[late]` table of `grade.toml`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(from = "Table<Time>")]
 pub struct Late {
     pub due: Time,
-    /// Number of late days that cost nothing.
+    /// The number of late days that carry no penalty.
     pub free_days: u64,
-    /// The percentage of the score that is lost for each additional day.
+    /// The percentage of the score that is lost for each late day beyond `free_days`.
     pub percent_per_day: f64,
 }
 
@@ -35,12 +35,13 @@ struct Table<Due> {
     grace_minutes: u64,
 }
 
-/// How late days are counted. The default matches a version 0 gradebook.
+/// The rules for counting late days. The default value has the rules of a gradebook in format version 0: 24-hour days,
+/// counted from the exact second of the deadline, with no grace period.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Clock {
     /// The time zone that determines when a day ends. Without one, every day is 24 hours long.
     zone: Option<String>,
-    /// If `true`, a deadline of 23:59:00 extends to 23:59:59.
+    /// Whether a deadline includes the rest of its minute, so that a deadline of 23:59:00 extends to 23:59:59.
     includes_minute: bool,
     /// The grace period added to the deadline and to the end of each late day.
     grace_minutes: u64,
@@ -58,7 +59,8 @@ impl Clock {
         Clock { zone: due.and_then(named_zone), includes_minute: true, grace_minutes }
     }
 
-    /// Reads the clock from the `[late]` table of the policy `file`, or else of the workspace's policy at `root`.
+    /// Reads the clock from the `[late]` table of the policy in `file`, or of the `grade.toml` in `root` if `file` is
+    /// `None`.
     pub(crate) fn find(file: Option<&Path>, root: &Path) -> Result<Clock> {
         let found = lenient::find(file, root, |text| Clock::parse(text).map(Some))?;
         Ok(found.unwrap_or_else(|| Clock::new(None, 0)))
@@ -75,8 +77,10 @@ impl Clock {
         Ok(Clock::new(Some(&late.due), late.grace_minutes))
     }
 
-    /// Adapts this clock to a grading run that started with `first`. A version 0 run keeps its way of counting days,
-    /// and therefore its scores, unless the course has since added a grace period.
+    /// Returns the clock to use for an existing grading run that started with the clock `first`.
+    ///
+    /// This is normally `self`. A run with a version 0 gradebook keeps its original way of counting days, so that its
+    /// scores do not change. Only the grace period is then taken from `self`.
     pub(crate) fn continuing(self, first: &Clock) -> Clock {
         if first.includes_minute {
             return self;
@@ -94,7 +98,7 @@ impl Clock {
         )
     }
 
-    /// Returns the number of late days between a deadline and a time. A partial day counts as a whole one.
+    /// Returns how many days late a submission made at `time` is. A partial day counts as a whole one.
     pub(crate) fn days(&self, due: Time, time: Time) -> u64 {
         let since_epoch = due.0.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let rest_of_minute =
@@ -128,7 +132,7 @@ impl Late {
         *self == Late::deferred(self.due)
     }
 
-    /// Returns the number of full or partial 24-hour days since `due`, minus `extra_days`.
+    /// Returns the number of full or partial 24-hour days from `due` to `time`, minus an extension of `extra_days`.
     pub fn days(&self, time: Time, extra_days: u64) -> u64 {
         Clock::default().days(self.due, time).saturating_sub(extra_days)
     }
@@ -139,7 +143,7 @@ impl Late {
     }
 }
 
-/// Which of a student's submissions counts.
+/// The rule that decides which submission determines a student's score, if there are several.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Counts {

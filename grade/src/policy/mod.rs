@@ -1,4 +1,4 @@
-//! The grading policy: `grade.toml`.
+//! Parses and validates `grade.toml`, the policy in which staff set points, seeds, limits and deadlines.
 
 pub mod course;
 pub mod late;
@@ -32,7 +32,8 @@ pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", test_names::REAL];
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Policy {
-    /// Omitted when it has the default value, so that runs that predate this setting can resume.
+    /// Which tests are graded. The default value is not serialized, so that grading runs from releases without this
+    /// setting can still be resumed.
     #[serde(skip_serializing_if = "is_all")]
     pub graded: Graded,
     pub seeds: u64,
@@ -40,7 +41,8 @@ pub struct Policy {
     pub final_seeds: Option<u64>,
     pub curve: Curve,
     pub detail: Detail,
-    /// After this number of submissions, a student sees only [`Detail::Rule`].
+    /// The number of submissions for which a student gets the configured `detail`. Later submissions get only
+    /// [`Detail::Rule`]. `None` means no limit.
     pub detailed_submissions: Option<usize>,
     /// The number of failures per submission that get a replay and a timeline.
     pub replays: usize,
@@ -52,19 +54,23 @@ pub struct Policy {
     pub tests: BTreeMap<String, Exceptions>,
     pub limits: Limits,
     pub scan: BTreeMap<Kind, Action>,
-    /// On Gradescope, show a leaderboard of requests and bytes for submissions that pass everything.
+    /// Whether to show a Gradescope leaderboard, which ranks the submissions that pass every test by the number of
+    /// requests and bytes sent.
     pub leaderboard: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Exceptions {
-    /// The points for the part or test. Tests with no points in the policy split the remainder of their part's total in
-    /// proportion to the points in their source, or evenly if those are all 0.
+    /// The points for the part or test.
+    ///
+    /// If a part has a total, the points set for individual tests are subtracted from it first. The part's other tests
+    /// share the remainder in proportion to the points declared in their source code, or evenly if those are all 0.
     pub points: Option<f64>,
     pub seeds: Option<u64>,
     pub curve: Option<Curve>,
-    /// `true` if the results are hidden from students. By default, only modules such as `raft_3A_hidden` are hidden.
+    /// Whether the results are hidden from students. By default, only the tests in modules with a name such as
+    /// `raft_3A_hidden` are hidden.
     pub hidden: Option<bool>,
     pub detail: Option<Detail>,
 }
@@ -73,11 +79,11 @@ pub struct Exceptions {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Detail {
-    /// The rule that was broken, without the seed.
+    /// Show only the rule that was broken, without the seed.
     Rule,
-    /// The five-line failure report.
+    /// Show the five-line failure report.
     Report,
-    /// Also the analysis of the run, its replay and its timeline.
+    /// Show the failure report, along with the analysis of the run, its replay and its timeline.
     Everything,
 }
 
@@ -89,12 +95,14 @@ pub enum Curve {
     All,
     /// Full points if at least this fraction of seeds passes, and none otherwise.
     Threshold(f64),
-    /// No points up to `from`, full points at 1, and `((pass_rate - from) / (1 - from)) ^ power` in between.
+    /// Partial credit: no points at a pass rate of `from` or less, and full points if every seed passes. In between,
+    /// the fraction earned is `((pass_rate - from) / (1 - from)) ^ power`.
     Slope {
         /// The pass rate at which points start to be earned, from 0 to 1.
         #[serde(default)]
         from: f64,
-        /// 1 gives a straight line. Larger values give more weight to the last seeds.
+        /// The curve's exponent. 1 gives a straight line, and larger values reserve more of the points for pass rates
+        /// close to 1.
         #[serde(default = "one")]
         power: f64,
     },
@@ -103,19 +111,20 @@ pub enum Curve {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Seconds of wall time per seed. The seeds of a test share the total.
+    /// The wall time limit per seed, in seconds. It is enforced on the total over all of a test's seeds.
     pub wall_seconds: u64,
-    /// Seconds of CPU time per seed. The seeds of a test share the total.
+    /// The CPU time limit per seed, in seconds. It is enforced on the total over all of a test's seeds.
     pub cpu_seconds: u64,
     pub memory_mib: u64,
     pub processes: u64,
     pub print_mib: u64,
-    /// Seconds of CPU for each process of a build.
+    /// The CPU time limit for each build process, in seconds.
     pub build_cpu_seconds: u64,
-    /// MiB of address space for each process of a build.
+    /// The address space limit for each build process, in MiB.
     pub build_memory_mib: u64,
 }
 
+/// The grading settings of one test, after the policy's overrides for its part and for the test have been applied.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Terms {
     pub about: About,
@@ -230,13 +239,14 @@ impl Curve {
 }
 
 impl Policy {
-    /// Reads `file`, or else the policy of the workspace at `root`, if it has one.
+    /// Reads the policy from `file`, or from the `grade.toml` in `root` if `file` is `None`. If there is no policy,
+    /// returns the default.
     pub fn find(file: Option<&Path>, root: &Path) -> Result<Policy> {
         lenient::find(file, root, Policy::parse)
     }
 
-    /// Returns the policy for the final grading run. Real-process tests keep their seed count, because each seed takes
-    /// 15 s.
+    /// Returns the policy for the final grading run, in which every seed count is raised to at least `final_seeds`.
+    /// Real-process tests keep their seed count, because each of their seeds takes 15 s.
     #[must_use]
     pub fn after_deadline(mut self) -> Policy {
         let is_real = |name: &String| name == test_names::REAL || test_names::is_real(name);
@@ -269,12 +279,14 @@ impl Policy {
         Ok(policy)
     }
 
-    /// Returns the terms of the tests of the chosen labs. Settings for other labs are ignored, with a warning.
+    /// Returns the grading settings for each test of the chosen labs. Settings for parts of other labs are ignored,
+    /// with a warning.
     pub fn terms_for(&self, suite: &[About], labs: &Labs) -> Result<Vec<Terms>> {
         let others: Vec<&Lab> = labs.all().iter().filter(|lab| !labs.is_chosen(lab)).collect();
         let mut policy = self.without_parts(|part| {
             let reason = match labs.of_part(part) {
-                // An instructor's own tests may use a part name that a lab added later also uses.
+                // Keep any part that has tests in the suite, even if an unchosen lab has a part of that name. An
+                // instructor may have used the name for their own tests before that lab was added.
                 _ if suite.iter().any(|about| about.part == part) => return false,
                 Some(lab) if others.contains(&lab) => format!("Lab {} is not chosen", lab.name),
                 None if UNGRADED_PARTS.contains(&part) && !others.is_empty() => {
@@ -289,7 +301,7 @@ impl Policy {
         policy.share_points(suite, labs)
     }
 
-    /// Returns the policy without its settings for some parts and for their tests.
+    /// Returns a copy of the policy without the settings for the parts that `is_left_out` selects, or for their tests.
     pub(crate) fn without_parts(&self, is_left_out: impl Fn(&str) -> bool) -> Policy {
         let mut policy = self.clone();
         policy.parts.retain(|part, _| !is_left_out(part));
@@ -355,8 +367,8 @@ impl Policy {
         }
     }
 
-    /// Warns about parts with no fixed total in which only some tests have points in the policy. The policy may have
-    /// listed every test before more were added.
+    /// Warns if the policy gives points to only some of a part's tests, and sets no total for the part. The policy may
+    /// have been meant to list every test, in which case tests that were added later raise the total unnoticed.
     fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<&str, f64>) {
         for of_part in terms.chunk_by(|a, b| a.about.part == b.about.part) {
             let part = &*of_part[0].about.part;
@@ -392,7 +404,7 @@ impl Policy {
         }
     }
 
-    /// Returns what to do about a finding [default: reject].
+    /// Returns the policy's action for a source scan finding. Unless the policy says otherwise, this is to reject it.
     pub fn action(&self, finding: &Finding) -> Action {
         self.scan.get(&finding.kind).copied().unwrap_or(Action::Reject)
     }

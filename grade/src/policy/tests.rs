@@ -23,7 +23,8 @@ fn curves() {
     near(Curve::All.share(19, 20), 0.0);
     near(Curve::Threshold(0.9).share(18, 20), 1.0);
     near(Curve::Threshold(0.9).share(17, 20), 0.0);
-    // The policy of a real course with 400 runs: half a percent for each run above 200, and a bonus.
+    // These two curves model a real course that runs 400 seeds. It gives half a percent for each passing seed beyond
+    // the first 200, plus a bonus for pass rates close to 100 %.
     let half = Curve::Slope { from: 0.5, power: 1.0 };
     near(half.share(300, 400), 0.5);
     near(half.share(100, 400), 0.0);
@@ -98,7 +99,7 @@ fn invalid_policies_are_refused() {
     assert_eq!(error.to_string(), "the policy names part 9Z, which does not exist");
 }
 
-/// grade.toml in the workspace states the defaults.
+/// The values in the workspace's `grade.toml` must match the built-in defaults.
 #[test]
 fn the_policy_of_the_workspace_is_the_default() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../grade.toml");

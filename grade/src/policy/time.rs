@@ -27,10 +27,10 @@ const MONTHS: [&str; 12] = [
 const WEEKDAYS: [&str; 7] =
     ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 
-/// Words in a date that carry no information.
+/// Words and ordinal suffixes that are ignored in a date. `t` is the separator in `2026-11-26T04:59:00Z`.
 const FILLERS: [&str; 8] = ["t", "at", "of", "on", "st", "nd", "rd", "th"];
 
-/// The Chinese filler characters: date units and weekdays.
+/// Characters that are ignored in a Chinese date: those for "year", "month" and "day", and those in weekday names.
 const CHINESE_FILLERS: &str = "年月日星期周一二三四五六天";
 
 /// An instant, serialized in RFC 3339 format: `2026-11-26T04:59:00Z`.
@@ -40,9 +40,9 @@ pub struct Time(pub SystemTime);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Zone {
-    /// Minutes ahead of UTC.
+    /// A fixed offset, in minutes ahead of UTC.
     Offset(i64),
-    /// A name such as `America/New_York`.
+    /// A time zone name, such as `America/New_York`.
     Named(String),
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct Written {
     /// The possible dates, each with the field order that produces it. An unambiguous format has the same date for
     /// every order.
     readings: Vec<(Order, Date)>,
-    /// `23:59:00`, possibly with a fraction.
+    /// The time of day in 24-hour format, such as `23:59:00`. The seconds may have a fractional part.
     clock: String,
     zone: Option<Zone>,
 }
@@ -138,7 +138,8 @@ impl Written {
         Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
     }
 
-    /// Returns the instant, which must be unambiguous under `orders`. `zone` applies only if the text specifies none.
+    /// Converts the timestamp to an instant. The caller must have checked that the date is unambiguous given the field
+    /// `orders`. `zone` is used only if the timestamp has no time zone of its own.
     pub(crate) fn time(&self, orders: &[Order], zone: Option<&Zone>) -> Result<Time> {
         let local = self.local(orders)?;
         let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
@@ -162,8 +163,8 @@ fn since_epoch(text: &str) -> Option<String> {
     Some(Time(SystemTime::UNIX_EPOCH + since).into())
 }
 
-/// Splits a timestamp, locating the time of day by its first colon. The zone follows the time, and the rest is the
-/// date.
+/// Splits a timestamp into a date, a time of day and a time zone. The first colon marks the time of day, and a zone
+/// must come after it. Everything else is treated as the date.
 fn split(text: &str) -> Option<Written> {
     let (before, after) = text.split_once(':')?;
     let date = before.trim_end_matches(|c: char| c.is_ascii_digit());
@@ -176,7 +177,7 @@ fn split(text: &str) -> Option<Written> {
     for word in rest.split([' ', '[', ']']) {
         match word.parse() {
             Ok(found) if zone.is_none() => zone = Some(found),
-            // An offset is more precise than the name after it.
+            // In `-05:00[America/New_York]`, keep the offset, because it is more precise than the name.
             Ok(Zone::Named(_)) => {}
             Ok(Zone::Offset(_)) => return None,
             Err(_) => date = format!("{date} {word}"),
@@ -193,7 +194,7 @@ fn split(text: &str) -> Option<Written> {
     Some(Written { readings: date.readings()?, clock, zone })
 }
 
-/// The numbers and words of a date.
+/// The components of a date as written, before it is decided which number is the day, the month or the year.
 #[derive(Default)]
 struct Parts {
     numbers: Vec<u32>,
@@ -206,7 +207,8 @@ struct Parts {
 }
 
 impl Parts {
-    /// Parses a date. Returns `None` for an unrecognized word, such as `EST`, which is the name of several time zones.
+    /// Parses a date. Returns `None` if it contains an unrecognized word. That includes abbreviations such as `EST`,
+    /// which can stand for several time zones.
     fn read(text: &str) -> Option<Parts> {
         let has_dots = text.contains('.') && !text.contains('/');
         let mut date = Parts { has_dots, is_chinese: text.contains('年'), ..Parts::default() };
@@ -298,7 +300,7 @@ impl FromStr for Zone {
     }
 }
 
-/// Returns the name of the zone in a time, such as `America/New_York`, even if an offset precedes it.
+/// Returns the time zone name in a timestamp, such as `America/New_York`, even if an offset precedes it.
 pub(super) fn named_zone(text: &str) -> Option<String> {
     text.split([' ', '[', ']']).find_map(|word| match word.parse() {
         Ok(Zone::Named(name)) => Some(name),

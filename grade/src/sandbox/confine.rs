@@ -21,7 +21,7 @@ use crate::print::print;
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has it"))]
 enum Landlock {
     Missing,
-    /// The first version, which forbids moving a file to another folder.
+    /// Version 1 of Landlock, which always forbids moving a file to another folder.
     First,
     Later,
 }
@@ -33,13 +33,15 @@ impl Sandbox {
             memory_mib: self.memory_mib,
             file_mib: self.file_mib,
             open_files: if self.cluster { 8192 } else { 1024 },
-            // This limit counts all processes of a user. Without a separate user, these include the grader's own.
+            // The process limit counts all of a user's processes. Set it only if the sandbox has a separate user or
+            // user namespace, because it would otherwise count the grader's processes too.
             processes: (self.uid.is_some() || own_users).then_some(self.processes),
         }
     }
 }
 
-/// Restricts this process, and runs the program, which inherits the restrictions.
+/// Applies the sandbox's restrictions to this process, then runs the program, which inherits them. If no program is
+/// given, prints a JSON report on what this machine supports instead.
 pub fn run(options: &Options) -> Result<ExitCode> {
     let Some(sandbox) = &options.sandbox else {
         let (user, namespaces) = (user::is_root(), system::isolate());
@@ -99,7 +101,8 @@ fn report(answer: &impl Serialize) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs this command again, in new namespaces if that is allowed.
+/// Runs this `grade confine` command again as a child process with `--inside`, in new namespaces if the system allows
+/// creating them.
 fn run_isolated() -> Result<ExitCode> {
     let users = || fs::read_link("/proc/self/ns/user").ok();
     let before = users();
@@ -114,9 +117,11 @@ fn run_isolated() -> Result<ExitCode> {
     end_like(inside.args(env::args_os().skip(2)).status()?)
 }
 
-/// Exits in the same way as the program run by `grade confine --inside`.
+/// Passes on the exit status of the sandboxed program. If a signal killed the program, raises the same signal in this
+/// process.
 fn end_like(status: ExitStatus) -> Result<ExitCode> {
-    // A namespace's init process cannot kill itself with a signal, so it encodes the signal in its exit code instead.
+    // `grade confine --inside` is the namespace's init process, which cannot kill itself with a signal. It reports the
+    // signal in its exit code instead.
     if let Ok(signal) = Signal::try_from(i32::from(code(status)) - 128) {
         setrlimit(Resource::RLIMIT_CORE, 0, 0)?;
         raise(signal)?;
@@ -124,7 +129,8 @@ fn end_like(status: ExitStatus) -> Result<ExitCode> {
     Ok(ExitCode::from(code(status)))
 }
 
-/// Returns the exit status as a shell reports it: 128 plus the number of the signal that killed the process.
+/// Returns the exit status as a shell reports it: the exit code, or 128 plus the signal number if a signal killed the
+/// process.
 fn code(status: ExitStatus) -> u8 {
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
@@ -157,7 +163,8 @@ mod system {
     /// Gives this process one core, a network with nothing but loopback, and an empty `/tmp` in memory.
     pub(super) fn prepare_cluster() -> Result<()> {
         ensure!(std::process::id() == 1, "not running in a PID namespace");
-        // Otherwise a thousand busy threads could starve the tests of other submissions.
+        // Pin the process to one core, so that a submission with a thousand busy threads cannot starve the tests of
+        // other submissions.
         let mut core = CpuSet::new();
         core.set(sched_getcpu()?)?;
         sched_setaffinity(nix::unistd::Pid::this(), &core)?;
@@ -182,8 +189,9 @@ mod system {
         let _ = nix::sys::prctl::set_pdeathsig(super::Signal::SIGKILL);
     }
 
-    /// Restricts this process: it can execute `run`, read and execute libraries and the paths in `read`, and also
-    /// write the paths in `write`. It can use TCP only if `tcp` is set.
+    /// Uses Landlock to restrict this process and its children. They can execute the program `run`, and read and
+    /// execute the system libraries and the paths in `read`. They have full access to the paths in `write`, and can use
+    /// TCP only if `tcp` is set.
     pub(super) fn restrict_files(
         run: Option<&Path>,
         read: &[PathBuf],
@@ -201,7 +209,8 @@ mod system {
             .scope(Scope::from_all(abi))?
             .create()?
             .add_rules(path_beneath_rules(LIBRARIES, reading))?
-            // Executing a file requires both rights. The file's mode is what prevents reading it.
+            // Landlock requires read access to execute a file. The program's file permissions are what keep it from
+            // being read.
             .add_rules(path_beneath_rules(run, AccessFs::Execute | AccessFs::ReadFile))?
             .add_rules(path_beneath_rules(read, reading))?
             .add_rules(path_beneath_rules(write, everything))?

@@ -1,4 +1,4 @@
-//! Sets resource limits, as far as the machine allows.
+//! Sets the sandbox's resource limits, and reports any that the machine cannot provide as requested.
 
 use anyhow::{Context as _, Result};
 use nix::errno::Errno;
@@ -22,19 +22,22 @@ pub(super) struct Limits {
 }
 
 impl Limits {
-    /// Applies the limits to this process, and returns those that the machine could not grant.
+    /// Applies the limits to this process. Returns a `Deviation` for each memory, CPU or process limit that could not
+    /// be set as requested.
     pub(super) fn apply(&self) -> Result<Vec<Deviation>> {
         self.apply_with(setrlimit, |resource| Ok(getrlimit(resource)?.1))
     }
 
-    /// Applies the limits through the given system calls: `set` takes a soft and a hard limit, and `ceiling` returns
-    /// the current hard limit.
+    /// Like `apply`, but takes the system calls as arguments so that tests can replace them. `set` sets a soft and a
+    /// hard limit, and `ceiling` returns the current hard limit.
     fn apply_with(
         &self,
         set: impl Fn(Resource, u64, u64) -> nix::Result<()>,
         ceiling: impl Fn(Resource) -> nix::Result<u64>,
     ) -> Result<Vec<Deviation>> {
-        // Returns the soft limit that was set; the hard one is higher by `grace`. Only root can raise a hard limit.
+        // Sets a soft limit of `wanted` and a hard limit that is `grace` higher, and returns the soft limit actually
+        // set. Only root can raise a hard limit, so if the first attempt fails, both are lowered to fit under the
+        // current one.
         let limit = |resource, wanted: u64, grace: u64| -> nix::Result<u64> {
             if set(resource, wanted, wanted.saturating_add(grace)).is_ok() {
                 return Ok(wanted);
@@ -56,8 +59,8 @@ impl Limits {
             Err(Errno::EINVAL) => deviations.push(Deviation::UnlimitedMemory),
             Err(error) => return Err(error).context("RLIMIT_AS"),
         }
-        // The soft limit sends SIGXCPU, which is distinguishable from the SIGKILL sent when the machine runs out of
-        // memory.
+        // Put the soft CPU limit one second below the hard one, so that the process dies of SIGXCPU. The hard limit
+        // sends SIGKILL, which would look the same as the machine running out of memory.
         let wanted = self.cpu_seconds;
         let seconds = limit(Resource::RLIMIT_CPU, wanted, 1).context("RLIMIT_CPU")?;
         if seconds < wanted {

@@ -6,16 +6,16 @@
 //!    process group)                                                 it but not read it)
 //! ```
 //!
-//! | restricted | by | available |
+//! | restriction | mechanism | availability |
 //! | --- | --- | --- |
-//! | CPU, memory, file size, processes, open files | resource limits | Linux; on macOS, neither memory nor processes |
-//! | network, and processes that outlive the run | namespaces | Linux, as root or where users may create them |
-//! | files: only libraries can be read, and nothing can be written | Landlock | Linux 5.13 |
-//! | its own memory and descriptors under `/proc` | the binary cannot be read, so the process is not dumpable; and Landlock | Linux |
-//! | other users' files and processes | a separate user | as root |
+//! | CPU, memory, file size, processes, open files | resource limits | Linux; macOS, except for memory and processes |
+//! | no network, and no processes that outlive the run | namespaces | Linux, as root or if users may create them |
+//! | only libraries can be read, and no file can be written | Landlock | Linux 5.13 or later |
+//! | no `/proc` access to its own memory or descriptors | unreadable (so non-dumpable) binary, and Landlock | Linux |
+//! | no access to other users' files and processes | a separate user | as root |
 //!
-//! Mechanisms that a machine lacks are skipped. [`probe`] reports them, and each grade lists them. A
-//! [cluster](Sandbox::cluster) of real processes needs all of them.
+//! Mechanisms that a machine lacks are skipped. [`probe`] reports which are available, and each grade records this.
+//! Tests that run a [cluster](Sandbox::cluster) of real processes need all of them.
 
 #[cfg(unix)]
 mod confine;
@@ -38,7 +38,7 @@ pub use self::confine::run;
 
 pub(crate) const NEEDS_UNIX: &str = "grading submissions needs Linux, macOS or WSL";
 
-/// A policy limit that the machine cannot provide.
+/// A resource limit in the policy that this machine cannot provide as requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Deviation {
     LessMemory { mib: u64, wanted: u64 },
@@ -48,7 +48,8 @@ pub(crate) enum Deviation {
 }
 
 impl Deviation {
-    /// Returns `true` if this could stop a submission that stays within the policy's limits.
+    /// Returns `true` if the machine's limit is lower than the policy's, so that it could stop a submission that obeys
+    /// the policy.
     pub(crate) fn is_stricter(self) -> bool {
         self != Deviation::UnlimitedMemory
     }
@@ -71,14 +72,15 @@ impl fmt::Display for Deviation {
     }
 }
 
-/// Which mechanisms work on this machine.
+/// The sandbox mechanisms that are available on this machine.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Confinement {
-    /// The process runs as a separate user.
+    /// Whether a sandboxed process runs as a separate user.
     pub user: bool,
-    /// It has no network, and the processes it starts end with it.
+    /// Whether namespaces are available. They cut a sandboxed process off from the network, and ensure that its
+    /// children exit with it.
     pub namespaces: bool,
-    /// It can read only libraries, and cannot write anything.
+    /// Whether Landlock is available. It keeps a sandboxed test from writing any file, or reading any but libraries.
     pub files: bool,
 }
 
@@ -93,7 +95,7 @@ impl Confinement {
     }
 }
 
-/// What `grade confine` reports about this machine.
+/// The sandbox features of this machine, as reported by `grade confine`.
 #[derive(Serialize, Deserialize)]
 struct Probe {
     #[serde(flatten)]
@@ -127,33 +129,34 @@ pub struct Options {
     command: Vec<OsString>,
 }
 
+/// The resource limits and access rights of a sandboxed process.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Sandbox {
     pub cpu_seconds: u64,
-    /// MiB of address space.
+    /// The address space limit, in MiB.
     pub memory_mib: u64,
-    /// Maximum size of a file that it writes, in MiB.
+    /// The maximum size of a file that the process writes, in MiB.
     pub file_mib: u64,
-    /// Maximum number of threads and processes of its user, taken together.
+    /// The maximum number of threads and processes, counted together, that the sandbox's user may have.
     pub processes: u64,
-    /// The user that it runs as, if `grade` runs as root.
+    /// The user id to run the process as, or `None` to keep the current user. Changing it requires running as root.
     pub uid: Option<u32>,
-    /// Paths that it can read and run, in addition to the system's libraries.
+    /// The paths that the process can read and execute, in addition to the system libraries.
     pub read: Vec<PathBuf>,
-    /// Paths that it can also write.
+    /// The paths that the process can write, as well as read and execute.
     pub write: Vec<PathBuf>,
-    /// If set, the process gets a private loopback network and a small private `/tmp`. If those are unavailable, it
-    /// does not run.
+    /// Whether the process runs a cluster of real servers. If so, it gets a private loopback network and a small
+    /// private `/tmp`, and is not started if the machine cannot provide them.
     pub cluster: bool,
 }
 
 impl Sandbox {
-    /// Returns a command that runs `program` in the sandbox. Arguments of the program can be added to it.
+    /// Returns a command that runs `program` in the sandbox. Arguments added to the command are passed to `program`.
     pub fn command(&self, program: &Path) -> Result<Command> {
         self.command_with(&[], program)
     }
 
-    /// Like [`command`](Self::command), with additional [`Options`].
+    /// Like [`command`](Self::command), but passes additional flags to `grade confine`; see [`Options`].
     pub(crate) fn command_with(&self, options: &[&str], program: &Path) -> Result<Command> {
         let mut command = Command::new(this_program()?);
         command.arg("confine").args(options);
@@ -162,19 +165,19 @@ impl Sandbox {
         Ok(command)
     }
 
-    /// Returns the limits that this machine does not grant.
+    /// Returns the resource limits of this sandbox that the machine cannot provide as requested.
     pub(crate) fn deviations(&self) -> Result<Vec<Deviation>> {
         ask(&["--sandbox", &serde_json::to_string(self)?])
     }
 
-    /// Returns a machine limit that is lower than this sandbox's, if any. A submission is not at fault for exceeding
-    /// it.
+    /// Returns the first resource for which the machine allows less than this sandbox asks for, if any. A submission
+    /// that runs into such a limit is not at fault.
     pub(crate) fn lower_limit(&self) -> Result<Option<Deviation>> {
         Ok(self.deviations()?.into_iter().find(|deviation| deviation.is_stricter()))
     }
 }
 
-/// Returns which mechanisms work on this machine. They are tried in a separate process.
+/// Finds out which sandbox mechanisms work on this machine, by trying them in a separate process.
 pub fn probe() -> Result<Confinement> {
     Ok(ask::<Probe>(&[])?.confinement)
 }
@@ -192,13 +195,15 @@ fn ask<T: DeserializeOwned>(options: &[&str]) -> Result<T> {
     })
 }
 
-/// Returns a path that runs this program. On Linux, it remains valid after a build has replaced the file.
+/// Returns the path of the running `grade` executable. On Linux, the path stays valid even if a build replaces the
+/// file.
 fn this_program() -> Result<PathBuf> {
     let link = Path::new("/proc/self/exe");
     if link.is_symlink() {
         return Ok(link.into());
     }
-    // Without `/proc`, the only information on Linux is the name that this program was started with.
+    // On Linux, `current_exe` fails without `/proc`. Fall back to looking up the name that this program was started
+    // with.
     let by_name = |_| which(&env::args_os().next().unwrap_or_default());
     let path = env::current_exe()
         .or_else(by_name)

@@ -4,10 +4,11 @@
 //! its output. On those kernels, cargo runs without Landlock and calls a wrapper for each crate, which runs rustc
 //! twice:
 //!
-//! 1. With Landlock, only to expand macros and load modules. No other stage opens a file that the sources name.
+//! 1. With Landlock, only to expand macros and load modules. No later stage opens files named in the source code.
 //! 2. If that succeeds, without Landlock, to compile the crate.
 //!
-//! No submission code runs during a build, so a submission can read no more than it could under a later version.
+//! None of a submission's code runs during a build. A submission therefore cannot read any more files this way than it
+//! could under a later version of Landlock.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +18,8 @@ use anyhow::{Context as _, Result};
 use super::this_program;
 use crate::files::scratch::{Scratch, set_mode};
 
-/// The script that cargo runs in place of rustc. A copy of this program is placed next to it.
+/// The script that cargo runs in place of rustc. It calls a copy of `grade` that `write_wrapper` puts in the same
+/// folder.
 const WRAPPER: &str = r#"#!/bin/sh
 exec "${0%/*}/grade" confine --compiler --sandbox "$GRADE_SANDBOX" -- "$@"
 "#;

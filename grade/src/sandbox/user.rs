@@ -1,5 +1,5 @@
-//! Allocates the user ids that tests run as. No two tests share one, even across grading runs on the same machine,
-//! because they would also share the process limit.
+//! Allocates the user ids that tests run as. The process limit applies per user, so tests that run at the same time
+//! never share an id, even if they belong to different grading runs on the same machine.
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,14 +23,14 @@ pub(crate) fn is_root() -> bool {
 
 /// A user id that is reserved until this is dropped.
 pub(crate) struct User {
-    /// `None` if `grade` does not run as root.
+    /// The reserved user id, or `None` if `grade` is not running as root and so cannot switch users.
     pub(crate) uid: Option<u32>,
     _reservation: Option<Reservation>,
 }
 
 impl User {
     pub(crate) fn reserve() -> Result<User> {
-        // Allocate ids round-robin, because a killed test's processes take a moment to exit.
+        // Allocate ids round-robin to delay reuse, because a killed test's processes take a moment to exit.
         static NEXT: AtomicU32 = AtomicU32::new(0);
         if !is_root() {
             return Ok(User { uid: None, _reservation: None });
@@ -46,7 +46,8 @@ impl User {
     }
 }
 
-/// Binds an abstract socket, which leaves nothing behind if this process is killed, unlike a lock file.
+/// Reserves `uid` across processes by binding an abstract socket named after it. Unlike a lock file, the socket leaves
+/// nothing behind if this process is killed.
 #[cfg(target_os = "linux")]
 fn reservation(uid: u32) -> io::Result<Reservation> {
     use std::os::{linux::net::SocketAddrExt as _, unix::net::SocketAddr};

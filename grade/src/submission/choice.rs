@@ -1,4 +1,5 @@
-//! Chooses which version of the work to grade among everything that was submitted, and lists the rest.
+//! Chooses which version of a student's work to grade if an upload contains several, and lists everything that was not
+//! graded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -10,35 +11,35 @@ use super::originals::{Checksums, Comparison};
 use super::{Submission, Wanted};
 use crate::files::workspace::is_source_of;
 
-/// The reason for ignoring a file of the handout that the student has edited.
+/// The explanation shown to a student who edited a handout file that grading does not take from the submission.
 const CHANGED: &str = "your change was not used; grading uses the original file";
 
 /// The maximum number of ignored paths to list.
 const MAX_IGNORED: usize = 50;
 
-/// The maximum number of other versions to list.
+/// The maximum number of versions of the work to list when an upload contains several.
 const MAX_VERSIONS: usize = 5;
 
-/// The contents of a folder or an archive.
+/// Everything that a search found in one folder or archive.
 #[derive(Default)]
 pub(super) struct Found {
-    /// Keyed by the workspace's folder path, which is empty or ends in `/`.
+    /// The source files of each workspace, keyed by the workspace's path. The path is empty or ends in `/`.
     pub(super) workspaces: BTreeMap<String, Sources>,
-    /// For each workspace, the sources that also appear earlier in the tar with different contents.
+    /// For each workspace, the source files that a later, different copy in the same tar file has replaced.
     pub(super) replaced: BTreeMap<String, BTreeSet<String>>,
-    /// The nested archives that contain work, or might.
+    /// The result of reading each nested archive, keyed by path. Readable archives without any Rust files are left out.
     pub(super) archives: BTreeMap<String, Result<Submission>>,
     /// All other paths, each with the reason for ignoring it.
     pub(super) others: BTreeMap<String, &'static str>,
-    /// The paths in `others` that are tool-generated, such as `target/`.
+    /// The paths in `others` that are not worth reporting, such as `target/` and other files that tools generate.
     pub(super) routine: BTreeSet<String>,
     pub(super) checksums: Checksums,
-    /// The files in the student's pristine copy of the handout.
+    /// The checksums of the files in the pristine handout archive that came with the upload. Empty if there is none.
     pub(super) pristine: Checksums,
     pub(super) has_rust: bool,
 }
 
-/// A workspace or an archive.
+/// One version of the student's work within an upload: either a workspace or a nested archive.
 struct Version {
     path: String,
     work: Result<Submission>,
@@ -99,7 +100,8 @@ impl Found {
         Ok(work)
     }
 
-    /// Drops the ignored files that are no reason to review the work at `root`, and marks changed handout files.
+    /// Shortens the lists of ignored files by removing those that need no attention, such as build output and unchanged
+    /// handout files. Handout files that the student edited are marked as such. `root` is the graded workspace's path.
     fn omit_routine(&mut self, work: &mut Submission, root: &str, wanted: &Wanted) {
         let Some(originals) = wanted.originals else { return };
         let compare = |name: &str| match self.checksums.get(&format!("{root}{name}")) {
@@ -135,7 +137,8 @@ impl Version {
     }
 }
 
-/// Converts the work to a submission. Fails if it contains none of the crates that a student can start with.
+/// Converts `work` to a submission. Fails unless it contains at least one of the crates in `wanted.first`, which are
+/// those that do not build on another student crate.
 pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
     if !wanted.first.iter().any(|name| work.has(name)) {
         let why = wanted.first.iter().find_map(|name| work.why_left_out(name));
@@ -144,8 +147,8 @@ pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
     Ok(Submission { files: work.files, ignored: work.ignored, passed_over: Vec::new() })
 }
 
-/// Lists the paths that are not part of the work at `root`. A folder that contains none of the work is listed once,
-/// instead of file by file.
+/// Adds the paths in `others` to `work.ignored`. `root` is the graded workspace's path. A folder that contains no
+/// graded source is listed once, instead of file by file.
 fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'static str>) {
     for (path, why) in others {
         let within = path.strip_prefix(root).filter(|_| !root.ends_with(|c| c != '/'));

@@ -1,4 +1,5 @@
-//! Extracts a submission from an upload: only the Rust files that the compiler reads in the lab crates' `src` folders.
+//! Extracts a submission from a student's upload. A submission consists only of the Rust files in the lab crates' `src`
+//! folders that the compiler would read.
 //!
 //! ```text
 //!   folder or archive ──search──▶ workspaces, and archives in it ──choice──▶ one workspace ──labscan──▶ Submission
@@ -8,12 +9,14 @@
 //!
 //! An upload may contain several versions of the work:
 //!
-//! - If there are sources with a different archive or workspace among them, the sources are graded. The student's
-//!   notice and the summary mention the other version.
-//! - If there are several archives or workspaces in one archive, or with an option such as `--gradescope`, sources take
-//!   precedence over archives. Any other conflict needs manual review.
-//! - If a source appears twice in one tar, as after `tar --update`, the later copy is graded. This is also reported.
-//! - If a source appears twice with different contents in a zip or in concatenated tars, it needs manual review.
+//! - If the upload has sources, and also a nested archive or workspace with different contents, the outer sources are
+//!   graded. The student's notice and the summary mention the other version.
+//! - Several archives or workspaces count as one upload if they are in the same archive, or if an option such as
+//!   `--gradescope` is used. Sources then take precedence over archives, and any other conflict needs manual review.
+//! - If a source file appears twice in one tar file, as after `tar --update`, the later copy is graded. This is also
+//!   reported.
+//! - If a source file appears twice with different contents in a zip file or in concatenated tar files, the submission
+//!   needs manual review.
 
 mod choice;
 mod originals;
@@ -47,7 +50,7 @@ pub struct Submission {
 #[derive(Debug, thiserror::Error)]
 #[error("there is no {wanted} in it")]
 pub(crate) struct NoWorkspace {
-    /// `true` if it contains other Rust files, which may be misplaced work.
+    /// Whether the upload contains Rust files elsewhere, which may be work that the student put in the wrong place.
     pub(crate) has_rust: bool,
     wanted: String,
 }
@@ -59,7 +62,8 @@ struct Wanted<'a> {
     first: Vec<&'a str>,
     /// The crates of the labs that are not being graded.
     other_crates: Vec<&'a str>,
-    /// If set, routine files are not listed as ignored.
+    /// The files that students were given. If set, unchanged handout files and files that tools generate are left out
+    /// of the list of ignored files.
     originals: Option<&'a Originals>,
 }
 
@@ -89,8 +93,8 @@ impl Submission {
         search::anywhere(path, &Wanted::of(labs))
     }
 
-    /// Like [`read_for`](Self::read_for), but `ignored` omits what any student may have: unchanged files of the handout,
-    /// the sources of other labs, and what tools leave behind.
+    /// Like [`read_for`](Self::read_for), but leaves files that any upload might contain out of `ignored`: unchanged
+    /// handout files, the sources of other labs, and files that tools generate.
     pub(crate) fn read_against(
         path: &Path,
         labs: &Labs,
@@ -99,7 +103,7 @@ impl Submission {
         search::anywhere(path, &Wanted { originals: Some(originals), ..Wanted::of(labs) })
     }
 
-    /// Reads the workspace at `root`, and looks at nothing but the `src` folders of its labs.
+    /// Reads a submission directly from the workspace at `root`. Only the `src` folders of the lab crates are read.
     pub fn of_workspace(root: &Path) -> Result<Submission> {
         let labs = Labs::of_course(root)?;
         choice::submission(Work::read(root, &labs.crates())?, &Wanted::of(&labs))

@@ -1,6 +1,6 @@
 //! Recognizes the handout's files in a submission, so that only changed and added files are reported.
 //!
-//! None of these files is graded, so a wrong answer affects only a note.
+//! None of these files is graded, so misclassifying one affects only the list of ignored files, never a score.
 
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read as _};
@@ -12,7 +12,7 @@ use crate::files::Files;
 use crate::files::archive::names;
 use crate::files::archive::stream::{self, Budget, Member};
 
-/// The number of bytes compared per file, which exceeds the size of any file in a handout.
+/// The maximum number of bytes of each file that are compared. No file in a handout is this large.
 pub(super) const MAX_COMPARED: u64 = 8 << 20;
 
 /// A checksum that ignores the style of line endings, which git and editors change on Windows.
@@ -25,7 +25,8 @@ pub(super) type Checksums = BTreeMap<String, Checksum>;
 /// The files that students are known to have received.
 pub(crate) struct Originals {
     workspace: Checksums,
-    /// Computed lazily, because generating the handout takes seconds and most classes submit only sources.
+    /// The checksums of the handout's files. They are computed lazily, because generating the handout takes seconds and
+    /// most classes submit only sources.
     handout: LazyLock<Checksums, Box<dyn FnOnce() -> Checksums + Send>>,
 }
 
@@ -57,7 +58,8 @@ impl Originals {
         }
     }
 
-    /// Compares a file with its originals. `pristine` is the student's own copy of the handout, which may be older.
+    /// Determines whether a submitted file is an unchanged handout file, an edited one, or an addition. `pristine`
+    /// describes the handout that this student received, which may be older than the current one.
     pub(super) fn compare(
         &self,
         path: &str,
@@ -75,7 +77,7 @@ impl Originals {
         } else {
             &self.workspace
         };
-        // The result must not reveal the file names of hidden tests.
+        // Report a file at a hidden test's path as added, not changed, so as not to reveal that such a test exists.
         let was_given = given.contains_key(path) && !path.contains("/hidden/");
         if is_in(given) {
             Comparison::Unchanged
@@ -92,7 +94,7 @@ pub(super) fn of_archive(packed: &[u8]) -> Result<Checksums> {
     let mut found = Checksums::new();
     let mut bytes = 0;
     stream::walk(Cursor::new(packed), &Budget::default(), &mut |place, member| {
-        // Skip longer paths, which would only waste memory.
+        // Skip files with very long paths, since storing those would only waste memory.
         if let Member::File(file) = member
             && place.path.len() <= 255
         {

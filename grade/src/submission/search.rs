@@ -17,25 +17,28 @@ use crate::files::archive::stream::{self, Budget, Format, Member, NOT_REGULAR};
 use crate::files::has_extension;
 use crate::files::workspace::{PRISTINE, is_source_of};
 
-/// The maximum total size read into memory, counting all sources (used or not) and nested archives.
+/// The maximum number of bytes that a search keeps in memory. Nested archives and all source files count towards it,
+/// including sources that end up not being graded.
 const MAX_KEPT: usize = 64 << 20;
 
 /// The maximum nesting depth of archives. A limit is needed because an archive can contain itself.
 const MAX_NESTING: usize = 3;
 
-/// The maximum length of a source path in bytes, which is also Linux's limit.
+/// The maximum length of a source file's path, in bytes. This is the same as Linux's limit.
 const MAX_PATH: usize = 4096;
 
-/// The paths of other files are truncated to this many bytes.
+/// The maximum length of an ignored file's path, in bytes. Longer paths are truncated.
 const MAX_SHOWN: usize = 512;
 
+/// The resources that a search has used so far, tracked so that an upload cannot exceed the limits.
 #[derive(Default)]
 struct Spent {
     budget: Budget,
-    /// Only one pristine archive is unpacked, because it does not count against the budget.
+    /// Whether a pristine handout archive has been unpacked already. Unpacking one does not count against `budget`, so
+    /// it is done only once.
     has_read_pristine: Cell<bool>,
     kept: Cell<usize>,
-    /// The bytes that were read only to compare them with the handout.
+    /// The number of bytes of ignored files that were read to compare those files with the handout.
     compared: Cell<usize>,
 }
 
@@ -43,7 +46,8 @@ struct Search<'a> {
     wanted: &'a Wanted<'a>,
     found: Found,
     spent: &'a Spent,
-    /// Nested archives have a separate budget, so that they cannot cause the sources next to them to be rejected.
+    /// The resources used by nested archives. They are counted separately, so that a large archive cannot cause the
+    /// sources next to it to be rejected.
     spent_within: &'a Spent,
     nesting: usize,
 }
@@ -108,7 +112,9 @@ impl Search<'_> {
         self.found.choose(self.wanted)
     }
 
-    /// Keeps a source file, or records that a file is ignored. For an archive, returns the bytes read from it so far.
+    /// Handles one file of the upload: keeps it if it is a source file, and otherwise records it as ignored.
+    ///
+    /// If the file is an archive, returns the bytes already read from its start, so that the caller can search it.
     fn take(&mut self, path: &str, member: Member, replaces: bool) -> Result<Option<Vec<u8>>> {
         if let Some(folder) = clutter(path, self.wanted) {
             self.ignore_routine(folder);
@@ -147,7 +153,8 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Records what is needed to compare an ignored file with the handout.
+    /// Records the checksum of an ignored file, so that it can be compared with the handout later. If the file is the
+    /// handout's pristine archive, also records the checksums of the files in it.
     fn add_checksum(&mut self, path: &str, file: &mut dyn Read) -> Result<()> {
         if self.wanted.originals.is_none() || self.spent.compared.get() > MAX_KEPT {
             return Ok(());
@@ -157,7 +164,8 @@ impl Search<'_> {
         self.spent.compared.update(|bytes| bytes + contents.len());
         self.found.checksums.insert(path.to_owned(), Checksum::of(&contents));
 
-        // If the archive is damaged, fall back to the staff's originals.
+        // If the pristine archive is damaged, `pristine` stays empty, and files are compared with the staff's
+        // originals.
         if path.ends_with(PRISTINE) && !self.spent.has_read_pristine.replace(true) {
             self.found.pristine = originals::of_archive(&contents).unwrap_or_default();
             self.found.routine.insert(path.to_owned());
@@ -167,7 +175,7 @@ impl Search<'_> {
 
     fn source(&self, path: &str, member: Member) -> Result<Source> {
         ensure!(path.len() <= MAX_PATH, "the path is too long");
-        // The path also stays in memory.
+        // The path is kept in memory along with the contents, so it counts towards the limit too.
         self.spend(path.len())?;
         Ok(match member {
             Member::Other(why) => Source::Unavailable(why.to_owned()),
@@ -199,7 +207,7 @@ impl Search<'_> {
         Ok(bytes)
     }
 
-    /// Charges bytes that stay in memory against the limit.
+    /// Adds `bytes` to the total kept in memory, and fails if the total reaches `MAX_KEPT`.
     fn spend(&self, bytes: usize) -> Result<()> {
         let kept = &self.spent.kept;
         kept.set(kept.get() + bytes);
@@ -229,7 +237,7 @@ impl Search<'_> {
         }
         let archives = &mut self.found.archives;
         let mut name = shortened(path).to_owned();
-        // Two archives with the same name are two versions.
+        // Two archives with the same name may hold different versions of the work, so keep both under distinct names.
         while archives.contains_key(&name) {
             name = format!("{name} ({})", archives.len() + 1);
         }
@@ -246,8 +254,8 @@ impl Search<'_> {
     }
 }
 
-/// Returns `true` if a file has an archive's signature or extension. One with only the extension counts as a damaged
-/// archive.
+/// Returns `true` if a file starts with an archive format's magic bytes or has an archive extension. A file that has
+/// only the extension is treated as a damaged archive.
 fn is_archive(path: &str, head: &[u8]) -> bool {
     Format::of(head).is_some() || stream::without_ending(path).is_some()
 }
@@ -262,7 +270,8 @@ fn shortened(path: &str) -> &str {
     &path[..path.floor_char_boundary(MAX_SHOWN)]
 }
 
-/// Splits `lab/raft/src/log.rs` into the workspace, `lab/`, and the rest. Returns `None` outside the `src` folders.
+/// Splits a path such as `lab/raft/src/log.rs` into the workspace (`lab/`) and the rest (`raft/src/log.rs`). Returns
+/// `None` if the path is not in the `src` folder of a wanted crate.
 fn split<'a>(path: &'a str, wanted: &Wanted) -> Option<(&'a str, &'a str)> {
     let is_in_src = |rest: &str| wanted.crates.iter().any(|lab| is_source_of(lab, rest));
     let starts = path.match_indices('/').map(|(slash, _)| slash + 1);
@@ -270,8 +279,9 @@ fn split<'a>(path: &'a str, wanted: &Wanted) -> Option<(&'a str, &'a str)> {
     Some(path.split_at(start))
 }
 
-/// Returns the path prefix that ends in a tool-generated file or folder, such as `lab/target/`, which may hold copies
-/// of the sources. Paths inside `src` are exempt, since a module may have any name.
+/// Looks for a hidden or tool-generated file or folder in `path`, and returns the prefix that ends with it, such as
+/// `lab/target/`. Such folders are skipped because they may hold copies of the sources. Names inside `src` are not
+/// checked, since a module may have any name.
 fn clutter<'a>(path: &'a str, wanted: &Wanted) -> Option<&'a str> {
     let outside_src = split(path, wanted).map_or(path, |(root, _)| root);
     let mut end = 0;

@@ -1,9 +1,9 @@
-//! Tests for reporting uploads and table cells that are not used.
+//! Tests that ignored uploads and table cells are reported.
 
 use super::tables::{class, in_utc};
 use super::*;
 
-/// Returns the kinds of unused input for each student who has any.
+/// Loads a class, and lists the kinds of unused input reported for each student, as in `al Draft; bo Unmatched`.
 fn noted(files: &[&str], roster: &str, times: &str) -> String {
     let options = if times.is_empty() { Tables::default() } else { in_utc() };
     kinds(&class(files, roster, times, options).unwrap())
@@ -89,7 +89,8 @@ fn a_grade_that_is_not_understood_needs_review() {
         let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
         assert_eq!(kinds(&class(&["al.zip"], &roster, "", options).unwrap()), expected, "{roster}");
     }
-    // Without --assignment, any column may be this assignment's, so it can prevent a zero.
+    // Without --assignment, any grade column could belong to this assignment. An unknown grade in any of them therefore
+    // keeps a student who submitted nothing from getting a zero.
     let roster = "Student,ID,SIS Login ID,A (5),B (6)\nal,11,a,1,INC\nbo,12,b,1,INC";
     assert_eq!(noted(&["al.zip"], roster, ""), "bo UnknownGrade");
     assert_eq!(noted(&["al.zip"], "student,score\nal,\nbo,ask me", ""), "bo UnknownGrade");

@@ -1,4 +1,5 @@
-//! Checks that a handout builds without warnings, and that each test names the part that is missing.
+//! Checks that a handout builds without warnings, and that each graded test fails with a report naming the part that
+//! students have yet to write.
 
 use std::fs;
 use std::path::Path;
@@ -14,19 +15,20 @@ use crate::print::{phase, print};
 use crate::testing::cargo::{self, Build};
 use crate::testing::trial::run_each;
 
-/// The skeleton must fail each test within this many seconds.
+/// The longest that a test may take to fail on the unmodified skeleton, in seconds of wall time.
 const MAX_FAIL_SECONDS: f64 = 5.0;
 
 /// Checks the handout in `folder`, building in the target folder of the workspace at `root`.
 pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
-    // Share a target folder to reuse the built dependencies. The two trees' own crates have different versions, so they
-    // do not collide.
+    // Build in the staff workspace's target folder, to reuse the dependencies that are already compiled. The handout's
+    // crates have different version numbers from the workspace's, so their artifacts do not collide.
     let target = std::path::absolute(cargo::target(root))?;
     let target = target.to_str().context("the target folder's name is not UTF-8")?;
     let mut env = vec![("RUSTDOCFLAGS", "-D warnings")];
     env.extend(cargo::FOLDERS.map(|name| (name, target)));
     let labs = Labs::read(folder)?;
-    // The other crates are the same as in the workspace, where `make lint` checks them.
+    // Lint only the lab crates and their tests. The rest is the same as in the staff workspace, where `make lint`
+    // checks it.
     let mut skeleton = vec!["--locked", "--quiet", "--no-deps"];
     skeleton.extend(labs.crates().into_iter().flat_map(|name| ["-p", name]));
     let packages = Packages::of(&workspace::read(folder)?)?;
@@ -43,7 +45,8 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     let mut records = Vec::new();
     for lab in labs.binaries() {
         let binary = build.tests_of_in(lab, Path::new(target))?;
-        // Run only the tests that `describe` returns, because the tests of a lab whose crate is supplied would pass.
+        // `describe` returns only the tests of the chosen labs. The binary may also contain tests for a supplied crate,
+        // which must be skipped because they would pass.
         let tests = binary.describe(&binary.graded()?, lab, &labs)?;
         let of_lab = run_each(&tests, 1, false, || binary.command())?;
         of_lab.iter().try_for_each(names_the_missing_part)?;
@@ -61,7 +64,8 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
 
 /// Checks that the sample report in the introductory pages matches the first report that students will actually see.
 fn samples_are_current(folder: &Path, lab: &Lab, first: &RunRecord) -> Result<()> {
-    // If the missing part belongs to an earlier lab, skip the check: that lab's samples show its own tests.
+    // If the report asks for a part of an earlier lab, skip the check: the samples for that part quote the earlier
+    // lab's tests, not this one's.
     let is_own = missing_part(first).is_some_and(|part| lab.parts.contains(part));
     let Some(report) = first.report.as_ref().filter(|_| is_own) else { return Ok(()) };
     let title = &report.title;

@@ -25,12 +25,13 @@ pub(super) fn read(staff: &Files) -> Result<Course> {
     Course::parse(&policy, &super::labs(staff)?).context("grade.toml")
 }
 
-/// Returns the rubric for a handout of these labs. Entries for hidden tests have not been removed yet.
+/// Returns the rubric for a handout of these labs. It still includes any entries for hidden tests, which `lablearn`
+/// removes later.
 pub(super) fn rubric(staff: &Files, labs: &Labs) -> Result<Rubric> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Rubric::default()) };
     let policy = text::decode(policy).text;
     let mut rubric = Policy::parse(&policy).context("grade.toml")?.rubric();
-    // Without `labs`, the policy does not say which labs the course grades.
+    // Labs can be marked as ungraded only if the policy's `labs` setting says which ones the course grades.
     if !Choice::parse(&policy)?.labs.is_empty() {
         let course = super::labs(staff)?;
         let mut ungraded = labs.used();
@@ -93,7 +94,8 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
     }
 }
 
-/// Prints which solutions students get, and which they still need.
+/// Tells the instructor which reference solutions the handout includes. Warns if publishing it could give away a
+/// graded lab, or if students would still have to write a crate from a lab that is not chosen.
 pub(super) fn announce(labs: &Labs, course: &Course) {
     let supplied = labs.supplied();
     for name in labs.needlessly_supplied() {

@@ -13,7 +13,7 @@ pub(super) struct Scope {
     pub(super) course: Course,
     pub(super) assignment: Option<Assignment>,
     pub(super) choice: Choice,
-    /// The test filters.
+    /// The filters that select tests, from `--tests` or from the assignment. Empty if whole labs are graded.
     pub(super) tests: Vec<String>,
     /// All labs in the workspace, before any selection.
     all: Labs,
@@ -23,11 +23,13 @@ impl Scope {
     pub(super) fn new(options: &Options, root: &Path, all: Labs) -> Result<Scope> {
         let (file, named) = (options.policy.as_deref(), options.tables.assignment.as_deref());
         let mut choice = Choice::find(file, root)?;
-        // An autograder platform has its own deadlines, and its package omits the labs of other assignments.
+        // When a platform grades a single submission, ignore the policy's assignments unless one is named. The platform
+        // has its own deadlines, and the autograder package omits the labs of other assignments.
         let course = if options.is_single() && named.is_none() {
             Course::default()
         } else {
-            // With --labs, the policy may name labs that this workspace lacks.
+            // The policy may name labs that this workspace lacks. That is not an error here, because --labs can
+            // override the policy's selection.
             let labs = all.clone().with(&choice).unwrap_or_else(|_| all.clone());
             Course::find(file, root, &labs)?
         };
@@ -35,7 +37,7 @@ impl Scope {
         let has_flags = !options.labs.is_empty() || !options.tests.is_empty();
         let assignment = match named.filter(|_| !course.assignments.is_empty()) {
             None => None,
-            // Combined with these flags, `--assignment` only sets the title on the platform.
+            // When combined with --labs or --tests, --assignment only gives the assignment's title on the platform.
             Some(name) if has_flags => {
                 ensure!(
                     course.assignment(name).is_err(),
@@ -77,7 +79,7 @@ impl Scope {
         }
     }
 
-    /// Returns a policy without its settings for the parts that are not graded here.
+    /// Returns a copy of `policy` without the settings for parts that this run does not grade.
     pub(super) fn narrowed(&self, policy: &Policy) -> Result<Policy> {
         let labs = self.tested(&self.choice)?;
         let is_assigned = |part: &str| {

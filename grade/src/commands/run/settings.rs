@@ -1,7 +1,8 @@
-//! `grading.json`, which stores a grading run's initial settings and determines whether a later command can resume it.
+//! Reads and writes `grading.json`, which stores the settings that a grading run started with. They determine whether a
+//! later command can resume the run.
 //!
-//! A course changes during the term, so a run can resume as long as nothing that its own tests depend on has changed.
-//! It then keeps its original settings, because each grade includes their hash.
+//! Staff edit the workspace and the policy during the term, so a run can be resumed as long as no change affects the
+//! tests that it grades. A resumed run keeps its original settings, because each stored grade includes their hash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -18,8 +19,10 @@ use crate::labs::{Choice, Labs};
 
 const FILE: &str = "grading.json";
 
-/// The format version of the fields outside [`Grading`]. A file without them is version 0. Since version 2, the
-/// gradebook includes deadlines, which an earlier release would ignore.
+/// The format version of the fields that `Settings` adds to [`Grading`]. A file without these fields is version 0.
+///
+/// Since version 2, the gradebook includes deadlines. An earlier release would ignore them, so it must refuse to use
+/// the folder.
 const VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -28,13 +31,15 @@ pub(crate) struct Settings {
     version: u32,
     #[serde(flatten)]
     pub(crate) grading: Grading,
-    /// The result of [`used_sources`].
+    /// A hash of the workspace files that this run's tests depend on; see [`used_sources`]. `None` if the file was
+    /// written by a release that did not store it.
     used_sources: Option<String>,
     /// The assignment's name, if this run graded one of the policy's assignments.
     pub(crate) assignment: Option<String>,
     /// The template for the assignment's score export, which `grade term` fills in.
     pub(crate) sheet: Option<Sheet>,
-    /// Keyed by each student's name in this grading run.
+    /// The identity of each student, keyed by the student's name in this grading run. `grade term` uses these to match
+    /// students across runs.
     #[serde(default)]
     pub(crate) identities: BTreeMap<String, Identity>,
 }
@@ -81,7 +86,8 @@ impl Settings {
     }
 
     fn check_same(&self, before: &Settings, scope: &Scope) -> Result<()> {
-        // If the course has no assignment by that name, assume that it was renamed.
+        // Check that both runs are for the same assignment. If the earlier run's assignment no longer exists, assume
+        // that it was renamed.
         if let Some(name) = &before.assignment
             && let Ok(assignment) = scope.course.assignment(name)
         {
@@ -122,7 +128,8 @@ impl Settings {
 
     /// Returns the lab selection from `scope`, but with the reference crates that this grading run used.
     ///
-    /// A course may replace a crate for a later lab after the earlier labs were graded with the students' own version.
+    /// Staff may switch to a reference crate for a later lab, after the earlier labs were graded with the students' own
+    /// version. Resuming or regrading one of those earlier runs must not pick up that change.
     pub(super) fn choice_for(&self, scope: &Scope) -> Result<Choice> {
         let mut choice = self.grading.choice.clone();
         choice.labs.clone_from(&scope.choice.labs);

@@ -8,19 +8,21 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use crate::submission::scan;
 
-/// Number of tokens in a passage: about three lines.
+/// The number of tokens in a passage, the unit that is hashed. This is about three lines of code.
 const LENGTH: usize = 30;
 
-/// The winnowing window: among this many consecutive passages, at least one is a fingerprint.
+/// The size of the winnowing window. Of any `WINDOW` consecutive passages, at least one is selected as a fingerprint.
 const WINDOW: usize = 12;
 
-/// The identifiers that cannot be renamed. All others map to the same token, so renaming does not hide copying.
+/// Keywords and standard names, which a student cannot rename. All other identifiers are treated as the same token, so
+/// that renaming does not hide copying.
 const KEYWORDS: [&str; 27] = [
     "Err", "None", "Ok", "Some", "as", "break", "const", "continue", "else", "enum", "false", "fn",
     "for", "if", "impl", "in", "let", "loop", "match", "move", "mut", "return", "self", "struct",
     "true", "use", "while",
 ];
 
+/// A sequence of `LENGTH` consecutive tokens in a source file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Passage {
     pub(super) hash: u64,
@@ -28,7 +30,8 @@ pub(super) struct Passage {
     pub(super) lines: (usize, usize),
 }
 
-/// Returns the passage that begins at each token. A file that is not Rust has none.
+/// Returns all overlapping passages of a file, one starting at each token. The result is empty if the file cannot be
+/// tokenized as Rust.
 pub(super) fn passages(source: &[u8]) -> Vec<Passage> {
     let mut tokens = Vec::new();
     normalize(scan::tokens(source).unwrap_or_default(), &mut tokens);
@@ -41,7 +44,7 @@ pub(super) fn passages(source: &[u8]) -> Vec<Passage> {
     kinds.windows(LENGTH).zip(lines.windows(LENGTH)).map(passage).collect()
 }
 
-/// Selects the passage with the smallest hash in each window.
+/// Selects a file's fingerprints: the passage with the smallest hash in each window.
 pub(super) fn winnow(passages: &[Passage]) -> Vec<Passage> {
     let smallest = |window: &[Passage]| window.iter().copied().min_by_key(|passage| passage.hash);
     let mut prints: Vec<Passage> = passages.windows(WINDOW).filter_map(smallest).collect();
@@ -49,8 +52,8 @@ pub(super) fn winnow(passages: &[Passage]) -> Vec<Passage> {
     prints
 }
 
-/// Appends each token's kind and line. Skips attributes (including doc comments), and commas, which formatters add and
-/// remove.
+/// Appends the kind and line number of each token in `stream` to `tokens`. Skips attributes, including doc comments.
+/// Also skips commas, because formatters add and remove them.
 fn normalize(stream: TokenStream, tokens: &mut Vec<(u8, usize)>) {
     let mut stream = stream.into_iter();
     while let Some(token) = stream.next() {

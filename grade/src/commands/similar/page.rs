@@ -1,4 +1,4 @@
-//! The page that shows pairs side by side.
+//! Renders the HTML report of `grade similar`, which shows each pair of similar submissions side by side.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -19,7 +19,7 @@ pub(super) fn head() -> String {
         + "<p>Marked lines are in both submissions, and not in the skeleton. Click one to find it on the other side.</p>\n"
 }
 
-/// Appends the section with this number.
+/// Appends a section that shows `pairs`. `number` is the section's index on the page, which keeps its anchors unique.
 pub(super) fn section(
     html: &mut String,
     number: usize,

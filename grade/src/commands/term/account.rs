@@ -1,8 +1,10 @@
-//! Computes each student's score in each assignment, and the slip days that it costs.
+//! Computes each student's score on each assignment, and the number of slip days spent on it.
 //!
-//! Assignments are settled in deadline order. A late submission that counts spends as many slip days as it needs, up to
-//! what is allowed. If one assignment's spending is unknown, the next is settled for every possible balance, and only
-//! the results that all balances agree on are kept.
+//! Assignments are processed in deadline order. If the submission that counts is late, it uses as many slip days as it
+//! needs, up to the student's balance and the assignment's limit.
+//!
+//! Sometimes the number of slip days spent is unknown, for example because a submission has no time. The next
+//! assignment is then scored once for every possible balance, and a result is kept only if it is the same in all cases.
 
 use std::collections::BTreeSet;
 
@@ -15,23 +17,23 @@ use super::students::Student;
 use crate::policy::course::Course;
 use crate::policy::late::Counts;
 
-/// A student's results for the term. `None` means unknown.
+/// A student's results for the term. A field is `None` if its value cannot be determined yet.
 #[derive(Debug)]
 pub(super) struct Account {
     pub(super) student: String,
     pub(super) id: String,
     /// Other names under which the student appears in a grading run.
     pub(super) other_names: Vec<String>,
-    /// One for each assignment of the course.
+    /// The student's result for each of the course's assignments, in the same order.
     pub(super) entries: Vec<Entry>,
-    /// The sum of the weighted scores in the assignments that are graded and not excused.
+    /// The sum of the student's weighted scores, leaving out assignments that are excused or not graded yet.
     pub(super) total: Option<f64>,
     pub(super) max_total: f64,
     pub(super) slip_days: u64,
     pub(super) slip_days_left: Option<u64>,
 }
 
-/// Returns the accounts of the students who have not dropped the course.
+/// Computes the term results of every student who has not dropped the course.
 pub(super) fn settle(
     course: &Course,
     gradings: &[Option<Graded>],

@@ -1,17 +1,17 @@
-//! A student's result in one assignment, with notes that explain why it may be unresolved.
+//! A student's result on one assignment, and the notes that explain it or say why it has no score yet.
 
 use std::collections::BTreeSet;
 
 use crate::class::gradebook::{DISPUTED, EXTENDED, FINDINGS};
 use crate::class::unused::Kind;
 
-/// A student's result in one assignment. `None` means unknown or not applicable.
+/// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Entry {
-    /// The student's name in the grading run, if the score may be exported to the platform. A zero for missing work is
-    /// not exported.
+    /// The student's name in the grading run, under which the score is exported to the platform. `None` if the score
+    /// must not be exported, as with a zero for missing work.
     pub(super) member: Option<String>,
-    /// The submission that counts.
+    /// The name of the submission that the score is based on.
     pub(super) submission: Option<String>,
     pub(super) raw_score: Option<f64>,
     pub(super) score: Option<f64>,
@@ -41,17 +41,20 @@ pub(super) enum Note {
     Extended,
     ByHand,
     Excused,
-    /// The student is excused on the platform, and stays so even though the term has a manual score.
+    /// The platform lists the student as excused. The export leaves that status alone, even though `--exceptions` gives
+    /// the student a score.
     ExcuseStays,
 }
 
-/// The entry for one slip day balance, with the possible numbers of slip days spent.
+/// A student's result on one assignment, assuming a particular slip day balance.
 pub(super) struct Outcome {
     pub(super) entry: Entry,
+    /// The possible numbers of slip days spent on the assignment. If the number is known, it is the only element.
     pub(super) spent: BTreeSet<u64>,
 }
 
-/// Returns what the outcomes for all possible balances have in common.
+/// Merges the outcomes for all possible slip day balances into one entry. A field is `None` unless all outcomes agree
+/// on it, and the notes of all outcomes are kept.
 pub(super) fn agreed(outcomes: &[Outcome]) -> Entry {
     let entries = || outcomes.iter().map(|outcome| &outcome.entry);
     let mut entry = Entry {

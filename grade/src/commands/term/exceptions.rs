@@ -13,7 +13,7 @@ use crate::policy::course::{Course, MOST_SLIP_DAYS};
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Exceptions {
-    /// Keyed by student name, student id or group name.
+    /// The exceptions for each student or group, keyed by student name, student id or group name.
     pub(super) students: BTreeMap<String, Exception>,
 }
 
@@ -24,11 +24,11 @@ pub(super) struct Exception {
     pub(super) extra_slip_days: u64,
     pub(super) dropped: bool,
     pub(super) excused: BTreeSet<String>,
-    /// Overrides the `extra_days` in a grading run's roster.
+    /// Deadline extensions, in days. Each overrides the `extra_days` in the roster of that assignment's grading run.
     pub(super) extra_days: BTreeMap<String, u64>,
-    /// Overrides the points of the last submission, before late penalties.
+    /// Scores set by staff. Each replaces the points of the student's last submission; late penalties still apply.
     pub(super) score: BTreeMap<String, f64>,
-    /// The student's name in the assignment's grading run.
+    /// The name under which the student appears in each assignment's grading run. It overrides automatic matching.
     pub(super) name: BTreeMap<String, String>,
 }
 
@@ -77,7 +77,7 @@ fn respell<T>(by_assignment: &mut BTreeMap<String, T>, course: &Course) -> Resul
     Ok(())
 }
 
-/// Returns the header of a student's table, for messages.
+/// Returns the TOML header of a student's table in the exceptions file, for use in error messages.
 pub(super) fn header(student: &str) -> String {
     format!("[students.\"{student}\"]")
 }

@@ -14,12 +14,14 @@ use crate::files::workspace::resolved;
 use crate::labs::Labs;
 use crate::policy::course::{Assignment, Course};
 
+/// The results of one grading run, read from its output folder.
 pub(super) struct Graded {
     pub(super) folder: PathBuf,
     pub(super) book: Gradebook,
     pub(super) circumstances: Circumstances,
     pub(super) sheet: Option<Sheet>,
-    /// `true` if the run was not graded as an assignment, so that its own scores look final.
+    /// `true` if the run was not made for one of the policy's assignments. Its output then presents the scores as
+    /// final, instead of leaving late penalties to `grade term`.
     pub(super) stands_alone: bool,
     /// Every student who is on the roster or has a submission, keyed by their name in this run.
     pub(super) members: BTreeMap<String, Member>,
@@ -29,7 +31,7 @@ pub(super) struct Graded {
 #[derive(Default)]
 pub(super) struct Member {
     pub(super) identity: Identity,
-    /// In chronological order.
+    /// The student's submissions, in chronological order.
     pub(super) rows: Vec<Row>,
 }
 
@@ -89,7 +91,7 @@ pub(super) fn assign(
     Ok(course.assignments.iter().map(|assignment| found.remove(&*assignment.name)).collect())
 }
 
-/// Splits `NAME=FOLDER`, unless that is itself the name of a folder.
+/// Splits a `NAME=FOLDER` argument at the `=`. An argument that is an existing path is not split.
 fn split(argument: &Path) -> (Option<&str>, &Path) {
     match argument.to_str().and_then(|text| text.split_once('=')) {
         Some((name, folder)) if !argument.exists() => (Some(name), Path::new(folder)),
@@ -193,7 +195,8 @@ impl Graded {
     }
 }
 
-/// Infers a student's identity for a grading run that stored none, from the name and the Canvas or Moodle export cells.
+/// Infers a student's identity if the grading run did not store one. Uses the student's name and their row in the
+/// Canvas or Moodle score export.
 fn infer(student: &str, book: &Gradebook) -> Identity {
     let mut ids = BTreeMap::new();
     if let Some(Sheet { file, rows, .. }) = &book.sheet {
@@ -204,7 +207,7 @@ fn infer(student: &str, book: &Gradebook) -> Identity {
         };
     }
     let is_number = |text: &str| text.parse::<u64>().is_ok();
-    // Students who share a name on the roster have an id in parentheses.
+    // When several students on the roster share a name, each is listed as `Name (id)`.
     let has_namesake = |(name, _): &(&str, &str)| {
         let start = format!("{} (", name.to_lowercase());
         book.roster.keys().filter(|other| other.to_lowercase().starts_with(&start)).count() > 1
@@ -214,7 +217,7 @@ fn infer(student: &str, book: &Gradebook) -> Identity {
     let numbered = student.rsplit_once('_').filter(|(_, id)| is_number(id));
     let name = match (namesake, numbered) {
         (Some((name, id)), _) => {
-            // Moodle's `Participant 7001` changes with each assignment.
+            // Skip a Moodle id such as `Participant 7001`, because it changes with each assignment.
             if !id.rsplit_once(' ').is_some_and(|(_, number)| is_number(number)) {
                 ids.insert("namesake".into(), id.to_owned());
             }

@@ -38,8 +38,8 @@ pub(super) fn apply(
     }
     for (assignment, members) in course.assignments.iter().zip(&by_assignment) {
         let name = &assignment.name;
-        // A group that submitted nothing may be missing from this grading run, so fall back to all of its known
-        // members.
+        // A group that submitted nothing may be missing from this assignment's grading run. In that case, use everyone
+        // who is in the group for any other assignment.
         for at in if members.is_empty() { &all } else { members } {
             let own = &mut students[*at].exception;
             if let Some(days) = shared.extra_days.get(name) {

@@ -22,7 +22,7 @@ impl Term {
         let mut files = Vec::new();
         for account in &self.accounts {
             let mut name: String = account.student.chars().take(NAME).map(plain).collect();
-            // Some file systems are case-insensitive.
+            // Number duplicate file names. Compare them in lower case, because some file systems are case-insensitive.
             let count = bearers.entry(name.to_lowercase()).or_default();
             *count += 1;
             if *count > 1 {

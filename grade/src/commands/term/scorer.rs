@@ -21,16 +21,18 @@ pub(super) struct Scorer<'a> {
     n: usize,
     assignment: &'a Assignment,
     grading: &'a Graded,
-    /// A gradebook with the run's tests. It is given one student's submissions at a time, and picks the one that
-    /// counts.
+    /// A scratch gradebook with the run's tests. It is filled with one student's submissions at a time, to determine
+    /// which of them counts.
     book: Gradebook,
-    /// The run's deadlines, using the assignment's clock.
+    /// The deadline information from the grading run, adjusted to count late days by the assignment's rules.
     deadlines: Deadlines,
-    /// The scores in the run's own `students.csv`, if they look final.
+    /// The scores that the grading run wrote to its `students.csv`, by student, so that a different term score can be
+    /// flagged. Empty unless the run presented its scores as final (`Graded::stands_alone`).
     own_scores: BTreeMap<&'a str, f64>,
     /// `true` if there is work from a student who is not on the roster.
     has_strays: bool,
-    /// For each student with work in this run, the indices of all runs in which that student appears.
+    /// For each student with work in this run, the indices of all runs in which that student appears. Used to detect
+    /// that a student who seems to be missing may have submitted under another name.
     presences: BTreeSet<Vec<usize>>,
 }
 
@@ -203,7 +205,7 @@ impl<'a> Scorer<'a> {
             let note = if is_member { Note::MayBeUnmatched } else { Note::Absent };
             return Outcome::unknown(Entry::noted(note), available);
         }
-        // A student who is not on the roster may have joined later, or left.
+        // A student who is not on this run's roster may have joined the course later or left it, so do not give a zero.
         if !is_member && !self.grading.book.roster.is_empty() {
             return Outcome::spending_nothing(Entry::noted(Note::Absent));
         }

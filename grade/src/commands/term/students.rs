@@ -1,4 +1,7 @@
-//! Matches students across grading runs, by an id that is stable for the term or else by a unique name.
+//! Matches students across grading runs. It uses an id that stays the same all term if there is one, and otherwise a
+//! name that only one student has.
+//!
+//! In this module, a *member* is a person as listed in one grading run, and a *student* is that person across the term.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,28 +13,29 @@ use crate::class::identity::Identity;
 use crate::files::text;
 use crate::policy::course::Course;
 
-/// The kinds of id that are most familiar to staff. The table shows the first one that a student has.
+/// The kinds of id that are most familiar to staff, in order of preference. `term.csv` shows the first one that a
+/// student has.
 const SHOWN_IDS: [&str; 3] = ["login", "email", "number"];
 
 #[derive(Debug, Default)]
 pub(super) struct Student {
-    /// The student's unique name in the term's table.
+    /// The student's name in `term.csv`, which is unique within the term.
     pub(super) name: String,
     /// The student's name in each grading run that includes them, keyed by assignment index.
     pub(super) members: BTreeMap<usize, String>,
     pub(super) exception: Exception,
-    /// The student's names without ids, with the most recent last.
+    /// All names under which the student has appeared, without any id suffix. The most recent is last.
     names: Vec<String>,
     ids: BTreeMap<String, String>,
 }
 
-/// Evidence that a member of a grading run is a student from an earlier run. Each kind is tried on all members before
-/// the next.
+/// A way to recognize a member of a grading run as a student from an earlier run. The variants are tried in order, and
+/// each is applied to all unmatched members before the next is tried.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     Id,
     SameName,
-    /// The same letters and digits.
+    /// The names are equal if letter case, spaces and punctuation are ignored.
     SimilarName,
 }
 
@@ -46,7 +50,7 @@ pub(super) fn identify(
 ) -> Result<(Vec<Student>, Exceptions)> {
     let graded = || gradings.iter().enumerate().filter_map(|(n, one)| Some((n, one.as_ref()?)));
     let mut students = Vec::new();
-    // For each header in the exceptions, the members that it names.
+    // The members that staff have identified with `name` settings, keyed by the student's key in the exceptions file.
     let mut named: BTreeMap<String, Vec<(usize, &Graded, &str)>> = BTreeMap::new();
     for (n, grading) in graded() {
         let (assignment, folder) = (&course.assignments[n].name, grading.folder.display());
@@ -94,7 +98,8 @@ pub(super) fn identify(
     Ok((students, others))
 }
 
-/// Removes and returns the member that a name given by staff refers to.
+/// Removes the member called `name` from `open`, and returns that member's exact name. Staff type `name` by hand, so
+/// case and punctuation are ignored unless that makes it ambiguous.
 fn take<'a>(open: &mut Open<'a>, name: &str) -> Option<&'a str> {
     let similar = open.keys().filter(|member| text::key(member) == text::key(name));
     let member = match similar.collect::<Vec<_>>()[..] {
@@ -178,8 +183,8 @@ fn id_keys(ids: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     ids.iter().map(|(kind, id)| format!("{kind} {}", id.to_lowercase()))
 }
 
-/// Names each student after their most recent plain name. Duplicate names get an id appended, or else are replaced by
-/// the name from a grading run.
+/// Sets each student's display name to the most recent name under which they appeared. If several students share that
+/// name, each gets an id appended. Those who have no id use their exact name from the latest grading run instead.
 fn name(students: &mut [Student]) {
     let plain = |student: &Student| student.names.last().cloned().unwrap_or_default();
     let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
@@ -197,7 +202,9 @@ fn name(students: &mut [Student]) {
     }
 }
 
-/// Returns the index of the student named by a header in the exceptions file, and links `members` to that student.
+/// Returns the index of the student named by `who`, a key in the exceptions file, and links `members` to that student.
+///
+/// If no student matches, a new one is created for `members`. If `members` is empty too, returns `None`.
 fn find(
     students: &mut Vec<Student>,
     who: &str,
@@ -228,7 +235,8 @@ fn find(
         }
     };
     for (n, grading, member) in members {
-        // Work submitted under another name may replace a roster row, but only if that row has no work.
+        // The student may already be matched to another member of this run, such as their roster row. Replace that
+        // match only if that member has no submissions.
         if let Some(other) = students[at].members.get(n) {
             let folder = grading.folder.display();
             let has_work = !grading.members[other].rows.is_empty();
@@ -245,7 +253,8 @@ impl Student {
         known.or(self.ids.values().next()).map(String::as_str)
     }
 
-    /// Returns the earlier names that differ from the latest, ignoring order: `Lovelace, Ada` equals `Ada Lovelace`.
+    /// Returns the student's earlier names that differ from the latest one. Letter order is ignored, so `Lovelace, Ada`
+    /// counts as the same name as `Ada Lovelace`.
     pub(super) fn other_names(&self) -> Vec<String> {
         let letters = |name: &String| {
             let mut letters: Vec<char> = text::key(name).chars().collect();

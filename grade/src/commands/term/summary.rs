@@ -1,4 +1,4 @@
-//! The summary of a term. Its length does not depend on the size of the class.
+//! Formats the summary that `grade term` prints. It stays the same length however large the class is.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use super::{TABLE, Term};
 use crate::class::grade::rounded;
 use crate::files::text::counted;
 
-/// The maximum number of students named in a list. `term.csv` has them all.
+/// The maximum number of students that the summary names in one list. The rest can be found in `term.csv`.
 const NAMED: usize = 3;
 
 const HOW_TO_REVIEW: &str =
@@ -117,7 +117,7 @@ impl Term {
     }
 }
 
-/// Returns a warning if the assignment's maximum points differ on the platform.
+/// Returns a warning if the platform has a different maximum score for the assignment than the grading run does.
 fn other_maximum(grading: &Graded) -> Option<String> {
     let (sheet, most) = (grading.sheet.as_ref()?, rounded(grading.book.max_score()));
     let maximum = sheet.other_maximum(most)?;

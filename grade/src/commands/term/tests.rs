@@ -1,4 +1,5 @@
-//! Tests that use synthetic grading runs. Each run has one test, whose score is the number of passing seeds out of 100.
+//! Tests `grade term` on synthetic grading runs. Each run has a single test with 100 seeds, and each passing seed earns
+//! one point.
 
 mod identities;
 mod slip_days;
@@ -16,7 +17,7 @@ use crate::commands::run::settings::Settings;
 use crate::fixtures::about;
 use crate::policy::time::Time;
 
-/// The assignment names are deliberately not in deadline order.
+/// A policy with three assignments. Their names deliberately sort in a different order from their deadlines.
 const COURSE: &str = "
 [term]
 slip_days = 3
@@ -34,8 +35,9 @@ due = 2026-12-01T12:00:00Z
 
 /// Builds a grading run from a comma-separated list of students, or returns `None` for `-` (not graded).
 ///
-/// Each student has a name, ids such as `login=ada`, and submissions such as `80@2` (80 points, two days late). `?` is
-/// an unknown value, and `+1` is an extension. Everyone is on the roster unless marked `stray`.
+/// Each student is a name, followed by ids such as `login=ada` and submissions such as `80@2` (80 points, two days
+/// late). In a submission, `?` stands for an unknown score or time. `+1` is a one-day extension. Everyone is on the
+/// roster unless marked `stray`.
 fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
     let policy = Policy::parse("seeds = 100\ncurve.slope = {}").unwrap();
     let tests = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
@@ -84,7 +86,8 @@ fn try_term(policy: &str, gradings: [&str; 3], exceptions: &str) -> Result<Term>
     Term::new(course, gradings, exceptions, Policy::parse(policy)?.counts)
 }
 
-/// Returns each student's scores with the slip days spent on each, followed by the slip days left.
+/// Computes the term, and formats each student as in `ada 100/2 80/1 ?/? 0`: the score and slip days spent for each
+/// assignment, followed by the slip days left. `?` stands for an empty cell.
 fn results(policy: &str, gradings: [&str; 3], exceptions: &str) -> String {
     let shown = |cell: &String| if cell.is_empty() { "?".to_owned() } else { cell.clone() };
     let mut lines = Vec::new();

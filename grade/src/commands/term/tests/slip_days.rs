@@ -1,6 +1,6 @@
 use super::{COURSE, results};
 
-/// Returns the results of a class that has only `ada`.
+/// Returns the term results for a class whose only student is `ada`, with her name omitted.
 fn of_ada(policy: &str, work: [&str; 3], exceptions: &str) -> String {
     let [one, two, three] =
         work.map(|work| if work == "-" { work.into() } else { format!("ada {work}") });
