@@ -31,7 +31,8 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             .context("failed to run mdbook; install it with `cargo install mdbook --locked`")?;
         ensure!(status.success(), "`mdbook build` failed");
 
-        // The figures link to timelines, which need the solution to generate. Missing ones get a placeholder page.
+        // The figures link to timeline pages, which can only be generated with the solution. Use a placeholder for
+        // each missing page.
         for page in runs(&sources).map(|run| book.join(format!("runs/{run}.html"))) {
             if !page.exists() {
                 fs::copy(theme.join("no-run.html"), page).context("book/theme/no-run.html")?;
@@ -73,7 +74,7 @@ fn with_inline_figures(page: &str) -> String {
     page.lines().map(|line| inline(line).unwrap_or_else(|| line.to_owned()) + "\n").collect()
 }
 
-/// Returns the names of the runs to which the pages link.
+/// Returns the names of the runs whose timelines the book's pages link to.
 fn runs(sources: &Files) -> impl Iterator<Item = &str> {
     let pages = sources.iter().filter(|(path, _)| has_extension(path, "md"));
     let pages = pages.filter_map(|(_, page)| str::from_utf8(page).ok());

@@ -93,15 +93,15 @@ fn find(wanted: Option<&str>) -> Result<String> {
     )
 }
 
-/// Builds the test with optimization disabled for the students' crates. Cargo keeps the normal build artifacts
-/// alongside these, and reuses the harness's.
+/// Builds the test with optimization disabled for the students' crates. Cargo stores this build separately from the
+/// normal one, and reuses the harness crates that are already compiled.
 fn build(request: &Request, root: &Path) -> Result<TestBinary> {
     let labs = Labs::read(root)?.narrowed_to(std::slice::from_ref(&request.test));
     let build = Build { root: root.to_owned() };
     let profile = if request.is_release { "release" } else { "dev" };
     for lab in labs.binaries() {
         let mut cargo = build.command_for(lab);
-        // A solution's generic code is instantiated in the test crate, so that needs debug information too.
+        // A solution's generic code is instantiated in the test crate, so the test crate needs debug information too.
         cargo
             .args(request.is_release.then_some("--release"))
             .arg(format!("--config=profile.{profile}.debug=2"));

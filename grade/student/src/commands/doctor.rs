@@ -17,7 +17,7 @@ use crate::testing::parallel;
 use crate::testing::suite::TestBinary;
 use crate::testing::trial::run_each;
 
-/// The result of one check: `good`, `note` or `BAD`. The last two come with a line of advice.
+/// The result of one check, marked `good`, `note` or `BAD`. A `note` or `BAD` result comes with a line of advice.
 pub struct Finding {
     mark: &'static str,
     text: String,
@@ -42,7 +42,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     run_with(root, |_| Ok(Vec::new()))
 }
 
-/// Like [`run`], with additional system checks. `more` is called with the workspace root.
+/// Like [`run`], but also reports the results of the checks in `more`, which is called with the workspace root.
 pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<ExitCode> {
     let root = workspace::find(root)?;
     let jobs = parallel::jobs(None);
@@ -51,7 +51,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         works &= mark != "BAD";
         print(&format!("{mark:<4}  {text}\n"));
     };
-    // Cargo itself refuses a compiler that is too old for the workspace.
+    // Only print the version. There is no need to check it, because cargo refuses a compiler that is too old.
     let rustc = Command::new("rustc").arg("--version").output().context("failed to run rustc")?;
     tell(good(String::from_utf8_lossy(&rustc.stdout).trim().to_owned()));
     tell(cores(jobs, read_number("/proc/loadavg", "")));
@@ -82,9 +82,9 @@ fn cores(cores: usize, load: Option<f64>) -> Finding {
     }
 }
 
-/// Compares the free memory, in KiB, with what this number of jobs needs.
+/// Checks that there is enough memory to run `jobs` jobs in parallel. `free` is in KiB, or `None` if it is unknown.
 fn memory(jobs: usize, free: Option<f64>) -> Finding {
-    // No test process and no compiler needs more than half a GiB.
+    // A test process or compiler process needs at most half a GiB.
     let needed = 0.5 * (jobs + 1) as f64;
     match free.map(|free| free / f64::from(1 << 20)) {
         None => note("free memory: unknown", &format!("{needed} GiB is enough")),
@@ -96,7 +96,7 @@ fn memory(jobs: usize, free: Option<f64>) -> Finding {
     }
 }
 
-/// Returns the first number in the first line of a system file that starts with `begin`.
+/// Finds the first line of `file` that starts with `begin`, and returns the first number in that line.
 fn read_number(file: &str, begin: &str) -> Option<f64> {
     let text = fs::read_to_string(file).ok()?;
     let line = text.lines().find(|line| line.starts_with(begin))?;
@@ -114,7 +114,7 @@ fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Fin
         if runs.is_empty() {
             continue;
         }
-        // Unlike wall time, CPU time hardly depends on what else the machine does.
+        // Prefer CPU time to wall time, because it is hardly affected by other load on the machine.
         let seconds =
             |run: &&RunRecord| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
         let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
@@ -135,7 +135,8 @@ fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Fin
     Ok(findings)
 }
 
-/// Runs each test twice on one seed, and some tests on both backends, and compares the steps.
+/// Checks that runs are reproducible. Runs each test twice with the same seed, and some tests on both backends, and
+/// compares the traces.
 fn repeatable(binary: &TestBinary, abouts: &[About]) -> Result<Finding> {
     let twice = run_each(abouts, 1, true, || binary.command())?;
     // OS threads are slow, so only the ten shortest tests run on them.

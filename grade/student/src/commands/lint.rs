@@ -13,7 +13,8 @@ use super::scan;
 use crate::print::print;
 use crate::testing::cargo::{self, Build};
 
-/// The lints that `clippy.toml` and the students' manifests use for code that the simulation cannot control.
+/// The lints that detect code which bypasses the simulation. They are configured in `clippy.toml` and in the manifests
+/// of the students' crates.
 const BYPASSES: [&str; 3] =
     ["clippy::disallowed_methods", "clippy::disallowed_types", "unsafe_code"];
 
@@ -48,7 +49,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         style += "some files are not formatted; run `cargo fmt`\n\n";
     }
 
-    // The most important section comes last, where the terminal still shows it.
+    // Print the most important section last, so that it does not scroll off the screen.
     for (heading, text) in [
         ("Style suggestions, which cost no points", &style),
         ("Code that bypasses the simulation", &bypasses),

@@ -43,7 +43,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let mut hash_order = HashOrder::default();
     let mut warnings = Vec::new();
     let mut caveats = BTreeSet::new();
-    // A supplied crate earns no points.
+    // Skip any lab for which the student is using a supplied crate, since it earns no points.
     let supplied = switch::in_use(&build.root, &labs);
     switch::remind(&build.root, &labs);
     for lab in labs.chosen() {
@@ -83,7 +83,8 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     }
     caveats.extend(edits.and_then(|edits| edits.note()));
 
-    // Everything is built and scanned first, so that edits made during the tests affect no lab.
+    // Run the tests only after every lab has been built and scanned, so that edits made while they run do not affect
+    // the results.
     let mut standings = Vec::new();
     for (mut standing, binary) in builds {
         if let (Ok(tests), Some(binary)) = (&mut standing.tests, binary) {
@@ -91,7 +92,8 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             scoring::run(tests, 1, &binary)?;
             scoring::run(tests, SEEDS, &binary)?;
             if !course.has_grader() {
-                // Without a grader there is no time limit, so suppress the warning about it.
+                // Without a grader there is no time limit. Clear the measured times to suppress the warning about slow
+                // tests.
                 for test in tests {
                     test.mark.seconds = 0.0;
                 }
@@ -126,7 +128,7 @@ fn points<'a>(marks: impl IntoIterator<Item = &'a Mark>) -> (f64, f64) {
     (rounded(earned), rounded(worth))
 }
 
-/// Returns one line for each lab, and their total.
+/// Formats the points table, with one line for each lab and a final line for the total.
 fn table(standings: &[Standing]) -> Result<String, fmt::Error> {
     let mut text = String::new();
     for Standing { lab, tests } in standings {

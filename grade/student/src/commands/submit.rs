@@ -119,8 +119,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-/// Returns the crates of the labs that the student has started, and the crates they build on. If no lab has been
-/// started, returns all crates, so that students can try out submitting on the first day.
+/// Returns the crates to put in the archive: those of the labs that the student has started, and those they build on.
+/// If no lab has been started, returns all of the student's crates, so that submitting can be tried on the first day.
 fn handed_in<'a>(labs: &'a Labs, untouched: &[&str]) -> Vec<&'a str> {
     let mut crates = Vec::new();
     for recipe in labs.recipes() {
@@ -148,7 +148,7 @@ fn ensure_replaceable(out: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Lists the labs that are graded on the staff's version of a crate.
+/// Returns a line for each submitted lab that is graded with the staff's version of a crate instead of the student's.
 fn replacements(labs: &Labs, submission: &Work) -> String {
     let supplied = labs.supplied();
     let version = |name: &&str| {

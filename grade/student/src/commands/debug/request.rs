@@ -1,5 +1,5 @@
-//! Parses the line that the user pasted: a report's `debug` line, or a stop followed by its `rerun` or `replay`
-//! command.
+//! Parses the command line that the user pasted from a failure report. This is either the report's `debug` line, or a
+//! stop point such as `S1@2.996` followed by the report's `rerun` or `replay` command.
 
 use anyhow::{Context as _, Error, Result, bail, ensure};
 use labrecord::{Stop, shell};
@@ -61,9 +61,9 @@ impl Request {
         Ok(Request { test: test.context(paste)?, is_release, variables })
     }
 
-    /// Returns the arguments of the test binary.
+    /// Returns the command-line arguments to pass to the test binary.
     pub(super) fn arguments(&self) -> Vec<&str> {
-        // With a single thread, libtest does not warn about tests that run for over a minute.
+        // Use a single thread, because libtest would otherwise warn once the test has been running for a minute.
         let mut all = vec![
             &*self.test,
             "--exact",
@@ -77,7 +77,8 @@ impl Request {
     }
 }
 
-/// Splits a line that was passed as a single argument, as editors do. Backslashes are path separators, not escapes.
+/// Splits an argument into words, since editors pass the whole pasted line as a single argument. Backslashes are
+/// treated as path separators, not as escapes.
 fn words(argument: &str) -> Vec<String> {
     if argument.starts_with("LAB_") && !argument.contains(" cargo ") {
         return vec![argument.to_owned()];

@@ -2,12 +2,13 @@
 //!
 //! At the requested step and every later one, the test calls `labrt_stop` with a message and an address in the
 //! student's code. A breakpoint on that function prints the message, disables itself, and continues to the address.
-//! `onward` enables it again.
+//! The `onward` command enables the breakpoint again.
 //!
-//! The address is in the middle of a line, or in a helper that takes the lock, so the debugger has to step further. The
-//! test writes those commands to a file, which the debugger reads at each stop.
+//! The address may be in the middle of a source line, or in a helper function that takes a lock, so the debugger has to
+//! step a little further. The test writes the commands for this to a file, which the debugger reads at each stop.
 //!
-//! On a panic, the test calls `labrt_panic` instead. The stack is about to unwind, so the debugger stays there.
+//! On a panic, the test calls `labrt_panic` instead. The debugger stops there and does not continue, because the stack
+//! is about to unwind.
 
 use std::env::consts::{ARCH, OS};
 use std::path::Path;
@@ -19,7 +20,7 @@ pub(super) const GDB: &str = "start.gdb";
 pub(super) const LLDB: &str = "start.lldb";
 const ONWARD: &str = "onward.lldb";
 
-/// The functions that `step` does not enter.
+/// A regular expression that matches the library functions which the debugger's `step` command should skip.
 const LIBRARIES: &str = "^<?(std|core|alloc|labrt|labrpc|labgob|tracing|tracing_core)::";
 
 /// Returns the file name and contents of each script to be written to `folder`.
@@ -88,7 +89,7 @@ end
          command alias onward command source -s true {onward}\n"
     );
     let onward = "breakpoint enable step\ncontinue\n".to_owned();
-    // The test overwrites this script at each stop, provided that it runs in the workspace.
+    // This is only a fallback: the test overwrites the script at each stop, provided that it runs in the workspace.
     let arrive = format!("breakpoint set --one-shot true --address {address}\n");
     Ok([
         (GDB, gdb),

@@ -66,7 +66,7 @@ fn required(tests: &[Test]) -> Vec<&Test> {
     tests.iter().filter(|test| !is_graded || !test.mark.is_optional()).collect()
 }
 
-/// Returns advice for the part that contains `first`, the failure to fix first.
+/// Returns advice on how to work on a failing part. `first` is the failure in that part that should be fixed first.
 fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> String {
     let (part, test) = (&first.part, &first.test);
     let tests = tests.iter().filter(|test| test.mark.about.part == *part);
@@ -90,7 +90,8 @@ fn excerpt(text: &str) -> String {
     text.lines().take(MAX_LINES).flat_map(|line| ["  ", line, "\n"]).collect()
 }
 
-/// Returns the book page for a part. For a lab's first part, this is the lab's first page.
+/// Returns the path of the book page to read for a part, or `None` if it is missing. For a lab's first part, or a part
+/// with no page of its own, this is the lab's first page.
 fn page(lab: &Lab, part: &str, root: &Path) -> Option<String> {
     let book = Path::new("book/en/src");
     let name = format!("{}.md", part.to_lowercase());
@@ -103,8 +104,8 @@ fn page(lab: &Lab, part: &str, root: &Path) -> Option<String> {
     Some(page.to_string_lossy().replace(MAIN_SEPARATOR, "/"))
 }
 
-/// Points to the reference solution for the parts that pass. This only applies to folders created by `grade learn`:
-/// students in a course do not have the reference.
+/// Returns a message that says where to find the reference solution for the parts that pass. Returns `None` unless this
+/// folder was created by `grade learn`, because students in a course do not have the reference solution.
 pub(super) fn references(standings: &[Standing], root: &Path) -> Option<String> {
     let source = workspace::source_of(root)?;
     Some(standings.iter().filter_map(|standing| reference(standing, &source)).collect())
@@ -118,7 +119,7 @@ fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String
             && of_part.all(|test| test.mark.has_passed && test.mark.forfeit.is_none())
     });
     let folders: Vec<_> = lab.crates.iter().map(|name| source.join(name).join("src")).collect();
-    // The clone may have been moved or deleted after this folder was created.
+    // The raftlab clone that holds the reference solution may have been moved or deleted since this folder was created.
     if passed.is_empty() || !folders.iter().all(|folder| folder.is_dir()) {
         return None;
     }

@@ -21,21 +21,24 @@ use crate::testing::variant;
 
 pub(super) struct Edits<'a> {
     root: &'a Path,
-    /// The labs as the grader sees them.
+    /// The labs as the grader will build them, including which crates it replaces with the reference solution.
     labs: Labs,
     pristine: Files,
 }
 
 impl<'a> Edits<'a> {
-    /// Returns `None` outside a handout.
+    /// Loads the pristine copy of the handout to compare against. Returns `None` if the workspace has no such copy,
+    /// which means that it is not a handout.
     pub(super) fn read(root: &'a Path, labs: &Labs) -> Result<Option<Edits<'a>>> {
         let Ok(packed) = fs::read(root.join(PRISTINE)) else { return Ok(None) };
         let pristine = tarball::unpack(&packed).context(PRISTINE)?;
         Ok(Some(Edits { root, labs: labs.as_announced(), pristine }))
     }
 
-    /// Rebuilds a lab without the dependencies that the student added, if the scan could not tell whether the code uses
-    /// them.
+    /// Checks whether a lab needs dependencies that the student added, which the grader does not provide.
+    ///
+    /// The scan cannot always tell, so this rebuilds the lab without them. If that fails to compile, the affected tests
+    /// forfeit their points.
     pub(super) fn check_dependencies(&self, lab: &Lab, tests: &mut [Test]) -> Result<()> {
         for recipe in self.labs.recipes().iter().filter(|recipe| recipe.lab == lab) {
             let mut marks: Vec<_> = tests.iter_mut().map(|test| &mut test.mark).collect();
@@ -46,8 +49,8 @@ impl<'a> Edits<'a> {
             if added.is_empty() || marks.is_empty() {
                 continue;
             }
-            // Only the manifests may differ from the build that just succeeded, so that a failure implicates the
-            // dependencies.
+            // Use the same lab sources as the build that just succeeded, but with the original manifests. A failure can
+            // then be blamed on the missing dependencies.
             let supplied = switch::in_use(self.root, &self.labs);
             let mut own = crates_of(self.labs.used_by([lab]));
             own.retain(|name| !supplied.contains(name));
@@ -71,7 +74,7 @@ impl<'a> Edits<'a> {
         Ok(())
     }
 
-    /// Returns a note about edited source and configuration files, if there are any.
+    /// Returns a note for the student if they have edited any Rust or TOML files whose changes grading ignores.
     pub(super) fn note(&self) -> Option<String> {
         let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
         let present = self.pristine.keys().filter_map(read).collect();
