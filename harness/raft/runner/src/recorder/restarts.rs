@@ -1,4 +1,5 @@
-//! Infers the state that a server without a view recovered after a restart. See [`Restart`].
+//! Infers the state that a server recovered after a restart, for solutions that do not implement `Raft::view`. See
+//! [`Restart`].
 
 use std::sync::Arc;
 
@@ -11,11 +12,11 @@ use parking_lot::Mutex;
 use raftapi::ServerId;
 use timeline::model::{Micros, Restart};
 
-/// An isolated server starts an election within this time.
+/// How long to wait for the copy's first request. An isolated server starts an election within this time.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Replays the restart at time `at`, by starting a copy of the server from the saved disk. Returns `None` if the copy
-/// fails or sends nothing.
+/// Replays the restart at time `at` by starting an isolated copy of the server from the `saved` disk. Returns the
+/// copy's term and first request, or `None` if the copy fails or sends nothing.
 pub(super) fn repeat(
     system: System,
     server: ServerId,
@@ -35,7 +36,7 @@ pub(super) fn repeat(
         });
 
         let (node, raft, _applies) = disk::start(system, &network, server, servers, saved)?;
-        // Some servers read their disk in a separate task.
+        // Wait briefly before asking for the term, because some solutions read their disk in a separate task.
         time::sleep(Duration::from_millis(1));
         let (term, _) = node.run(|| raft.get_state()).ok()?;
         poll(PATIENCE, Duration::from_millis(100), || first.lock().is_some());

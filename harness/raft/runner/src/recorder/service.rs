@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use raftapi::{ApplyMsg, LogIndex, ServerId};
 use timeline::model::EventKind;
 
-/// The command of each entry, by index and term.
+/// The command bytes of each applied entry, keyed by the entry's index and term.
 pub(super) type Commands = BTreeMap<(u64, u64), Vec<u8>>;
 
 #[derive(Default)]
@@ -14,7 +14,7 @@ pub(super) struct Deliveries {
     received: BTreeMap<ServerId, Received>,
 }
 
-/// The latest indexes that a service has received since it started.
+/// The indexes of the last command and the last snapshot that a service has received since its server started.
 #[derive(Default)]
 struct Received {
     last_command: LogIndex,
@@ -26,8 +26,10 @@ impl Deliveries {
         self.received.remove(&server);
     }
 
-    /// Returns the timeline event for a message, or `None` if the message has been seen before. That happens when a
-    /// service forwards messages through its own channels.
+    /// Records that a server's service received `message`, and returns the event to show on the timeline.
+    ///
+    /// Returns `None` if the message has been seen before, which happens when a service forwards messages through its
+    /// own channels.
     pub(super) fn add(&mut self, server: ServerId, message: &ApplyMsg) -> Option<EventKind> {
         let received = self.received.entry(server).or_default();
         match message {

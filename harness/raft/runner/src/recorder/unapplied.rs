@@ -8,7 +8,8 @@ use labrecord::model::{Event, EventKind, Operation, Run};
 
 use super::service::Commands;
 
-/// Adds an event for the first such write to this group's recording.
+/// Looks for the first write that was acknowledged before it was applied, and adds an event for it to the recording of
+/// `group`. Does nothing unless the run failed with a safety violation.
 pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     if whole.verdict.as_ref().is_none_or(|verdict| verdict.kind != Verdict::Safety) {
         return;
@@ -23,7 +24,8 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
         return;
     }
     let is_in_a_command = |text: &str| commands.values().any(|command| contains(command, text));
-    // A service may use an encoding in which values cannot be recognized, so require at least the key to be visible.
+    // A service may encode its commands so that the value cannot be found in their bytes. To avoid a false report,
+    // require that at least the key appears in some command.
     let is_readable = |write: &Operation| is_in_a_command(&write.key);
     let first = writes.iter().find_map(|write| {
         let (from, to) = (write.from, write.to?);
@@ -59,7 +61,7 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     }
 }
 
-/// A clerk returns within this many microseconds of receiving the reply that it was waiting for.
+/// The maximum time, in microseconds, between a clerk receiving the reply that it was waiting for and returning.
 const AT_ONCE: u64 = 100;
 
 fn has_succeeded(operation: &Operation) -> bool {
@@ -82,7 +84,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns `true` if a put of "new" to the key "k" is reported, after this command was applied while it waited.
+    /// Simulates a put of "new" to the key "k", during which only `command` is applied. Returns `true` if the put is
+    /// reported as unapplied.
     fn is_reported(command: &[u8]) -> bool {
         let leg =
             |at| Leg { sent: at, arrived: Some(at), fate: Fate::Usual, bytes: 1, content: None };

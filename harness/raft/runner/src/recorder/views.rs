@@ -7,12 +7,13 @@ use raftapi::{FollowerView, RaftView, RoleView, ServerId};
 use timeline::model::{Change, Micros, Role};
 
 pub(super) struct Views {
-    /// These must be dropped before the run ends, and with no lock held, because their destructors may call labrt.
+    /// Each server's Raft instance, or `None` if it is not running. The instances must be dropped before the run ends,
+    /// and with no lock held, because their destructors may call `labrt`.
     pub(super) rafts: Vec<Option<Arc<dyn RaftServer>>>,
     pub(super) seen: Vec<RaftView>,
-    /// `true` if any server's `view` has returned `None`.
+    /// `true` if any server's `view` has returned `None` or an unusable view.
     pub(super) hidden: bool,
-    /// For each server that currently cannot be observed, the time of the first failed attempt.
+    /// For each server, the time since which every attempt to observe it has failed. `None` if it can be observed.
     closed: Vec<Option<Micros>>,
     blocked: Vec<Blocked>,
 }
@@ -24,7 +25,8 @@ pub(super) struct Blocked {
     pub(super) until: Micros,
 }
 
-/// If a lock is held for longer than this, its holder is waiting for something.
+/// How long a server must be unobservable to count as blocked. A task that holds a lock for longer than this is waiting
+/// for something.
 const LONG: Micros = 1_000_000;
 
 impl Views {
@@ -59,7 +61,8 @@ impl Views {
         std::mem::take(&mut self.blocked)
     }
 
-    /// Records the view of a server, if it has one. Returns what has changed, if anything.
+    /// Stores a server's latest view, and returns how it differs from the previous one. Returns `None` if nothing has
+    /// changed or the server has no view.
     pub(super) fn saw(&mut self, server: ServerId, view: Option<RaftView>) -> Option<Change> {
         let Some(view) = view else {
             self.hidden = true;
@@ -107,7 +110,7 @@ fn role(view: &RaftView) -> (Role, Option<ServerId>) {
 fn log_difference(old: &RaftView, new: &RaftView) -> Option<(u64, Vec<u64>)> {
     let from = new.last_included.index;
     let kept = if old.last_included.index > from || old.last().index < from {
-        from // nothing in common
+        from // the two logs have no entries in common
     } else {
         labtester::views::common(old, new)
     };
