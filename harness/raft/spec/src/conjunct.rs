@@ -1,6 +1,8 @@
-//! The conditions of the specification's actions, in its notation: server `i` handles message `m` from server `j`.
+//! Names the conditions of the specification's actions, so that a report can say which one a step violated.
+//!
+//! The formulas use the specification's notation, in which server `i` handles message `m` from server `j`.
 
-/// A condition of an action.
+/// One of the conditions that must all hold for an action of the specification to be enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "`action` and `formula` define them")]
 pub enum Conjunct {
@@ -40,7 +42,7 @@ pub enum Conjunct {
 pub(crate) type Enabled = Result<(), Conjunct>;
 
 impl Conjunct {
-    /// Returns the name of its action.
+    /// Returns the name of the action that this condition belongs to.
     pub fn action(self) -> &'static str {
         match self {
             Self::NewerTerm | Self::HeardTerm => "UpdateTerm",

@@ -27,7 +27,8 @@ impl Server<'_> {
         step(enabled, format_args!("goes from T{old} to T{term}"))
     }
 
-    /// Records an election that is visible on the disk, because the view may not be observed before the next election.
+    /// Records the term of an election that this server started, as shown by a vote for itself on its disk. The server
+    /// may start another election before its view is next observed, so the views alone could skip this term.
     pub(crate) fn note_saved_election(&mut self, disk: &State) {
         let before = disk.term.saturating_sub(1);
         if disk.vote == Some(self.me) && (before == self.seen.term || self.heard.contains(&before))
@@ -67,7 +68,8 @@ impl Server<'_> {
         }
     }
 
-    /// Returns `true` if `BecomeLeader` may have been enabled in `term`.
+    /// Returns `true` if this server may have won the election in `term`, that is, if `BecomeLeader` may have been
+    /// enabled.
     pub(crate) fn may_lead(&self, term: u64) -> bool {
         let has_own = self.voted_for.get(&term).is_none_or(|j| *j == self.me);
         self.votes(term, has_own) * 2 > self.servers

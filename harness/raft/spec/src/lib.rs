@@ -10,8 +10,8 @@
 //! ```
 //!
 //! Adapted from [`raft.tla`](https://github.com/ongardie/raft.tla), copyright 2014 Diego Ongaro, licensed under [CC BY
-//! 4.0](https://creativecommons.org/licenses/by/4.0/). This crate's README lists the changes, which comments here call
-//! *extensions*.
+//! 4.0](https://creativecommons.org/licenses/by/4.0/). This crate's README lists the differences from that
+//! specification. Comments in this crate call them *extensions*.
 //!
 //! - [`check`] steps through a run, and [`Conjunct`] lists the conditions that a step can violate.
 //! - `messages` parses the run's RPCs, and `server` holds one server's state variables.
@@ -40,18 +40,19 @@ pub use walk::check;
 pub struct Outcome {
     /// The first step that the specification does not permit.
     pub refusal: Option<Refusal>,
-    /// The number of steps that were checked: starts, changes of a view, and messages sent.
+    /// The number of steps that were checked. A step is a server starting, changing its view or sending a message.
     pub steps: u64,
-    /// What could not be checked, and why. Each item completes the sentence "the specification did not check ...".
+    /// The parts of the run that could not be checked, with the reasons. Each item completes the sentence "the
+    /// specification did not check ...".
     pub unchecked: Vec<String>,
 }
 
 /// A step that the specification does not permit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// The virtual time at which it was observed.
+    /// The virtual time at which the step was observed.
     pub at: Duration,
-    /// The server that took it.
+    /// The server that took the step.
     pub server: usize,
     /// What the server did, such as `votes for S2 in T4`.
     pub step: String,
@@ -60,10 +61,10 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Returns `true` if this step is relevant to a failure with this subject.
+    /// Returns `true` if this step is relevant to the failure that `subject` describes.
     ///
-    /// One of the subject's servers must have taken the step. The step must affect a log if the subject has an index,
-    /// and otherwise the election of a term.
+    /// One of the servers involved in the failure must have taken the step. If the failure concerns a log index, the
+    /// step must affect a log. If it concerns only a term, the step must affect an election.
     #[doc(hidden)]
     pub fn concerns(&self, subject: &Subject) -> bool {
         use Conjunct::{
@@ -71,7 +72,8 @@ impl Refusal {
             NotVoted, VoteRecorded, VoteTerm,
         };
         let is_affected = match self.conjunct {
-            // These matter only after a crash, but the step is refused even if none follows.
+            // Unsaved state does harm only after a crash, but these steps are refused even if no crash follows, so they
+            // may have nothing to do with the failure.
             KeepsTerm | KeepsVote | KeepsLog => false,
             NewerTerm | HeardTerm | NextTerm | VoteTerm | NotVoted | VoteRecorded | IsCandidate
             | Elected => subject.term.is_some() && subject.index.is_none(),

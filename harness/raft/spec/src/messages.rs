@@ -5,13 +5,15 @@ use timeline::Run;
 use timeline::fields::{Entry, Fields};
 use timeline::model::{Call, Leg};
 
-/// The fields that a request may have, in lower case and without underscores. Any other field might change its meaning.
+/// The known request fields, in lower case and without underscores. A run whose requests have any other field is not
+/// checked, because that field might change a request's meaning.
 const REQUEST_FIELDS: &str = "term candidate candidateid leader leaderid from pre prevote isprevote \
     last lastlog lastindex lastterm lastlogindex lastlogterm \
     prev prevlog previndex prevterm prevlogindex prevlogterm entries log leadercommit commitindex commit \
     lastincluded lastincludedindex lastincludedterm data snapshot offset done";
 
-/// The reply fields that are known not to signal that only some of the entries were accepted.
+/// The known reply fields. If a reply has any other field, that field might say that the follower accepted only some of
+/// the entries.
 const REPLY_FIELDS: &str =
     "term success hint conflict conflictindex conflictterm xterm xindex xlen";
 
@@ -30,12 +32,12 @@ pub(crate) struct Message<'a> {
     pub(crate) term: u64,
     pub(crate) request: &'a Fields,
     pub(crate) response: Option<&'a Fields>,
-    /// `true` if success means that the follower has all entries of the request.
+    /// `true` if a successful response means that the follower has stored every entry in the request.
     pub(crate) is_all_or_nothing: bool,
 }
 
 impl Message<'_> {
-    /// Returns `mvoteGranted` or `msuccess`.
+    /// Returns the response's `mvoteGranted` or `msuccess`, or `None` if there is no response or the field is unknown.
     pub(crate) fn succeeds(&self) -> Option<bool> {
         let response = self.response?;
         let no_conflict = response.no_conflict.map(|none| none && !self.is_outdated());
@@ -51,7 +53,8 @@ impl Message<'_> {
         self.response_term() > self.term
     }
 
-    /// Returns the entry that precedes the new ones. If it is unknown, returns index 0, which every log has.
+    /// Returns the entry that precedes the request's new entries. If it is unknown, returns index 0, which matches
+    /// every log.
     pub(crate) fn prev(&self) -> Entry {
         self.request.prev.unwrap_or((0, 0))
     }
@@ -68,12 +71,13 @@ impl Message<'_> {
         }
     }
 
-    /// Returns the highest index that the request may refer to.
+    /// Returns the highest index that the request refers to, or `u64::MAX` if that is unknown.
     pub(crate) fn end(&self) -> u64 {
         self.last().unwrap_or((u64::MAX, 0)).0
     }
 
-    /// Returns the term of the previous entry or of a new one.
+    /// Returns the term that the request gives for the entry at `index`, which may be one of its new entries or the
+    /// entry that precedes them. Returns `None` if the request does not say.
     pub(crate) fn term_at(&self, index: u64) -> Option<u64> {
         let prev = self.request.prev?;
         match usize::try_from(index.checked_sub(prev.0)?).ok()? {
@@ -82,7 +86,7 @@ impl Message<'_> {
         }
     }
 
-    /// Returns `true` if this entry may be among the new ones, or in the snapshot.
+    /// Returns `true` if the request may contain this entry, either among its new entries or in its snapshot.
     pub(crate) fn carries(&self, (index, term): Entry) -> bool {
         match (self.kind, self.last()) {
             (Kind::PreVote | Kind::Vote, _) => false,
@@ -100,11 +104,13 @@ impl Message<'_> {
     }
 }
 
-/// Returns the messages between servers, or why they cannot be parsed. `words` are the parsed [`Run::contents`].
+/// Returns the messages that the servers sent each other, or the reason why they cannot be parsed. `words` holds the
+/// parsed fields of each item in [`Run::contents`].
 pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<'a>>, String> {
     let mut messages = Vec::new();
     for (method, name) in run.methods.iter().enumerate() {
-        // All messages of a method have the same fields, so one that was recorded in full is enough.
+        // All messages of a method have the same fields, so it is enough to check the field names of the first request
+        // and the first reply that were recorded in full.
         let (mut asked, mut answered) = (FieldNames::Unread, FieldNames::Unread);
         let kind = kind_of(name);
         for call in &run.calls {
@@ -121,8 +127,8 @@ pub(crate) fn read<'a>(run: &'a Run, words: &'a [Fields]) -> Result<Vec<Message<
             if let FieldNames::Unknown(field) = asked {
                 return Err(format!("it does not know the field `{field}` of {name}"));
             }
-            // The previous index may be -1, for example, if messages number entries from 0 while views number them from
-            // 1.
+            // The previous entry can be unreadable. For example, its index may be -1 if a solution numbers entries from
+            // 0 in its messages but from 1 in its views.
             if request.entries.is_some() && request.prev.is_none() {
                 return Err(format!("it cannot read the previous entry in {name}"));
             }
@@ -149,7 +155,8 @@ fn kind_of(method: &str) -> Option<Kind> {
     }
 }
 
-/// Whether a type of message has only known fields.
+/// The result of comparing a message type's field names with the known names. `Unknown` holds the first name that was
+/// not recognized.
 enum FieldNames {
     Unread,
     Known,

@@ -16,9 +16,9 @@ use crate::restart::Promise;
 use crate::server::{Permitted, Server, holds, may_handle, step};
 
 impl Server<'_> {
-    /// Checks a new snapshot.
+    /// Checks a change of the server's snapshot.
     ///
-    /// Extension: a snapshot stands for a committed prefix of the server's own log, or of a leader's.
+    /// Extension: a snapshot replaces a committed prefix of either the server's own log or a leader's log.
     pub(crate) fn change_snapshot(&self, new: &State) -> Permitted {
         let (old, (index, term)) = (&self.seen, new.base);
         if old.base == new.base {
@@ -79,7 +79,8 @@ impl Server<'_> {
         })
     }
 
-    /// Checks a new entry against `ClientRequest`, or the case of `HandleAppendEntriesRequest` that appends.
+    /// Checks that a new entry was added either by `ClientRequest` or by the appending case of
+    /// `HandleAppendEntriesRequest`.
     fn append_entry(&self, new: &State, entry @ (index, term): Entry) -> Enabled {
         let old = &self.seen;
         let first_led = old.term + u64::from(old.role == Role::Follower && !self.pre_votes);
@@ -141,9 +142,9 @@ impl Server<'_> {
 
     /// Checks a leader's commit against `AdvanceCommitIndex`.
     ///
-    /// Extension: the leader's own copy counts only once it is saved.
+    /// Extension: the leader may count its own copy of an entry only after saving it.
     fn advance_commit_index(&self, from: &State, term: u64, index: u64) -> Enabled {
-        // `Max(agreeIndexes)`, if the leader's own log ends at `own`.
+        // Computes `Max(agreeIndexes)`, the highest index that a majority has, if the leader's log ends at `own`.
         let agreed = |own: u64| {
             let of = |k| if k == self.me { own } else { self.matched(term, k) };
             let agree = |index: &u64| (0..self.servers).filter(|k| of(*k) >= *index).count();
@@ -162,8 +163,8 @@ impl Server<'_> {
 
     /// Checks a follower's commit against the case of `HandleAppendEntriesRequest` that sets `commitIndex`.
     ///
-    /// Extension: the follower, instead of the leader, caps the commit index at the end of a request. That need not be
-    /// the request that carried the commit index.
+    /// Extension: it is the follower, not the leader, that caps the commit index at the last index of a request. This
+    /// may be a different request from the one that carried the commit index.
     fn follow_commit_index(&self, from: &State, until: u64, index: u64) -> Enabled {
         LeaderCommit.requires(self.has_received(&|m| match m.kind {
             Kind::Append => index <= m.request.commit.unwrap_or(u64::MAX),
@@ -179,7 +180,7 @@ impl Server<'_> {
         })
     }
 
-    /// Checks an outgoing request against `AppendEntries`. It may carry any number of entries, or a snapshot.
+    /// Checks an outgoing request against `AppendEntries`. The request may carry any number of entries, or a snapshot.
     pub(crate) fn append_entries(&mut self, m: &Message<'_>) -> Permitted {
         let (term, j) = (m.term, m.call.to);
         let from = self.seen_until(term);
@@ -214,9 +215,10 @@ impl Server<'_> {
         }
     }
 
-    /// Returns `mmatchIndex` of this server's response to `leader`.
+    /// Returns the highest `mmatchIndex` that this server's response to `m` may carry. `leader` is the sender's state.
     ///
-    /// Extension: any response may tell the leader how far the logs really agree.
+    /// Extension: any response, even a rejection, may tell the leader the index up to which the two logs actually
+    /// match.
     pub(crate) fn match_index_for(&self, m: &Message<'_>, leader: &State) -> u64 {
         let shared = |own: &State| {
             let mut index = own.last().0.min(leader.last().0).max(own.base.0);

@@ -1,7 +1,7 @@
 //! Checks the `Restart` action, which leaves `currentTerm`, `votedFor` and `log` unchanged.
 //!
-//! Extension: a server may lose changes that no other server relies on. Because `Restart` is always enabled, everything
-//! else must be on disk whenever a message is sent, whether or not the server then crashes.
+//! Extension: a crash may lose changes that no other server relies on. All other changes must be on disk whenever a
+//! message is sent, even if no crash follows, because `Restart` is enabled in every state.
 
 use timeline::fields::Entry;
 use timeline::model::Role;
@@ -11,12 +11,12 @@ use crate::conjunct::Conjunct::{KeepsLog, KeepsTerm, KeepsVote, NewerTerm, Store
 use crate::conjunct::Enabled;
 use crate::server::{Permitted, Server, holds, step};
 
-/// The claims that a server's messages in one term have made about its state.
+/// The state that a server has claimed in the messages that it sent during one term. It must survive a restart.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Promise {
     pub(crate) term: u64,
     pub(crate) vote: Option<usize>,
-    /// The last entry that it has acknowledged.
+    /// The last entry that the server has acknowledged, or `(0, 0)` if there is none.
     pub(crate) entry: Entry,
 }
 
@@ -30,7 +30,7 @@ impl Promise {
         KeepsLog.requires(holds(disk, self.entry))
     }
 
-    /// Checks that a later view in the same term has the entries that were acknowledged.
+    /// Checks that a later view in the same term still contains the entries that the server has acknowledged.
     pub(crate) fn is_remembered(&self, view: &State) -> Permitted {
         let (index, term) = self.entry;
         let enabled = Stored.requires(view.term != self.term || holds(view, self.entry));
@@ -39,7 +39,7 @@ impl Promise {
 }
 
 impl Server<'_> {
-    /// Records the claims in a message, and checks that they would survive a restart.
+    /// Records the state that an outgoing message claims, and checks that this state would survive a restart.
     pub(crate) fn promise(&mut self, new: Promise) -> Enabled {
         let old = &mut self.promise;
         if new.term > old.term {
@@ -50,7 +50,7 @@ impl Server<'_> {
         self.disk.as_ref().map_or(Ok(()), |disk| new.survives(disk))
     }
 
-    /// Checks a response that promises nothing but its term.
+    /// Checks a response that claims nothing about the server's state except its term.
     pub(crate) fn reply(&mut self, term: u64) -> Permitted {
         let enabled = self.promise(Promise { term, ..Promise::default() });
         step(enabled, format_args!("replies in T{term}, which a crash would undo"))

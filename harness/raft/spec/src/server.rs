@@ -1,4 +1,4 @@
-//! Tracks one server's variables, and what it may have done since it was last observed.
+//! Tracks one server's state variables, and works out what the server may have done since it was last observed.
 //!
 //! A server cannot be observed while its lock is held, and a message may be sent long after it was built, so any number
 //! of actions may occur between two observations. The `may_*` methods return `false` only if no sequence of actions
@@ -25,30 +25,32 @@ pub(crate) fn step(enabled: Enabled, what: std::fmt::Arguments<'_>) -> Permitted
 pub(crate) struct Server<'a> {
     pub(crate) me: usize,
     pub(crate) servers: usize,
-    /// `true` if the run has pre-votes.
+    /// `true` if any server in the run sends pre-vote requests.
     pub(crate) pre_votes: bool,
-    /// `true` if the run pauses one of this server's tasks. An election goes unobserved if such a pause delays its
-    /// requests.
+    /// `true` if the run pauses one of this server's tasks at any point. Such a pause can delay the server's vote
+    /// requests, so that one of its elections is never observed.
     pub(crate) had_paused_task: bool,
     /// `currentTerm`, `state`, `votedFor`, `log` and `commitIndex`, as last observed.
     pub(crate) seen: State,
     /// The last observation in each earlier term since the server started.
     pub(crate) earlier: Vec<State>,
-    /// The requests that have arrived, in order. None is removed, since `DuplicateMessage` may repeat any of them.
+    /// The requests that have arrived, in order. They are never removed, because the specification's `DuplicateMessage`
+    /// action may deliver any of them again.
     pub(crate) requests: Vec<&'a Message<'a>>,
-    /// The terms of all messages that have arrived, and of its own elections.
+    /// The terms that this server knows of: those of all messages that it has received, and of its own elections.
     pub(crate) heard: BTreeSet<u64>,
-    /// `votedFor` in each term, from views and responses.
+    /// The server's `votedFor` in each term, as shown by its views and its responses.
     pub(crate) voted_for: BTreeMap<u64, usize>,
     /// `votesGranted`, as pairs of term and voter.
     pub(crate) votes_granted: BTreeSet<(u64, usize)>,
-    /// `votesGranted` before the last crash.
+    /// The value of `votesGranted` before the last crash. A leader that keeps its role across a restart gets these
+    /// votes back.
     pub(crate) votes_before_crash: BTreeSet<(u64, usize)>,
     /// The highest `mmatchIndex` that has arrived, by term and follower.
     pub(crate) match_index: BTreeMap<(u64, usize), u64>,
-    /// The term of the last request that each follower has answered.
+    /// For each follower, the term of the last request from this server that it answered, or 0 if there is none.
     pub(crate) answered: Vec<u64>,
-    /// The state from which it would restart; `None` if that is unknown, or if no server saves anything.
+    /// The state from which the server would restart. `None` if that state is unknown, or if no server saves anything.
     pub(crate) disk: Option<State>,
     pub(crate) promise: Promise,
 }
@@ -85,8 +87,8 @@ impl Server<'_> {
 
     /// Implements `\E m \in DOMAIN messages`: succeeds if some request that has arrived enables `action`.
     ///
-    /// `action` returns `None` for an irrelevant request. If no request enables it, the error is that of the last
-    /// relevant request to arrive, or `otherwise` if there is none.
+    /// `action` returns `None` for a request that is irrelevant. If no request enables the action, returns the error
+    /// for the most recent relevant request, or `otherwise` if no request is relevant.
     pub(crate) fn receive(
         &self,
         otherwise: Conjunct,
@@ -109,7 +111,8 @@ impl Server<'_> {
 
     /// Returns `true` if the log may have contained `entry` between the state `from` and the end of the term `until`.
     pub(crate) fn may_hold(&self, from: &State, until: u64, entry: Entry) -> bool {
-        // If the log held any entry in `enough`, a chain of requests could have extended it to `entry`.
+        // Search backwards from `entry`. `enough` collects the entries from which a chain of received requests could
+        // have extended the log to `entry`, so it is enough for the log to have held any one of them.
         let (mut enough, mut tried) = (vec![entry], 0);
         while let Some(&entry) = enough.get(tried) {
             if holds(from, entry)

@@ -4,8 +4,11 @@ use timeline::model::{Call, Change, Event, EventKind, Extension, Fate, Leg};
 use crate::Conjunct::*;
 use crate::{Conjunct, Outcome, check};
 
-/// A correct run with three servers, one line per millisecond. `both` changes a server's view and its disk. A request
-/// arrives within the same millisecond, and `reply` answers the latest request.
+/// A script for a correct run with three servers. Each line takes one millisecond, and starts with the server that
+/// acts.
+///
+/// `both` changes that server's view and its disk. A request arrives in the millisecond in which it is sent, and
+/// `reply` answers the latest request.
 const RUN: &str = r#"
 0 both "term":1,"vote":0,"role":"candidate"
 0 RequestVote 1 "term":1,"last_index":0,"last_term":0
@@ -86,8 +89,8 @@ fn run(script: &str) -> Run {
     run
 }
 
-/// Replaces the rest of `RUN` after a comment with `lines`, which are separated by semicolons. Returns the conjunct
-/// that is then violated, if any.
+/// Checks a script that consists of `RUN` up to the line `# comment`, followed by `lines`, which are separated by
+/// semicolons. Returns the conjunct that the script violates, if any.
 fn after(comment: &str, lines: &str) -> Option<Conjunct> {
     let (before, _) = RUN.split_once(&format!("# {comment}\n")).unwrap();
     let outcome = outcome(&format!("{before}{}", lines.replace("; ", "\n")));

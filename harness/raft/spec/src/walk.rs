@@ -21,7 +21,7 @@ pub fn check(run: &Run) -> Outcome {
     }
 }
 
-/// Returns an error unless the run is a single Raft group without extensions.
+/// Returns an error unless the run has a single Raft group and uses none of Lab 6's extensions.
 fn applies_to(run: &Run) -> Result<(), String> {
     let what = match run.extensions.first() {
         None if run.groups.is_empty() => return Ok(()),
@@ -58,7 +58,8 @@ fn trust_views(run: &Run, messages: &[Message<'_>]) -> Result<(), String> {
     Err(format!("Raft::view {why}"))
 }
 
-/// The order of steps within one microsecond, which is not recorded. This is the most permissive order.
+/// The order in which steps within the same microsecond are replayed. The recording does not show their real order, so
+/// this is the order that permits the most steps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     RequestArrives,
@@ -68,12 +69,12 @@ enum Phase {
     ResponseLeaves,
 }
 
-/// Something that happens on a server.
+/// One item to replay on a server: an event, or a message that leaves or arrives.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Moment {
     at: Micros,
     phase: Phase,
-    /// The index of the event or the message.
+    /// An index into the run's events if `phase` is `Event`, and into the messages otherwise.
     nth: usize,
     server: usize,
 }
@@ -81,7 +82,7 @@ struct Moment {
 #[derive(Clone, Copy, PartialEq)]
 enum Status {
     Down,
-    /// The server has started from an unknown disk, and has not been observed yet.
+    /// The server has started, but its state is unknown: its disk could not be read, and it has not been observed yet.
     Unobserved,
     Since(Micros),
 }
@@ -92,11 +93,11 @@ struct Walk<'a> {
     replay: Replay,
     servers: Vec<Server<'a>>,
     statuses: Vec<Status>,
-    /// `false` if nothing is ever saved, as before part 3C.
+    /// `true` if any server saves state during the run. Solutions save nothing before part 3C.
     saves: bool,
-    /// For each message, the receiver's term when it first arrived.
+    /// For each message, the receiver's term when the request first arrived. `None` until it arrives.
     arrived_in: Vec<Option<u64>>,
-    /// For each message, `mmatchIndex` of its response.
+    /// For each message, the `mmatchIndex` of its response. `None` until the response is sent, and for vote requests.
     matched: Vec<Option<u64>>,
     outcome: Outcome,
 }
@@ -219,14 +220,14 @@ impl<'a> Walk<'a> {
                 self.outcome.steps += 1;
                 return server.observe(&recorded.memory);
             }
-            // A save by a server that has crashed does not reach its next incarnation.
+            // A save that is made after the crash is not seen by the next incarnation, so the disk is now unknown.
             (EventKind::Saved { .. }, Status::Down) => server.disk = None,
             (EventKind::Saved { .. }, _) if self.saves => {
                 if let Some(disk) = &recorded.disk {
                     server.note_saved_election(disk);
                 }
-                // A disk is read by starting a server from it. If that server has campaigned, its view differs from the
-                // disk.
+                // The recorder reads a disk by starting a copy of the server from it and taking the copy's view. If the
+                // copy is not a follower, it has already started an election, and its view no longer matches the disk.
                 server.save(recorded.disk.clone().filter(|disk| disk.role == Role::Follower))?;
                 if server.disk.is_none() {
                     self.skip("all saves: some could not be read");
@@ -242,7 +243,7 @@ impl<'a> Walk<'a> {
         let server = &mut self.servers[m.call.from];
         self.outcome.steps += 1;
         match m.kind {
-            // Extension: a pre-vote changes no variable, except for the terms that it spreads.
+            // Extension: a pre-vote changes no variables, except that other servers may learn a term from it.
             Kind::PreVote => Ok(()),
             Kind::Vote => server.request_vote(m),
             Kind::Append | Kind::Install => server.append_entries(m),
@@ -272,7 +273,7 @@ impl<'a> Walk<'a> {
             (Kind::PreVote, _) => Ok(()),
             (Kind::Vote, Some(true)) => server.grant(m, is_current),
             (Kind::Append, Some(true)) => server.accept(m, is_current),
-            // Extension: any request may be rejected, which is no worse than `DropMessage`.
+            // Extension: a server may reject any request, because that is no worse than losing it (`DropMessage`).
             _ => server.reply(m.response_term()),
         }
     }
@@ -288,8 +289,8 @@ impl<'a> Walk<'a> {
                 server.votes_granted.insert((m.term, j));
             }
             Kind::Append | Kind::Install if !m.is_outdated() => {
-                // In `Phase` order, a response with zero latency arrives before it leaves, so its match index is
-                // unknown.
+                // A response with zero latency is replayed as arriving before it leaves (see `Phase`). Its match index
+                // is not known yet in that case, so allow any value.
                 let index = self.matched[nth].unwrap_or(u64::MAX).max(server.matched(m.term, j));
                 server.match_index.insert((m.term, j), index);
                 server.answered[j] = m.term;
