@@ -1,4 +1,4 @@
-//! One test per fault, named after the fault. Each fails if its fault has no visible effect.
+//! Checks that every fault actually works. Each test is named after a fault, and fails if it has no visible effect.
 
 #![expect(non_snake_case, reason = "a test has the name of its fault, for `make dead-faults`")]
 
@@ -50,7 +50,7 @@ fn play(conditions: Conditions, scenario: impl Fn(&Cluster) + Clone + Send + 'st
     }
 }
 
-/// Measures the longest time between these two events of a call, on any link, from now on.
+/// Starts measuring the longest time that any call, on any link, takes to get from the event `from` to the event `to`.
 fn watch_travel(cluster: &Cluster, from: NetEventKind, to: NetEventKind) -> Arc<Mutex<Duration>> {
     let longest = Arc::new(Mutex::new(Duration::ZERO));
     let (begun, travel) = (Mutex::new(BTreeMap::new()), Arc::clone(&longest));
@@ -80,7 +80,7 @@ fn work(cluster: &Cluster, length: Duration) {
     }
 }
 
-/// Gives this leader a command, and returns whether all three servers apply it.
+/// Submits a command to `leader`, and returns whether all three servers apply it within a second.
 fn all_apply(cluster: &Cluster, leader: ServerId) -> bool {
     let index = cluster.propose(leader).map_or(LogIndex(1), |id| id.index);
     cluster.applied_within(index, 3, SECOND)
@@ -108,7 +108,7 @@ fn watch_gaps(cluster: &Cluster) -> Arc<Mutex<Duration>> {
     longest
 }
 
-/// Measures the longest time that a save of S0 takes from now on.
+/// Starts measuring the longest time that S0 takes to save its state.
 fn watch_saves(cluster: &Cluster) -> Arc<Mutex<Duration>> {
     let longest = Arc::new(Mutex::new(Duration::ZERO));
     let began = Arc::new(Mutex::new(Duration::ZERO));
@@ -145,7 +145,8 @@ fn expect_some(conditions: Conditions, count: fn(Stats) -> u64) {
     });
 }
 
-/// Checks that a message takes at least this long while the fault lasts. `inject` gets the leader and a follower.
+/// Checks that some message takes at least `least` between the events `from` and `to` while a fault is active. `inject`
+/// starts the fault, and is passed the leader and a follower.
 fn expect_delay<T: 'static>(
     [from, to]: [NetEventKind; 2],
     least: Duration,
@@ -179,7 +180,7 @@ fn expect_strikes(begin: fn(&Cluster) -> Nemesis) {
     });
 }
 
-/// Checks that a stress test crashes servers in this situation, and counts the crashes.
+/// Checks that the fault injector crashes servers in the situation `what`, and that it counts those crashes.
 fn expect_crashes(what: Situation, chance: f64) {
     let environment = Environment { chances: [(what, chance)].into(), ..calm() };
     with_faults(environment, move |cluster, injector| {
@@ -201,7 +202,8 @@ fn expect_slow(what: Situation, watch: fn(&Cluster) -> Arc<Mutex<Duration>>) {
     });
 }
 
-/// Checks that a stress test counts these recurring faults, which it does only if they have an effect.
+/// Checks that the fault injector counts each of these recurring faults. It counts a fault only if the fault had an
+/// effect.
 fn expect_effects(faults: &'static [Situation]) {
     let recurring = faults.iter().map(|what| (*what, OFTEN)).collect();
     with_faults(Environment { recurring, ..calm() }, move |cluster, injector| {
@@ -213,7 +215,7 @@ fn expect_effects(faults: &'static [Situation]) {
     });
 }
 
-/// Declares one-line tests.
+/// Declares a test for each `name: expression;` pair.
 macro_rules! tests {
     ($($fault:ident: $test:expr;)*) => {
         $(#[test]
@@ -364,7 +366,7 @@ fn Hurry() {
     });
 }
 
-/// Measures the longest time without any message, from now on.
+/// Starts measuring the longest period without any network activity.
 fn watch_silence(cluster: &Cluster) -> Arc<Mutex<Duration>> {
     let longest = Arc::new(Mutex::new(Duration::ZERO));
     let (last, silence) = (Mutex::new(sim::elapsed()), Arc::clone(&longest));

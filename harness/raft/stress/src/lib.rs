@@ -1,17 +1,19 @@
 //! Stress tests, whose scenarios are generated from a seed or found by a search.
 //!
-//! - [`generated`] implements each part's graded test of many short runs. The other modules are internal, and their
-//!   tests are worth no points.
+//! - [`generated`] implements the graded `generated_runs` test of each lab part, which consists of many short runs. The
+//!   other modules are internal, and their tests are worth no points.
 //! - `torture` injects all kinds of faults together, at random.
 //! - `search` tries every combination of a few faults.
 //! - `real` runs servers as real processes, and replays the faults of those runs in the simulation.
 //!
 //! # Generated runs
 //!
-//! In `generated/`, `setting.rs` derives a run's configuration from the seed, `scenes/` contains the fault sequences,
-//! and `ending.rs` makes the final checks. `other_service.rs` makes these runs available to other labs. Some runs of Labs
-//! 3 and 6 are *chains* (`chain.rs`): each scene is cut short, and the next starts before the cluster has recovered. In
-//! the *stepped* runs of Lab 3 (`stepped/`), the scene delivers every message itself.
+//! In `generated/`, `setting.rs` derives a run's configuration from the seed, `scenes/` contains the fault sequences
+//! (*scenes*), and `ending.rs` makes the final checks. `other_service.rs` makes these runs available to other labs.
+//!
+//! Some runs of Labs 3 and 6 are *chains* (`chain.rs`): each scene is cut short, and the next starts before the cluster
+//! has recovered. In the *stepped* runs of Lab 3 (`stepped/`), the network holds back every message until the scene
+//! delivers it.
 //!
 //! If a crash between two saves leaves a server's disk in a bad state, the other servers nearly always outvote it and
 //! hide the bug. 3C and 3D therefore also test such a disk in a separate run, where that server has the deciding vote.
@@ -30,9 +32,9 @@
 //! | an isolated server that has fallen behind saves, or exchanges a message with a client | reconnect the server |
 //! | a task has released a lock, and is about to use a lock or a channel | preempt the task while other messages are handled |
 //!
-//! Some runs choose at random, and some target the messages and saves that led to the first commit. The rest replay the
-//! path to a rare state. States are identified in two ways: an *outline* (`state.rs`) describes one event, and a
-//! *shape* (`shape.rs`) describes how the servers' logs differ.
+//! Some runs make their choices at random, and some target the messages and saves that led to the first commit. The
+//! rest replay the choices that led to a rarely reached state. States are identified in two ways: an *outline*
+//! (`state.rs`) describes one event, and a *shape* (`shape.rs`) describes how the servers' logs differ.
 //!
 //! To add a choice, add a `Choice` variant to `labworld`'s `forced.rs`, offer it in `Scope::choices`, and implement it
 //! in `search/explorer.rs`. The reference solution must still pass, and `make search` should catch a buggy Raft that
@@ -48,5 +50,6 @@ pub mod search;
 #[doc(hidden)]
 pub mod torture;
 
-/// Tasks are paused between locks only in source files whose path contains this, which matches `raft` and `kvraft`.
+/// Selects the code in which tasks may be paused between locks: source files whose path contains this string. It
+/// matches both `raft` and `kvraft`.
 const PREEMPTED_SOURCES: &str = "raft/src";

@@ -9,22 +9,22 @@ use crate::torture::injector::{FaultInjector, Lateness, Traps};
 
 /// Injects the faults of a 3D generated run until [`end`](Self::end) is called.
 ///
-/// These are lost, late and duplicated messages, crashes at saves, slow disks and services, and tasks that are paused
-/// before they take a lock. Clocks are not affected.
+/// The faults are lost, late and duplicated messages, crashes at saves, slow disks and services, and tasks that are
+/// paused before they take a lock. Clocks are not affected.
 #[must_use = "the faults go on until they are ended"]
 pub struct Background(FaultInjector);
 
 impl Background {
     /// Starts injecting the faults that the seed selects.
     ///
-    /// `has_random_faults` adds partitions, pauses and crashes at random times. This installs the cluster's hooks,
-    /// which take snapshots and relax its deadlines.
+    /// If `has_random_faults` is `true`, partitions, pauses and crashes also occur at random times. This method
+    /// installs hooks on the cluster, which take snapshots and relax the cluster's deadlines.
     pub fn begin(cluster: &Cluster, has_random_faults: bool) -> Background {
         Background::of(cluster, background(seed(), cluster.len(), has_random_faults))
     }
 
-    /// Like [`begin`](Self::begin), for a [`Chain`](super::Chain): callers wait for late requests, and servers may
-    /// also crash between two saves of one step.
+    /// Like [`begin`](Self::begin), but adapted to a [`Chain`](super::Chain): the sender of a late request keeps
+    /// waiting for the reply, and a server may also crash between two back-to-back saves.
     pub fn of_a_chain(cluster: &Cluster) -> Background {
         let usual = background(seed(), cluster.len(), false);
         let lateness = Lateness { is_awaited: 1.0, ..usual.lateness };
@@ -38,17 +38,17 @@ impl Background {
         Background(injector)
     }
 
-    /// Returns the traps with which a scene can pause tasks, or `None` if this run does not pause tasks.
+    /// Returns a handle with which a scene can pause a server's tasks, or `None` if this run does not pause tasks.
     #[doc(hidden)]
     pub fn traps(&self) -> Option<Traps> {
         self.0.traps(Part::Snapshots.trapped_wakeups())
     }
 
-    /// Stops the faults, leaving all servers up and connected. Messages that are already delayed still arrive, within 3
-    /// s.
+    /// Stops the faults, leaving all servers up and connected. Messages that are already delayed still arrive, within
+    /// three seconds.
     pub fn end(self) {
         self.0.end();
-        // Undo any fault that started at the last moment.
+        // A fault may have started just as the injector stopped. Let it take effect, then reconnect the servers.
         self.0.cluster.sleep(labrt::time::Duration::from_millis(1));
         self.0.cluster.connect_all();
         self.0.shared.coverage.count_history(&self.0.cluster);

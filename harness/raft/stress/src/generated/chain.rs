@@ -18,27 +18,28 @@ use super::links::{HEARTBEAT, HELD, MOMENT, deliver_early, links};
 use super::setting::pick;
 use super::stage::TIMEOUT;
 
-/// The lab-specific requests that a [`Chain`] makes of the servers.
+/// The lab-specific client requests, such as new commands, that a [`Chain`] sends to the servers.
 pub trait Requests {
     /// Submits a command to a leader, or makes another request that extends its log or ends its term.
     fn give(&mut self, leader: ServerId, rng: &mut Rng);
 
-    /// Optionally makes a request that is addressed to this server or concerns it.
+    /// Gives the lab a chance to make a request that involves `server`, which need not be the leader. May do nothing.
     fn visit(&mut self, server: ServerId, rng: &mut Rng);
 
-    /// Tries to replace a working leader with this server.
+    /// Tries to make `server` take over from a leader that is still working.
     fn promote(&mut self, server: ServerId);
 
-    /// Waits up to `patience` for one of these servers to lead the newest term among them.
+    /// Waits up to `patience` until one of the servers in `among` is the leader of the newest term that any of them is
+    /// in. Returns that leader, or `None` on timeout.
     fn await_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId>;
 }
 
 /// The faults that a [`Chain`] may inject in addition to link faults.
 #[derive(Debug, Clone, Copy)]
 pub struct Means {
-    /// Election timeouts may expire early.
+    /// Whether a server's clock may jump ahead, so that its election timeout expires early.
     pub clock_jumps: bool,
-    /// Servers may restart.
+    /// Whether servers may be crashed and restarted.
     pub restarts: bool,
 }
 
@@ -60,7 +61,7 @@ pub struct Chain<'a> {
     rng: &'a mut Rng,
     /// The links that currently drop or delay messages.
     cut: Option<LinkConditions>,
-    /// The last leader that was cut off.
+    /// The leader that was most recently cut off from the majority, if any.
     stranded: Option<ServerId>,
 }
 
@@ -77,8 +78,8 @@ impl Chain<'_> {
                 (if last == Divergence { 15 } else { 1 }, HalfRepair),
                 (2, SplitVote),
                 (3, SlowMotion),
-                // Prefer this as the last scene: a leader that is misled by stale replies exposes the bug only if it
-                // stays leader.
+                // Prefer `SecondTerm` as the last scene. A leader that is misled by stale replies shows the bug only if
+                // it stays leader, and a later scene could depose it.
                 (if left == 0 { 15 } else { 1 }, SecondTerm),
                 (if last == Stragglers { 0 } else { 2 }, Stragglers),
             ];
@@ -137,7 +138,8 @@ impl Chain<'_> {
         Some(())
     }
 
-    /// Delivers a leader's requests to a follower one at a time, in any order, and stops before the repair is done.
+    /// Starts to repair a follower's log by delivering the leader's requests one at a time, in any order. Stops before
+    /// the repair is complete.
     fn half_repair(&mut self) -> Option<()> {
         let leader = self.leader()?;
         let follower = self.stranded.filter(|server| *server != leader);
@@ -190,7 +192,8 @@ impl Chain<'_> {
         Some(())
     }
 
-    /// Makes one or two requests, starting with the leader, and delivers only some of the resulting messages.
+    /// Makes a client request to the leader, and possibly a second one that involves a random server. Then delivers
+    /// only some of the resulting messages.
     fn slow_motion(&mut self) -> Option<()> {
         self.cut = None;
         let leader = self.leader()?;
@@ -236,7 +239,8 @@ impl Chain<'_> {
         Some(())
     }
 
-    /// Delivers a random subset of the delayed messages in each of a few rounds, visiting a server after each round.
+    /// Delivers a random subset of the delayed messages in each of a few rounds. After each round, a random server may
+    /// get a client request or be restarted.
     fn trickle(&mut self) {
         let share = pick(self.rng, &[(1, 0.3), (2, 0.6), (2, 0.9)]);
         let mut fates = self.cluster.rng(&format!("chain/{}", self.rng.random::<u32>()));
@@ -249,7 +253,7 @@ impl Chain<'_> {
         }
     }
 
-    /// Returns the newest leader. If there is none, restores the links and holds an election.
+    /// Returns the leader of the newest term. If that term has no leader, restores the links and holds an election.
     fn leader(&mut self) -> Option<ServerId> {
         let all = self.cluster.shuffled(self.rng);
         self.requests.await_leader(&all, Duration::ZERO).or_else(|| {
@@ -258,8 +262,8 @@ impl Chain<'_> {
         })
     }
 
-    /// Makes these servers time out one by one until one is elected. It takes up to two passes, because some designs
-    /// refuse to vote until their own timeout has expired.
+    /// Makes these servers time out one by one until one is elected. Each server gets up to two attempts, because in
+    /// some solutions a server refuses to vote until its own election timeout has expired.
     fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         let urge = |server: &ServerId| {
             self.time_out(*server);
@@ -295,11 +299,11 @@ impl Chain<'_> {
 
     /// Delays messages on each link for which `is_cut(from, to)` is `true`, and restores all other links.
     fn hold(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
-        self.cut = None; // this restores its links, so it must come first
+        self.cut = None; // dropping the old cut restores its links, so do that before making the new one
         self.cut = Some(self.cluster.hold_back_messages_on(links(&self.cluster, is_cut), HELD));
     }
 
-    /// Like [`hold`](Self::hold), but the messages are lost.
+    /// Like [`hold`](Self::hold), but drops the messages instead of delaying them.
     fn lose(&mut self, is_cut: impl Fn(ServerId, ServerId) -> bool) {
         self.cut = None;
         self.cut = Some(self.cluster.lose_messages_on(links(&self.cluster, is_cut)));

@@ -16,7 +16,8 @@ use rand::seq::IndexedRandom as _;
 use super::setting::{Payload, Setting, pick};
 use super::stage::{Load, TIMEOUT};
 
-/// The deadline for an operation once a majority is up and connected, whatever was blocking it before.
+/// The time within which an operation must complete once a majority is up and connected, no matter what blocked it
+/// before.
 const PROGRESS: Duration = Duration::from_secs(20);
 
 /// The maximum number of concurrent clients.
@@ -25,10 +26,10 @@ const CLIENTS: usize = 8;
 /// The key for appends whose replies are lost. It is never overwritten by a put, which could hide a duplicate append.
 const RETRIED: &str = "retried";
 
-/// A key that is written only at the start of a burst, so that its value soon exists only in snapshots.
+/// A key that is written only at the start of a burst of operations, so that its value soon exists only in snapshots.
 const COLD: &str = "cold";
 
-/// The minimum number of operations that counts as a burst.
+/// The minimum number of operations that must be submitted together to count as a burst.
 const BURST: u64 = 5;
 
 enum Operation {
@@ -65,14 +66,15 @@ pub(super) struct Clients {
     payload: Payload,
     keys: Vec<String>,
     workers: Vec<Worker>,
-    /// The workers that received the most recent batches.
+    /// The indexes of the workers that received the most recent batches.
     last: Vec<usize>,
-    /// Receives a message whenever a worker becomes idle.
+    /// A channel on which each worker sends a message whenever it becomes idle.
     idle: (Sender<()>, Receiver<()>),
     values: u64,
-    /// The fraction of operations that are gets; `puts` is the fraction of writes that are puts. Some runs use 0 or 1,
-    /// so that one kind of operation is absent for a long time.
+    /// The fraction of operations that are gets. Some runs use 0 or 1, so that reads or writes are absent for a long
+    /// time.
     gets: f64,
+    /// The fraction of writes that are puts. Some runs use 0 or 1, so that puts or appends are absent for a long time.
     puts: f64,
 }
 
@@ -80,7 +82,7 @@ impl Clients {
     pub(super) fn new(kv: &KvCluster, setting: &Setting) -> Clients {
         kv.disturb();
         kv.set_patience(PROGRESS);
-        kv.allow_long_logs(); // a service may be held up while any number of commands arrive
+        kv.allow_long_logs(); // a stalled service cannot take snapshots, however many commands arrive
         let keys = match setting.payload {
             Payload::Odd => ["", "k", "K \u{e9}\0\n"].map(String::from).to_vec(),
             Payload::Large(bytes) => vec!["k".to_owned(), "k".repeat(bytes / 16)],
@@ -121,7 +123,8 @@ impl Clients {
     }
 
     fn operations(&mut self, count: u64, rng: &mut Rng) -> Vec<Operation> {
-        // A service must remember a client however many others come after it.
+        // In a run with many entries, use a new clerk for every operation. This checks that the service still remembers
+        // a client after many newer ones have appeared.
         let new_clerks = if matches!(self.payload, Payload::Many(_)) { 1.0 } else { 0.05 };
         let mut operations = Vec::new();
         for _ in 0..count {
@@ -153,7 +156,8 @@ impl Clients {
         }
     }
 
-    /// Assigns operations to an idle client, and connects it to these servers only. Does nothing if all are busy.
+    /// Assigns operations to an idle client, and connects that client to `servers` only. Returns its worker, or `None`
+    /// if all clients are busy.
     fn order(
         &mut self,
         servers: &[ServerId],
@@ -190,7 +194,7 @@ impl Clients {
         Worker { task, orders, is_busy }
     }
 
-    /// Waits until all clients are idle. Each operation has its own time limit.
+    /// Waits until all clients are idle. This needs no deadline, because each operation has its own time limit.
     fn wait_for_all(&self) {
         while self.workers.iter().any(Worker::is_busy) {
             let _ = self.idle.1.recv();
@@ -214,7 +218,7 @@ impl Load for Clients {
         for client in 0..clients {
             let mut operations = self.operations(count / clients, rng);
             if client == 0 && count >= BURST && self.gets < 1.0 {
-                // A long value triggers a snapshot.
+                // Usually make the value long, so that it triggers a snapshot.
                 let value = self.value(rng) + &".".repeat(pick(rng, &[(1, 0), (2, 1000)]));
                 operations.insert(0, Operation::Put { key: COLD.to_owned(), value });
             }
@@ -223,7 +227,7 @@ impl Load for Clients {
     }
 
     fn wait(&mut self, patience: Duration) {
-        // A new clerk needs a moment to find the one server that it reaches.
+        // Allow extra time for each new clerk to find the only server that it can reach.
         let search = if matches!(self.payload, Payload::Many(_)) { 30 * TIMEOUT } else { TIMEOUT };
         let deadline = Instant::now() + patience + search;
         while self.last.iter().any(|n| self.workers[*n].is_busy()) && Instant::now() < deadline {
@@ -232,7 +236,7 @@ impl Load for Clients {
     }
 
     fn lose_reply(&mut self, server: ServerId, rng: &mut Rng) {
-        // The client first finds the server, so that the next request goes there immediately.
+        // Run one operation first, so that the clerk finds the server and sends its next request straight there.
         self.give(server, 1, rng);
         self.wait(Duration::ZERO);
         let Some(worker) = self.last.pop().filter(|n| !self.workers[*n].is_busy()) else { return };
@@ -270,7 +274,7 @@ impl Load for Clients {
         }
         self.release();
         self.kv.settle();
-        // Pending operations must complete without new ones to push them through.
+        // Pending operations must complete on their own, so wait for them before submitting new ones.
         self.wait_for_all();
         let mut operations = self.reads();
         operations.push(self.write(rng));

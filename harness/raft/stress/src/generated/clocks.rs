@@ -1,4 +1,5 @@
-//! Expires one server's timeouts early, so that a scene can choose who acts next however long the timeouts are.
+//! Expires one server's timeouts early by advancing its clock. This lets a scene choose which server acts next, however
+//! long the solution's timeouts are.
 //!
 //! Raft's safety does not depend on clocks (Raft 5.6). Its liveness does, so clocks never jump while the test expects
 //! progress. Leases also depend on clocks, so clocks never jump in runs where a solution may use leases.
@@ -10,10 +11,11 @@ use labtester::choices::Verb;
 use labtester::{Cluster, fault, topic};
 use raftapi::ServerId;
 
-/// Longer than the election timeout of any server that passes 3A.
+/// The furthest that a clock is advanced to make a server time out. This is longer than the election timeout of any
+/// solution that passes 3A.
 pub(super) const LONGEST_JUMP: Duration = Duration::from_secs(3);
 
-/// Time for a server to act on a timeout.
+/// The time that a server is given to act on a timeout before its clock jumps again.
 const REACTION: Duration = Duration::from_micros(40);
 
 /// Advances a server's clock until it sends a request: a heartbeat if it is the leader, otherwise a vote request.
@@ -22,7 +24,7 @@ pub fn hurry(cluster: &Cluster, server: ServerId) {
     jump(cluster, server, LONGEST_JUMP, || cluster.has_called_since(server, since));
 }
 
-/// Advances a server's clock one timeout at a time, until `is_done` returns `true` or it has advanced by `most`.
+/// Advances a server's clock one timeout at a time, until `is_done` returns `true` or the clock has advanced by `most`.
 pub(super) fn jump(
     cluster: &Cluster,
     server: ServerId,

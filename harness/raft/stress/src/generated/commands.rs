@@ -16,7 +16,7 @@ const LARGE_COMMANDS: u32 = 2;
 
 pub(super) struct Commands {
     cluster: Cluster,
-    /// `None` in 3A, which has no commands.
+    /// The kind of commands to submit. `None` in 3A, which has no commands.
     payload: Option<Payload>,
     large_ones: u32,
     last: Option<EntryId>,
@@ -64,8 +64,8 @@ impl Load for Commands {
     fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng) {
         let Some(command) = self.next(rng) else { return };
         let cluster = &self.cluster;
-        // Submit only one command: a second would hide the bug of a leader that replicates only when a new command
-        // arrives. Retrying is allowed only after a leader change.
+        // Submit only one command, because a second one would hide the bug in which a leader replicates only when a new
+        // command arrives. The command is resubmitted only in case a leader change has lost it.
         let accepted = cluster.leader_now().and_then(|(_, leader)| cluster.start(leader, &command));
         if let Some(id) = accepted {
             let term = || cluster.checker().ask(|history| history.applied.term_at(id.index));

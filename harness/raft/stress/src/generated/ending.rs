@@ -15,12 +15,13 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     stage.heal();
     stage.injector.end();
     stage.load.end_faults();
-    // Undo any fault that started at the last moment.
+    // A fault may have started just as the injector stopped. Let it take effect, then reconnect the servers.
     stage.cluster.sleep(Duration::from_millis(1));
     stage.cluster.connect_all();
 
     let (all, mut servers) = (stage.all(), stage.cluster.shuffled(rng));
-    // These runs have already exercised bare majorities and many different leaders.
+    // Skip the extra checks below for these kinds of runs, whose scenes have already tested bare majorities and many
+    // different leaders.
     if matches!(stage.setting.kind, Kind::Interrupted(_) | Kind::Stepped) {
         return expect_recovery(stage, &all, rng);
     }
@@ -38,12 +39,14 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
     if stage.setting.keeps_logs_short() && rng.random_bool(0.1) {
         restart_often(stage, rng);
-        // Keep snapshots enabled, unlike in `expect_recovery`: skipping one would double the length of a log.
+        // Keep snapshots enabled here, unlike in `expect_recovery`. Skipping a snapshot would double the length of a
+        // log, and the size of the saved state is checked below.
         stage.cluster.expect_quiet_recovery();
         stage.load.expect_progress(&all, rng);
         stage.cluster.expect_small_states();
     }
-    // Bad state that the scenes left on a server may stay hidden until it leads, so try to elect two random servers.
+    // If the scenes have corrupted a server's state, that may not show until the server becomes leader. So try to elect
+    // two random servers in turn.
     servers = stage.cluster.shuffled(rng);
     for &server in servers.iter().take(2) {
         if stage.crown(server) {
@@ -52,9 +55,11 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
 }
 
-/// Moves the leader to the front of `servers`, and makes the rest of the first majority miss a command and time out.
+/// Moves the leader to the front of `servers`, so that it is part of the majority that `only_a_majority` keeps. Then
+/// makes the other members of that majority miss a command and time out.
 ///
-/// When that majority is later left on its own, the lagging servers depose the only member that can win an election.
+/// When that majority is later left on its own, the lagging members depose the leader, although it is the only member
+/// that can win an election.
 fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], rng: &mut Rng) {
     let leader = stage.cluster.expect_quiet_recovery();
     servers.sort_by_key(|server| *server != leader);
@@ -64,7 +69,8 @@ fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], rng: &mut Rng) {
     stage.heal();
 }
 
-/// Crashes or disconnects all but the first majority of `servers`, and checks that this majority makes progress.
+/// Keeps just enough servers from the front of `servers` to form a majority, and crashes or disconnects the rest.
+/// Checks that this majority makes progress, and then brings the rest back.
 fn only_a_majority(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
     let (majority, others) = servers.split_at(stage.majority());
     for &server in others {
@@ -76,14 +82,15 @@ fn only_a_majority(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
     }
     expect_recovery(stage, majority, rng);
     if stage.setting.part == Part::Snapshots {
-        // The absent servers may need a snapshot by now. Trying to send it must not block the others.
+        // The absent servers may need a snapshot by now. The leader's attempts to send it must not block the majority.
         stage.load.expect_progress(majority, rng);
     }
     stage.bring_up(others);
     stage.cluster.connect_each(others);
 }
 
-/// Commits more commands than a log may hold, restarting servers so often that each incarnation sees only a few.
+/// Commits more commands than a log is allowed to hold, while restarting servers so often that each incarnation sees
+/// only a few of them.
 fn restart_often(stage: &Stage, rng: &mut Rng) {
     let cluster = &stage.cluster;
     for &absent in cluster.shuffled(rng).iter().cycle().take(15) {

@@ -5,21 +5,21 @@ use rand::rngs::Xoshiro256PlusPlus as Rng;
 
 use super::setting::{Part, Payload, pick};
 
-/// The kind of a run.
+/// The kind of a generated run, which determines its scenes and which faults it may use.
 ///
-/// A large log slows down every save, and a long run sends many heartbeats, so heavy and long runs are kept small in
-/// other respects.
+/// A large log slows down every save, and a long run sends many heartbeats, so `Heavy` and `Long` runs are kept small
+/// in other respects.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Has very large or very many entries.
+    /// A run with very large or very many log entries.
     Heavy,
-    /// Lasts minutes of virtual time.
+    /// A run that lasts for minutes of virtual time.
     Long,
-    /// Does not heal the cluster between scenes. Uses clock jumps.
+    /// A run that does not heal the cluster between scenes. It uses clock jumps.
     Chain,
-    /// Interrupts exchanges between servers. Uses clock jumps.
+    /// A run whose scenes interrupt message exchanges between servers. It uses clock jumps.
     Interrupted(OtherFaults),
-    /// The scene delivers every message itself, and there are no background faults. Uses clock jumps.
+    /// A run in which the scene delivers every message itself. It uses clock jumps, and has no background faults.
     Stepped,
     Ordinary,
 }
@@ -27,7 +27,7 @@ pub(super) enum Kind {
 /// The faults that a run injects in addition to its interruptions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OtherFaults {
-    /// No other faults, so every majority can be required to make progress.
+    /// There are no other faults, so the run can require every majority to make progress.
     None,
     /// The usual background faults, except that no task is paused.
     Usual,
@@ -59,7 +59,8 @@ impl Kind {
         pick(rng, &kinds)
     }
 
-    /// Picks the kind of a service's run. None of these uses clock jumps, which would break a service that has leases.
+    /// Picks the kind of a service run. It never picks a kind with clock jumps, because they would break a service that
+    /// uses leases.
     pub(super) fn of_service(payload: Payload, rng: &mut Rng) -> Kind {
         match payload {
             Payload::Large(_) | Payload::Many(_) => Kind::Heavy,

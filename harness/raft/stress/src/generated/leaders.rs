@@ -8,8 +8,8 @@ use super::clocks::hurry;
 use super::stage::{Stage, TIMEOUT};
 
 impl Stage {
-    /// Waits until one of these servers leads the newest term among them. Returns as soon as it does, so usually before
-    /// its first heartbeats have arrived.
+    /// Waits up to `patience` until one of the servers in `among` is the leader of the newest term that any of them is
+    /// in. Returns as soon as that leader is elected, which is usually before its first heartbeats have arrived.
     pub(super) fn wait_for_leader(
         &self,
         among: &[ServerId],
@@ -32,12 +32,14 @@ impl Stage {
         if self.wait_for_leader(&all, Duration::ZERO) == Some(server) || self.urge(server, &all) {
             return true;
         }
-        // Drop the requests to this server only. The others still hear from the leader, so it times out first.
+        // Drop only the requests that are sent to this server. The others still hear from the leader, so this server is
+        // the first to time out.
         let deaf = self.cluster.lose_requests_to(server);
         let mut leads = self.wait_for_leader(&[server], TIMEOUT).is_some();
         drop(deaf);
         if !leads {
-            // Some designs refuse to vote while they hear from a leader, so silence all the other servers.
+            // In some solutions, a server refuses to vote while it hears from a leader, so drop the requests of all the
+            // other servers.
             let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
             leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
         }
@@ -45,17 +47,18 @@ impl Stage {
         leads
     }
 
-    /// Returns a leader among these servers, if one is elected in time. With clock jumps, it is the first that can win.
+    /// Returns a leader among these servers, or `None` if none is elected in time. If an election is needed and the run
+    /// has clock jumps, the servers campaign in the given order until one wins.
     pub(super) fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         self.wait_for_leader(among, Duration::ZERO)
             .or_else(|| among.iter().copied().find(|server| self.urge(*server, among)))
             .or_else(|| self.wait_for_leader(among, 2 * TIMEOUT))
     }
 
-    /// Makes a server campaign immediately, and returns whether it then leads the newest term in `among`. Returns
-    /// `false` in a run without clock jumps.
+    /// Makes a server campaign immediately, and returns whether it then leads the newest term that any server in
+    /// `among` is in. In a run without clock jumps, does nothing and returns `false`.
     pub(super) fn urge(&self, server: ServerId, among: &[ServerId]) -> bool {
-        // Try twice: the first attempt may only teach the server the newest term.
+        // Try twice, because a server whose term is stale may only learn the newest term from its first attempt.
         self.setting.kind.is_hurried()
             && (0..2).any(|_| {
                 hurry(&self.cluster, server);

@@ -6,13 +6,14 @@ use labtester::Cluster;
 use labworld::names;
 use raftapi::ServerId;
 
-/// How long a message is delayed, unless a scene delivers it earlier.
+/// How long a held-back message is delayed, unless a scene delivers it earlier.
 pub(super) const HELD: DelayRange = DelayRange::millis(3000, 3000);
 
-/// Enough time for a few round trips, even if servers send and handle messages only every few milliseconds.
+/// A short wait that allows for a few round trips, even if servers send and handle messages only every few
+/// milliseconds.
 pub(super) const MOMENT: Duration = Duration::from_millis(12);
 
-/// The longest interval between heartbeats.
+/// The longest interval that scenes expect between a leader's heartbeats.
 pub(super) const HEARTBEAT: Duration = Duration::from_millis(150);
 
 /// Returns the directed links for which `is_chosen(from, to)` is `true`.
@@ -24,7 +25,8 @@ pub(super) fn links(
     links.filter(|&(from, to)| from != to && is_chosen(from, to)).collect()
 }
 
-/// Immediately delivers each delayed message for which `arrives(kind, from, to)` is `true`, and returns their number.
+/// Immediately delivers each delayed message for which `arrives(kind, from, to)` is `true`. Returns the number of
+/// messages delivered.
 pub(super) fn deliver_early(
     cluster: &Cluster,
     mut arrives: impl FnMut(MessageKind, ServerId, ServerId) -> bool,

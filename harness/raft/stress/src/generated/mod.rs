@@ -7,12 +7,15 @@
 //! ```
 //!
 //! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and simply has no effect if
-//! the servers behave differently. The most common scene is an interruption, which may also check for progress. Most
-//! scenes start by healing the cluster, but those in a *chain* do not. The background faults at saves, messages and
-//! locks come from the stress tests, limited to the features that a [`Part`] has introduced.
+//! the servers behave differently. The most common scene is an *interruption*, which changes a server's term or role in
+//! the middle of a message exchange, and may also check for progress. Most scenes start by healing the cluster, but
+//! those in a *chain* do not.
 //!
-//! Some Lab 3 runs are enumerated rather than sampled: the directed scenarios for each safety rule (`stepped/rules`),
-//! and the election races of 3A (`election`).
+//! While the scenes run, the stress tests' injector adds background faults at saves, messages and locks. These are
+//! limited to the features that the [`Part`] has introduced.
+//!
+//! Some Lab 3 runs are enumerated rather than chosen at random. These are the *directed scenarios*, each of which tests
+//! one safety rule (`stepped/rules`), and the election races of 3A (`election`).
 
 mod background;
 mod chain;
@@ -58,13 +61,14 @@ use crate::torture::injector::FaultInjector;
 #[doc(hidden)]
 pub use crate::torture::injector::Traps;
 
-/// The virtual time limit of a run. It allows for several idle minutes.
+/// The virtual time limit of a run. It leaves room for the scenes in which the cluster idles for several minutes.
 const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// Configures a test to consist of `runs` generated runs per seed.
 ///
-/// The test's scenario must call [`raft`] or [`kv`] with the same part. The parts of Lab 3 also get their directed
-/// scenarios, and [`Part::Elections`] gets the enumerated election races.
+/// The test's scenario must call [`raft`] or [`kv`] with the same part. In Lab 3, the test also runs the part's
+/// directed scenarios, each of which tests one safety rule. For [`Part::Elections`], it runs the enumerated election
+/// races too.
 pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
     let lab = lab.virtual_time_only().time_limit(TIME_LIMIT).runs_per_seed(runs);
     let lab = if part.is_service() { lab.kv(None) } else { lab };
@@ -86,7 +90,7 @@ pub fn raft(cluster: &Cluster, part: Part) {
     play(cluster, setting, Box::new(load));
 }
 
-/// Returns `true` if the current run of this part consists of directed scenarios.
+/// Returns `true` if the current seed selects a run of this part's directed scenarios, which each test one safety rule.
 pub fn is_directed(part: Part) -> bool {
     stepped::Case::of(seed(), part).is_some()
 }

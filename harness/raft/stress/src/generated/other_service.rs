@@ -6,12 +6,13 @@ use labtester::Cluster;
 use super::setting::{Part, Payload, Setting};
 use super::{Load, play};
 
-/// A generated run for any service on Raft. The caller starts a cluster of the size that the seed has chosen, and
-/// supplies the operations.
+/// A generated run for any service that is built on Raft. The caller starts a cluster of the size that the seed has
+/// chosen, and supplies the client operations.
 pub struct OtherService(Setting);
 
 impl OtherService {
-    /// Derives the setting from the current seed. It never pauses tasks between locks, so the caller is free to.
+    /// Derives the run's configuration from the current seed. The run never pauses tasks between locks, so the caller
+    /// may inject such pauses itself.
     pub fn draw() -> OtherService {
         let mut setting = Setting::draw(seed(), Part::CompactService);
         setting.environment.stopping_gaps = 0.0;

@@ -20,19 +20,19 @@ use crate::torture::injector::Lateness;
 /// A part of a lab. Its runs use only the features that it and the earlier parts of the same lab have introduced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// 3A: no commands, and no crashes.
+    /// Part 3A: elections only, without commands or crashes.
     Elections,
-    /// 3B: commands, but no crashes.
+    /// Part 3B: commands are submitted, but servers do not crash.
     Log,
-    /// 3C: crashes.
+    /// Part 3C: servers also crash and restart.
     Persistence,
-    /// 3C as well, but only the directed scenarios in which a voter restarts.
+    /// A subset of part 3C: only the directed scenarios in which a voter restarts.
     Votes,
-    /// 3D: snapshots.
+    /// Part 3D: servers also take snapshots.
     Snapshots,
-    /// 4A: the service, without snapshots.
+    /// Part 4A: the key/value service, without snapshots.
     Service,
-    /// 4B: the service, with snapshots.
+    /// Part 4B: the key/value service, with snapshots.
     CompactService,
 }
 
@@ -49,15 +49,16 @@ impl Part {
         matches!(self, Part::Service | Part::CompactService)
     }
 
-    /// Returns the fraction of wake-ups at which a trap pauses a task.
+    /// Returns the probability that a task is paused when it wakes up, while a scene is pausing its server's tasks.
     ///
-    /// The scene needs the server to keep working during the pause. Snapshots and services add tasks that it cannot do
-    /// without, so those parts pause fewer.
+    /// The scene needs the server to keep working during the pause. Snapshots and services add tasks that the server
+    /// cannot work without, so the probability is lower in those parts.
     pub(super) fn trapped_wakeups(self) -> f64 {
         if matches!(self, Part::Log | Part::Persistence) { 0.4 } else { 0.08 }
     }
 
-    /// Returns a plain function, since a `Lab` is `Copy` and cannot own a closure.
+    /// Returns the function that adapts a cluster's setup to a seed. It must be a function pointer, because `Lab` is
+    /// `Copy` and so cannot own a closure that captures the part.
     pub(super) fn setup_by_seed(self) -> fn(Setup, u64) -> Setup {
         match self {
             Part::Elections => |setup, seed| Part::Elections.setup(&setup, seed),
@@ -84,13 +85,13 @@ impl Part {
 /// The kind of commands, keys and values that a run uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Payload {
-    /// Short and unique.
+    /// Every command or value is short and unique.
     Plain,
-    /// Often empty, duplicated or unprintable.
+    /// Commands, keys and values are often empty, duplicated or unprintable.
     Odd,
-    /// One or two are up to this many bytes long, which exceeds most batch size limits.
+    /// One or two commands or values are up to this many bytes long, which exceeds most solutions' batch size limits.
     Large(usize),
-    /// One server misses this many consecutive entries.
+    /// There are many entries: one server misses this many in a row.
     Many(u64),
 }
 
@@ -136,8 +137,8 @@ pub fn pick<T: Copy>(rng: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
 impl Setting {
     /// Derives the setting from the seed.
     ///
-    /// The choices share one random stream, so adding or reordering a draw changes the run of every seed. Give a new
-    /// draw a separate stream to avoid that.
+    /// All the choices share one random stream, so adding or reordering a draw changes the run that every seed
+    /// produces. To avoid that, give a new draw a separate stream.
     pub(super) fn draw(seed: u64, part: Part) -> Setting {
         if let Some(scenario) = Scenario::of(seed).filter(|_| part == Part::Elections) {
             return Setting::stepped(part, scenario.servers(), Scene::Election(scenario));
@@ -165,8 +166,8 @@ impl Setting {
         let servers = match kind {
             Kind::Heavy | Kind::Long => pick(rng, &[(1, 2), (5, 3)]),
             Kind::Chain => pick(rng, &[(3, 3), (2, 4), (1, 5)]),
-            // Prefer odd sizes. With an even size, two majorities share a second server, which masks a bug in the
-            // first.
+            // Prefer odd cluster sizes. With an even size, any two majorities have at least two servers in common, and
+            // one of them can mask a bug in the other.
             Kind::Interrupted(OtherFaults::None) => pick(rng, &[(5, 3), (1, 4), (5, 5)]),
             Kind::Interrupted(_) => pick(rng, &[(4, 3), (1, 4)]),
             _ => pick(rng, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
@@ -211,7 +212,7 @@ impl Setting {
         }
     }
 
-    /// Returns `true` if commands are as small, and snapshots as frequent, as in the other tests of 3D.
+    /// Returns `true` if commands are as small, and snapshots as frequent, as in the other 3D tests.
     pub(super) fn keeps_logs_short(&self) -> bool {
         let Environment { snapshots, snapshot_lags, .. } = &self.environment;
         self.payload == Payload::Plain
@@ -221,15 +222,16 @@ impl Setting {
                 .is_some_and(|intervals| intervals.iter().all(|interval| *interval <= 10))
     }
 
-    /// Returns `true` if the run probes the disk states between two saves. Service runs skip this, because Lab 3 has
-    /// already tested the underlying Raft.
+    /// Returns `true` if the run checks the state that a crash between two back-to-back saves would leave on disk.
+    /// Service runs skip this check, because Lab 3 has already tested the underlying Raft.
     pub(super) fn tries_half_steps(&self) -> bool {
         self.environment.tried_on_disks > 0.0
             || self.kind == Kind::Stepped && self.part.has_crashes()
     }
 
     fn of_short_reigns(part: Part, rng: &mut Rng) -> Setting {
-        // Prefer odd sizes. With four servers, two majorities share a second server, which masks a bug in the first.
+        // Prefer odd cluster sizes. With four servers, any two majorities have at least two servers in common, and one
+        // of them can mask a bug in the other.
         let servers = pick(rng, &[(5, 3), (1, 4), (4, 5)]);
         let mut setting = Setting::stepped(part, servers, Scene::ShortReigns);
         if part.has_crashes() && rng.random_bool(0.5) {
@@ -247,7 +249,8 @@ impl Setting {
                 clocks: vec![1.0; servers],
                 has_pauses: true,
                 lateness: Lateness::AWAITED,
-                // Only the ending uses this interval. Until then, the scene decides when snapshots are taken.
+                // This snapshot interval applies only to the run's final checks. Until then, the scene decides when
+                // snapshots are taken.
                 snapshots: (part == Part::Snapshots).then(|| vec![10; servers]),
                 ..Environment::default()
             },
@@ -275,8 +278,8 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
 
 /// Draws the cluster and network configuration.
 ///
-/// Generated runs share the stress tests' injector, so the random faults and workload come from the stress test with
-/// the same seed. Callers then [limit](limit_faults) the faults and replace the snapshot settings.
+/// Generated runs share the stress tests' fault injector, so the random faults and the workload are those of the stress
+/// test with the same seed. Callers then [limit](limit_faults) the faults and replace the snapshot settings.
 fn environment(seed: u64, part: Part, servers: usize, kind: Kind, rng: &mut Rng) -> Environment {
     Environment {
         servers,
@@ -288,7 +291,8 @@ fn environment(seed: u64, part: Part, servers: usize, kind: Kind, rng: &mut Rng)
     }
 }
 
-/// Draws the payload. If `kind` is given, the payload is heavy if and only if the run is.
+/// Draws the payload. If `kind` is given, the payload is `Large` or `Many` in a `Heavy` run, and `Plain` or `Odd` in
+/// any other run.
 fn payload(part: Part, kind: Option<Kind>, rng: &mut Rng) -> Payload {
     if !part.has_commands() {
         return Payload::Plain;
@@ -313,7 +317,8 @@ fn scenes(part: Part, rng: &mut Rng) -> Vec<Scene> {
     let mix = [(3, Scene::Reign), (comeback, Scene::Comeback)];
     match rng.random_range(0..100) {
         0..25 => vec![Scene::RandomFaults],
-        // Services only: Lab 3 covers these situations in its stepped and interrupted runs.
+        // The next two arms apply only to services. Lab 3 covers the same situations in its `Stepped` and `Interrupted`
+        // runs.
         25..55 if part.is_service() => vec![Scene::Reign; rng.random_range(4..10)],
         55..60 if part.is_service() => vec![Scene::Interruption; 2],
         _ => (0..rng.random_range(2..5)).map(|_| pick(rng, &mix)).collect(),
@@ -351,7 +356,8 @@ fn network(part: Part, is_long: bool, rng: &mut Rng) -> Conditions {
     conditions
 }
 
-/// Removes the faults that the part has not introduced, and many of the rest, because one fault can mask another.
+/// Removes the faults that the part has not introduced yet. Also removes many of the remaining faults, because one
+/// fault can mask the effect of another.
 fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bool, rng: &mut Rng) {
     let is_taught = |what: Situation| match what {
         Situation::Partitions | Situation::OneWay | Situation::Flaps | Situation::Pauses => true,
@@ -379,7 +385,7 @@ fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
     let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
     if part.has_crashes() && rng.random_bool(slow_disks) {
         environment.chances.insert(Situation::SlowDisk, rng.random_range(0.1..0.9));
-        // Probe more often, because a slow disk is what lets a reply overtake the save that it depends on.
+        // Run more disk probes, because a slow disk can let a reply be sent before the state behind it has been saved.
         environment.tried_on_disks *= 5.0;
     }
     if part.has_commands() && rng.random_bool(0.2) {
@@ -400,13 +406,13 @@ fn choose_snapshots(environment: &mut Environment, part: Part, rng: &mut Rng) {
     environment.max_raft_state = (part == Part::CompactService).then_some(limit);
 }
 
-/// Removes the faults that would interfere with interruptions.
+/// Removes or reduces the background faults that would interfere with the interruption scenes.
 fn suit_interruptions(environment: &mut Environment, kind: Kind, rng: &mut Rng) {
     // An exchange whose messages are lost seldom gets far enough to be interrupted.
     if matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::StoppedTasks)) {
         environment.conditions = Conditions::reliable();
     }
-    // If the run pauses tasks at all, the scene chooses which ones, so keep random pauses rare.
+    // In a run that pauses tasks, the scene chooses which tasks to pause, so keep random pauses rare.
     let holds_messages = matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::Usual));
     environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
     // With a snapshot after every entry, the scene can control where each log begins by stalling services.

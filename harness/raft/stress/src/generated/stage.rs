@@ -16,8 +16,8 @@ use super::links::{deliver_early, links};
 use super::setting::{Cuts, Setting};
 use crate::torture::injector::{FaultInjector, Traps};
 
-/// Longer than nearly any solution's election timeout. With a longer timeout, a scene that relies on this has no
-/// effect.
+/// A period that is longer than the election timeout of nearly every solution. If a solution's timeout is longer still,
+/// a scene that waits this long for an election simply has no effect.
 pub(super) const TIMEOUT: Duration = Duration::from_millis(1300);
 
 /// The workload of a run: commands in Lab 3, client operations in Lab 4.
@@ -28,7 +28,8 @@ pub trait Load {
     /// Waits up to `patience` for the most recently submitted work to complete.
     fn wait(&mut self, patience: Duration);
 
-    /// Makes a server execute a write whose reply is lost, and blocks the retries until [`release`](Self::release).
+    /// Makes a server execute a write whose reply is lost, and keeps the client from retrying until
+    /// [`release`](Self::release) is called.
     fn lose_reply(&mut self, _server: ServerId, _rng: &mut Rng) {}
 
     /// Reconnects all waiting clients to all servers.
@@ -40,13 +41,14 @@ pub trait Load {
         self.wait(TIMEOUT);
     }
 
-    /// Ends the faults that the load itself injects.
+    /// Stops any faults that the workload itself injects.
     fn end_faults(&mut self) {}
 
     /// Checks that these servers complete new work. They must be a majority that is no longer subject to faults.
     fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng);
 }
 
+/// The cluster, the workload and the other state that all scenes of a run share.
 pub(super) struct Stage {
     pub(super) cluster: Cluster,
     pub(super) injector: FaultInjector,
@@ -54,9 +56,9 @@ pub(super) struct Stage {
     pub(super) load: Box<dyn Load>,
     /// The links that currently drop or delay messages.
     pub(super) cut: Option<LinkConditions>,
-    /// The leader of each reign scene so far.
+    /// The leader that each `Scene::Reign` so far has elected, oldest first.
     pub(super) reigns: Vec<ServerId>,
-    /// The servers that the most recent of those leaders could reach.
+    /// The servers that the last leader in `reigns` was able to reach.
     pub(super) informed: Vec<ServerId>,
 }
 
@@ -84,7 +86,7 @@ impl Stage {
         self.partition(|server| if group.contains(&server) { 0 } else { 1 + server.0 });
     }
 
-    /// Partitions the servers into these and the others.
+    /// Partitions the servers into two sides: `group`, and all the others.
     pub(super) fn split_off(&mut self, group: &[ServerId]) {
         self.partition(|server| usize::from(group.contains(&server)));
     }
@@ -108,7 +110,7 @@ impl Stage {
         is_cut: impl Fn(ServerId, ServerId) -> bool,
     ) {
         let links = links(&self.cluster, is_cut);
-        self.cut = None; // this restores its links, so it must come first
+        self.cut = None; // dropping the old cut restores its links, so do that before making the new one
         self.cut = (!links.is_empty()).then(|| match cuts {
             Cuts::Slow => self.cluster.hold_back_messages_on(links, DelayRange::millis(500, 3000)),
             Cuts::Hard | Cuts::Lossy => self.cluster.lose_messages_on(links),
@@ -137,7 +139,8 @@ impl Stage {
         }
     }
 
-    /// Crashes and restarts a server with this probability, if the part has crashes. Returns whether it did.
+    /// Crashes and restarts a server with the given probability, unless the lab part does not use crashes. Returns
+    /// whether the server was restarted.
     pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, rng: &mut Rng) -> bool {
         let restarts = rng.random_bool(probability) && self.setting.part.has_crashes();
         if restarts {
@@ -146,13 +149,13 @@ impl Stage {
         restarts
     }
 
-    /// Idles for `length`, which may be minutes. A message flood fails the run early, since simulating more of it would
-    /// only waste time.
+    /// Lets the cluster idle for `length`, which may be minutes. If the servers flood the network, this fails the run
+    /// early, because simulating the rest of the flood would only waste time.
     pub(super) fn wait_without_load(&self, length: Duration) {
         const WINDOW: Duration = Duration::from_secs(10);
         let cluster = &self.cluster;
         let end = sim::elapsed() + length;
-        // The last commands may still be in flight.
+        // Do not check the first window for a flood, because the last commands may still be in flight.
         cluster.sleep(WINDOW.min(length));
         while sim::elapsed() + WINDOW < end {
             let since = sim::elapsed();
@@ -162,7 +165,8 @@ impl Stage {
         cluster.sleep(end.saturating_sub(sim::elapsed()));
     }
 
-    /// Has the leader among these servers commit `count` commands, if one is elected in time.
+    /// Submits `count` commands to the leader of the servers in `among`, and waits briefly for them to commit. Does
+    /// nothing if no leader is elected in time.
     pub(super) fn write(&mut self, among: &[ServerId], count: u64, rng: &mut Rng) {
         if count == 0 || among.len() < self.majority() {
             return;

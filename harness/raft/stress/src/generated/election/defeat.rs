@@ -1,4 +1,5 @@
-//! Checks that a candidate follows the winner of its term (Raft 5.2; Figure 2, "Candidates").
+//! Checks that a candidate becomes a follower when it hears from the winner of its term (Raft 5.2; Figure 2,
+//! "Candidates").
 
 use labrecord::raft::hints;
 use labrt::sim;
@@ -11,13 +12,15 @@ use super::race::next;
 use crate::generated::clocks::hurry;
 use crate::generated::stepped::network::SteppedNetwork;
 
-/// A correct candidate's timer may expire just as the heartbeat arrives, but not this many times in a row.
+/// How many times the loser must start an election right after the winner's heartbeat for the run to fail. A correct
+/// candidate's timer may expire just as the heartbeat arrives, but not this many times in a row.
 const REPEATS: usize = 5;
 
 /// The maximum number of attempts to set up the election.
 const ATTEMPTS: usize = 3 * REPEATS;
 
-/// How long the loser is watched after the heartbeat. This is well below any election timeout.
+/// How long to watch the losing candidate after it receives the winner's heartbeat. This is well below any election
+/// timeout.
 const WATCHED: Duration = Duration::from_millis(30);
 
 pub(super) fn check(network: &SteppedNetwork<'_>, servers: &[ServerId]) {

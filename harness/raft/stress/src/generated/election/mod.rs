@@ -1,8 +1,8 @@
 //! The election scenarios that 3A enumerates. Elections are short, so every seed can cover all of them.
 //!
-//! The scenarios observe only `get_state` and the sender and receiver of each message. A design that deviates from the
-//! script is not penalized, because a [`race`] expects no particular outcome. Bugs are caught by the checker, and by
-//! the recovery check that ends every generated run.
+//! The scenarios observe only `get_state` and the sender and receiver of each message. A solution that deviates from
+//! the script is not penalized, because a [`race`] expects no particular outcome. Bugs are caught by the checker, and
+//! by the recovery check that ends every generated run.
 
 mod defeat;
 mod race;
@@ -38,10 +38,11 @@ impl Scenario {
         basic.into_iter().flatten().chain([
             // Concurrent vote handlers can mix up their replies.
             race(3, Voting, TwoRivals),
-            // A candidate that needs two votes can count one twice.
+            // With five servers, a candidate needs two votes from others, so it could count one of them twice.
             race(5, Campaigning, RivalInSameTerm),
             race(5, Campaigning, OwnElection),
-            // After the partner wins, its side needs another server to compete with the rival in the next term.
+            // Once the partner has won, it no longer campaigns. With five servers, its side has a second server that
+            // can compete with the rival in the next term.
             race(5, Voting, RivalInNextTerm),
             Scenario::Defeat,
         ])

@@ -1,12 +1,13 @@
-//! Pauses a server's tasks at each point of an election in turn, and resumes them after another election.
+//! Looks for races in elections: pauses a server's tasks at each point of an election in turn, and resumes them after
+//! another election has taken place.
 //!
 //! ```text
 //!   partner (+ 1) ─── subject ─── rival (+ 1)
 //!  └── near side ──┘             └─ far side ─┘
 //! ```
 //!
-//! Each side is one vote short of a majority, so one wrong or double-counted vote at the subject elects two leaders in
-//! the same term.
+//! The *subject* is the server whose tasks are paused. Without it, each side is one vote short of a majority. If the
+//! subject casts one wrong vote or counts one vote twice, two leaders are therefore elected in the same term.
 
 use std::fmt;
 
@@ -19,23 +20,23 @@ use crate::generated::links::MOMENT;
 use crate::generated::stepped::breakpoints::{Breakpoint, Tracer};
 use crate::generated::stepped::network::{HOPS, SteppedNetwork};
 
-/// Keeps a run within its time limit, however many tasks a design has.
+/// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
 const MAX_BREAKPOINTS: usize = 100;
 
-/// What the subject is doing with the near side when its tasks are paused.
+/// What the subject is doing when its tasks are paused. Only the near side takes part in this activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Activity {
-    /// It times out, asks for votes, counts them and becomes leader.
+    /// The subject times out, asks for votes, counts them and becomes leader.
     Campaigning,
-    /// It votes for the partner, and receives its first heartbeat.
+    /// The subject votes for the partner, and then receives the partner's first heartbeat.
     Voting,
-    /// It is the leader, and the reply to its heartbeat carries a newer term.
+    /// The subject is the leader, and the reply to its heartbeat carries a newer term.
     LeaderSteppingDown,
-    /// It is a candidate, and the reply to its vote request carries a newer term.
+    /// The subject is a candidate, and the reply to its vote request carries a newer term.
     CandidateSteppingDown,
 }
 
-/// The election that takes place during the pause.
+/// The election that takes place while the subject's tasks are paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Interference {
     RivalInSameTerm,
@@ -45,7 +46,8 @@ pub(in crate::generated) enum Interference {
     OwnElection,
 }
 
-/// Runs the race once without a pause, and then once for each breakpoint that any of these runs has reached.
+/// Runs the race once without a pause to discover its breakpoints, and then once with a pause at each breakpoint.
+/// Breakpoints that are discovered in these later runs are tried too.
 pub(super) fn enumerate(
     network: &SteppedNetwork<'_>,
     servers: &[ServerId],
@@ -67,9 +69,9 @@ struct Race<'a> {
     activity: Activity,
     interference: Interference,
     subject: ServerId,
-    /// The near side. Its first server is the partner.
+    /// The servers on the near side. The first is the partner.
     near: &'a [ServerId],
-    /// The far side. Its first server is the rival.
+    /// The servers on the far side. The first is the rival.
     far: &'a [ServerId],
 }
 
@@ -80,7 +82,8 @@ impl Race<'_> {
         cluster.measures().count("election-races", 1);
         let term = self.prepare();
 
-        // Until its tasks resume, the subject may be unable to answer `get_state`.
+        // Avoid calling `get_state` on the subject from here until its tasks resume, because it may be unable to
+        // answer.
         let tracer = Tracer::start(cluster, self.subject, target);
         self.begin(&tracer);
         tracer.stop_watching(known);
@@ -103,8 +106,8 @@ impl Race<'_> {
         if self.activity == Activity::LeaderSteppingDown {
             return term;
         }
-        // Leaders never campaign, so this term must have no leader. The subject ends up as a follower that has not
-        // voted.
+        // Leaders never campaign, so move all three servers into a term that has no leader. The subject ends up as a
+        // follower that has not voted.
         nominate(rival, term);
         hurry(network.cluster, subject);
         network.exchange_until(subject, &[partner], || !network.cluster.leads(subject));
@@ -115,7 +118,8 @@ impl Race<'_> {
             term = next(term);
         }
         if matches!(self.interference, Interference::RivalInNextTerm | Interference::TwoRivals) {
-            // Otherwise the rival's requests for this term would arrive together with those for the next.
+            // Move the rival into this term now, so that its vote requests for this term are dropped below. Otherwise
+            // they would arrive together with its requests for the next term.
             nominate(rival, term);
         }
         network.drop_pending();
@@ -138,7 +142,7 @@ impl Race<'_> {
         };
         let peers = self.with_subject(self.near);
         for hop in 0..HOPS {
-            // Requests and replies alternate.
+            // Requests and replies alternate, so only every other hop delivers messages to the subject.
             if hop.is_multiple_of(2) != (caller == self.subject) {
                 tracer.next_hop();
             }

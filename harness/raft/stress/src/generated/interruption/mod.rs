@@ -1,5 +1,5 @@
 //! Interruptions, the most common scene in Labs 3 and 6: a server's term, role or configuration changes while it is in
-//! the middle of an exchange.
+//! the middle of a message exchange.
 //!
 //! ```text
 //!  an exchange begins ─▶ one part of it  ─▶ one or two ─▶ it is ─▶ a bare majority ─▶ and then
@@ -11,8 +11,11 @@
 //! ```
 //!
 //! A fully connected cluster would outvote and repair a server that has made a mistake, so two bare majorities take
-//! turns before the cluster heals. Both need the interrupted server, the *subject*, and they share as few others as
-//! possible. The scene observes only the sender and receiver of each message, so it does not depend on RPC names.
+//! turns before the cluster heals. Both majorities need the interrupted server, the *subject*, and have as few other
+//! servers in common as possible. The subject's exchange is with the *partner* in the near majority, and the *rival* in
+//! the far majority may compete with them.
+//!
+//! The scene observes only the sender and receiver of each message, so it does not depend on RPC names.
 
 mod plan;
 mod steps;
@@ -41,16 +44,18 @@ pub trait Majorities: Requests {
     /// Returns `true` if servers must refuse to vote while they hear from a leader.
     fn protects_leaders(&self) -> bool;
 
-    /// Gives a leader a command.
+    /// Submits a command to a leader.
     fn command(&mut self, leader: ServerId, rng: &mut Rng);
 
-    /// Sends a leader the kind of request that the part tests, chosen so that this majority can complete it.
+    /// Sends a leader the kind of request that the lab part tests. The request is chosen so that `majority` can
+    /// complete it without the other servers.
     fn request(&mut self, leader: ServerId, majority: &[ServerId], rng: &mut Rng);
 
-    /// Checks that this majority commits a command on its own, unless the run has other faults that may hinder it.
+    /// Checks that `majority` commits a command without the other servers. Skips the check if the run has other faults
+    /// that could prevent this.
     fn expect_commit(&mut self, majority: &[ServerId]);
 
-    /// Returns the traps that pause tasks, or `None` if the run delays messages instead.
+    /// Returns a handle for pausing a server's tasks, or `None` if this run's interruptions delay messages instead.
     fn traps(&self) -> Option<Traps>;
 }
 
@@ -63,7 +68,8 @@ pub struct Interruption<'a> {
     lab: &'a mut dyn Majorities,
     rng: &'a mut Rng,
     subject: ServerId,
-    /// All other servers. The near majority takes them from the front, and the far one from the back.
+    /// All servers except the subject. The near majority is drawn from the front of this list, starting with the
+    /// partner, and the far majority from the back.
     others: Vec<ServerId>,
     /// The links that currently drop or delay messages.
     cuts: Vec<LinkConditions>,
@@ -72,7 +78,7 @@ pub struct Interruption<'a> {
 }
 
 impl Interruption<'_> {
-    /// Runs an interruption and returns its subject, or `None` if there is no leader.
+    /// Runs an interruption, and returns the server that was interrupted, or `None` if no leader was elected in time.
     ///
     /// Afterwards all links are restored, and all delayed messages have been delivered.
     pub fn play(
@@ -86,8 +92,8 @@ impl Interruption<'_> {
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
-        // Choose the subject so that the setup needs no extra election. A leader never campaigns, so the current one
-        // must not get a role that starts with a campaign.
+        // Choose the subject so that the setup needs no extra election. A leader never campaigns, so the current leader
+        // must not get a role that begins with campaigning.
         let subject = match (plan.initial_log, plan.exchange) {
             (InitialLog::Diverged, _)
             | (_, Exchange::Leads)
@@ -119,7 +125,8 @@ impl Interruption<'_> {
         let applied = self.highest_applied();
         self.release(stopped);
 
-        // If the near side has just committed something, the far side goes first: the entry must survive there.
+        // If the near majority has just committed an entry, let the far majority go first, to check that the entry
+        // survives there.
         if self.highest_applied() > applied || self.rng.random_bool(weights::FAR_MAJORITY_FIRST) {
             self.commit_with(self.far());
             self.commit_with(self.near());
@@ -131,7 +138,7 @@ impl Interruption<'_> {
         self.deliver(&self.cluster.all_but(&[]));
     }
 
-    /// Lets the others commit entries that the subject misses.
+    /// Isolates the subject, and lets the other servers commit entries that it misses.
     fn leave_behind(&mut self, leader: ServerId, exchange: Exchange) {
         self.link(&[self.subject], Traffic::Free);
         let commands = self.some_commands();
@@ -140,15 +147,15 @@ impl Interruption<'_> {
             Exchange::Follows if self.rng.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
                 self.elect_the_partner_again(true);
             }
-            // Here the leader plays the rival. Restarting it makes it a follower, so that it can campaign in the same
-            // term as the partner.
+            // In this exchange the current leader is the rival. Restarting it makes it a follower, so that it can
+            // campaign in the same term as the partner.
             Exchange::Votes if self.means.restarts => self.cluster.reboot(leader),
             _ => {}
         }
     }
 
-    /// Makes the subject's log diverge. As leader, it commits some entries and then appends more while isolated. The
-    /// partner is then elected, and puts a different entry in their place.
+    /// Makes the subject's log diverge. As leader, the subject commits some entries, and then appends more while it is
+    /// isolated. The partner is then elected, and appends a different entry in place of the uncommitted ones.
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
         // Sometimes commit with the near majority only. The subject is then the only server in the far majority that
@@ -181,7 +188,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Lets the partner win without the subject, and gives it a command.
+    /// Lets the partner win an election without the subject, and gives it a command. If `commits` is `false`, the
+    /// partner is isolated first, so that it cannot commit the command.
     fn elect_the_partner(&mut self, commits: bool) {
         let others = self.others.clone();
         if self.campaign(others[0], &others) {
@@ -192,15 +200,16 @@ impl Interruption<'_> {
         }
     }
 
-    /// Re-elects the partner. In its new term it does not know what the subject lacks, so its first request is
-    /// rejected.
+    /// Deposes and re-elects the partner. In its new term, the partner does not know which entries the subject lacks,
+    /// so the subject will reject its first request.
     fn elect_the_partner_again(&mut self, commits: bool) {
         let others = self.others.clone();
         self.campaign(self.far()[0], &others);
         self.elect_the_partner(commits);
     }
 
-    /// Begins the exchange, and leaves it unfinished.
+    /// Begins the exchange, and leaves it unfinished. If the run pauses tasks, returns a guard that resumes them when
+    /// it is dropped.
     fn begin(&mut self, exchange: Exchange, held: Held) -> Option<StoppedTasks> {
         let (subject, near) = (self.subject, self.near());
         let partner = near[0];
@@ -227,7 +236,8 @@ impl Interruption<'_> {
             }
             for hop in 1..=hops {
                 self.deliver(&[subject, partner]);
-                // The leader has just received a reply. Make it send heartbeats while its retry is still in flight.
+                // After an even number of hops, the leader has just received a reply. Make it send heartbeats while its
+                // retry is still in flight.
                 if hop.is_multiple_of(2) {
                     self.send_heartbeats(caller, 2);
                 }
@@ -264,7 +274,8 @@ impl Interruption<'_> {
                 self.cuts.clear();
                 if let Some(leader) = self.leader_of(&all) {
                     self.submit(leader, commands);
-                    // Catch up first, because a lagging learner is not promoted.
+                    // Let the followers catch up first. In Lab 6, the request may promote a learner, which does not
+                    // happen while the learner lags behind.
                     self.catch_up();
                     self.lab.request(leader, &self.near(), self.rng);
                     self.cluster.sleep(2 * MOMENT);
@@ -278,7 +289,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Lets the others commit without the subject. Afterwards it either receives their log or learns only their term.
+    /// Lets the other servers commit without the subject. Afterwards, the subject either receives their log or learns
+    /// only their term.
     fn commit_without_subject(&mut self, commands: u32) {
         let others: Vec<_> = self.others.iter().rev().copied().collect();
         self.link(&others, Traffic::Free);
@@ -293,8 +305,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Resumes the exchange. Its leader may not know about the changes, and must not commit anything that conflicts
-    /// with them.
+    /// Resumes the interrupted exchange. The leader in that exchange may not know what has changed in the meantime, and
+    /// must not commit anything that conflicts with those changes.
     fn release(&mut self, stopped: Option<StoppedTasks>) {
         let near = self.near();
         self.link(&near, Traffic::Free);
@@ -333,7 +345,8 @@ impl Interruption<'_> {
         self.bare_majority(self.others.iter().rev().copied().collect())
     }
 
-    /// Adds the subject to `servers`, then removes every other server that the majority can spare, starting at the end.
+    /// Returns a minimal majority that contains the subject. Adds the subject to `servers`, then goes through the other
+    /// servers from last to first and removes each one that the majority does not need.
     fn bare_majority(&self, mut servers: Vec<ServerId>) -> Vec<ServerId> {
         servers.push(self.subject);
         for place in (0..self.others.len()).rev() {
@@ -349,7 +362,8 @@ impl Interruption<'_> {
         self.cluster.checker().ask(|history| history.applied.highest())
     }
 
-    /// Keeps a service from taking snapshots, so that the logs begin at different entries.
+    /// Stalls a server's service so that it takes no snapshots, which makes the servers' logs begin at different
+    /// indexes. Returns `None` if the run has no snapshots.
     fn stall(&self, server: ServerId) -> Option<Stall> {
         self.has_snapshots().then(|| self.cluster.stall_service(server))
     }

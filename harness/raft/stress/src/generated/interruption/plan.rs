@@ -1,5 +1,5 @@
-//! The plan for one interruption, drawn from the seed: the initial log, the exchange, what is held back and what
-//! changes.
+//! The plan for one interruption, drawn from the seed. It specifies the initial log of the interrupted server (the
+//! *subject*), the exchange to interrupt, the part of the exchange to hold back, and the changes to make meanwhile.
 
 use labrt::rand::Rng;
 use rand::RngExt as _;
@@ -7,22 +7,22 @@ use rand::RngExt as _;
 use super::weights;
 use crate::generated::setting::pick;
 
-/// The log of the subject when the exchange begins.
+/// The state of the subject's log when the exchange begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum InitialLog {
     UpToDate,
-    /// It has missed entries, or a snapshot.
+    /// The subject has missed some entries or a snapshot.
     Behind,
-    /// It was the leader, and has entries that no other server has.
+    /// The subject was the leader, and has entries that no other server has.
     Diverged,
 }
 
 /// What the subject is doing when it is interrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Exchange {
-    /// Its partner is the leader, and is sending it the entries that it lacks.
+    /// The partner is the leader, and is sending the subject the entries that it lacks.
     Follows,
-    /// Its partner campaigns.
+    /// The partner is a candidate, and is asking for the subject's vote.
     Votes,
     Leads,
     Campaigns,
@@ -31,28 +31,29 @@ pub(super) enum Exchange {
 /// The part of the exchange that is held back while the changes happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Held {
-    /// The messages sent after this many hops: the request for 0, the reply for 1, the retry for 2.
+    /// The messages that are sent after `hops` rounds of delivery are held back: 0 holds back the first request, 1 its
+    /// reply, and 2 the retry.
     Messages { hops: u32 },
-    /// A duplicate of each request. The exchange itself completes.
+    /// A duplicate of each request is held back. The exchange itself completes.
     Copies,
-    /// Some of the subject's tasks, each just before it takes a lock.
+    /// Some of the subject's tasks are paused, each just before it takes a lock.
     Tasks,
 }
 
-/// What happens in the middle of the exchange.
+/// A change to the cluster's state that happens while the exchange is suspended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     /// The rival asks for the subject's vote. The subject does not hear who has won.
     RivalCampaigns,
-    /// The rival is elected, and commits with the subject.
+    /// The rival is elected, and commits entries with a majority that includes the subject.
     RivalLeads,
-    /// The others elect a leader and commit without the subject.
+    /// The other servers elect a leader and commit entries without the subject.
     OthersCommit,
     /// The subject campaigns.
     SubjectCampaigns,
-    /// The leader makes progress with all servers. In Lab 6, it may change the configuration.
+    /// The leader commits entries with all servers connected. In Lab 6, it may also change the configuration.
     LeaderCommits,
-    /// No message arrives for an election timeout.
+    /// No messages are delivered for the length of an election timeout.
     Silence,
     /// The subject restarts.
     Restart,

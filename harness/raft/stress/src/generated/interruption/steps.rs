@@ -10,15 +10,16 @@ use crate::generated::clocks::{hurry, jump};
 use crate::generated::links::{HEARTBEAT, HELD, MOMENT, deliver_early, links};
 use crate::generated::stage::TIMEOUT;
 
-/// The maximum number of hops in an election: pre-votes and votes, each with a reply.
+/// The maximum number of rounds of message delivery in an election: the pre-vote requests, the vote requests, and the
+/// replies to each.
 const ELECTION_HOPS: u32 = 4;
 
-/// How messages within a group are treated.
+/// How the network treats the messages within a group of servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Traffic {
     Free,
     Held,
-    /// They arrive, and a copy of each request is held back.
+    /// Messages arrive normally, and a duplicate of each request is held back.
     Copied,
     /// Only this server's requests and their replies arrive.
     From(ServerId),
@@ -29,7 +30,7 @@ impl Interruption<'_> {
     pub(super) fn link(&mut self, group: &[ServerId], traffic: Traffic) {
         let cluster = &self.cluster;
         let within = || links(cluster, |from, to| group.contains(&from) && group.contains(&to));
-        self.cuts.clear(); // this restores their links, so it must come first
+        self.cuts.clear(); // dropping the old cuts restores their links, so do that before making new ones
         self.cuts.extend(match traffic {
             _ if group.len() == 1 => None,
             Traffic::Free => None,
@@ -78,7 +79,7 @@ impl Interruption<'_> {
         }
     }
 
-    /// Lets a server send this many heartbeats, for as long as it leads.
+    /// Makes `leader` send `times` rounds of heartbeats, stopping early if it is no longer the leader.
     pub(super) fn send_heartbeats(&self, leader: ServerId, times: u32) {
         for _ in (0..times).take_while(|_| self.cluster.leads(leader)) {
             self.expire_timer(leader);
@@ -122,9 +123,10 @@ impl Interruption<'_> {
         leader
     }
 
-    /// Makes a server campaign in a group, unless it already leads it. Returns whether it ends up as the leader.
+    /// Makes a server campaign within a group, unless it is already the group's leader. Returns whether it ends up as
+    /// the leader.
     ///
-    /// If clock jumps are allowed, the new leader's first heartbeats are still held back on return.
+    /// If clock jumps are allowed, the new leader's first heartbeats are still held back when this method returns.
     pub(super) fn campaign(&mut self, candidate: ServerId, group: &[ServerId]) -> bool {
         let has_won = |this: &Self| this.leader_of(group) == Some(candidate);
         if has_won(self) {
@@ -148,7 +150,7 @@ impl Interruption<'_> {
                     break;
                 }
             }
-            // A candidate that was behind may only have learned the newest term, so it gets a second attempt.
+            // A candidate whose term was stale may only have learned the newest term, so it gets a second attempt.
             if is_informed || has_won(self) {
                 break;
             }

@@ -1,7 +1,7 @@
 //! The comeback scene: a server falls behind, catches up, and is then made leader.
 //!
-//! A server can get its state from the log, from its disk or from a snapshot, and its service may get it late. Whether
-//! that state is correct becomes visible from outside only when the server leads and answers requests.
+//! A server can get its state from the log, from its disk or from a snapshot, and its service may receive that state
+//! late. The tester can tell whether the state is correct only once the server becomes leader and answers requests.
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
@@ -16,14 +16,17 @@ use crate::generated::stage::{Stage, TIMEOUT};
 enum Absence {
     Isolated,
     Down,
-    /// It keeps up with the log, but its service does not.
+    /// The server keeps up with the log, but its service is stalled.
     Slow,
-    /// Its service is stuck at an old entry when the snapshot for a later one arrives.
+    /// The server is isolated and its service is stalled, so the service is still at an old entry when a snapshot for a
+    /// later one arrives.
     SlowAndIsolated,
 }
 
-/// Keeps a server away while the others make progress, and for an additional `extra`. If all other faults have ended,
-/// the server must then catch up without a new command.
+/// Keeps `server` away while the others make progress, then brings it back and tries to make it the leader.
+///
+/// The absence is prolonged by `extra`. If all other faults have ended, the returning server must catch up without any
+/// new command being submitted.
 pub(in crate::generated) fn comeback(
     stage: &mut Stage,
     server: ServerId,
@@ -34,7 +37,7 @@ pub(in crate::generated) fn comeback(
     stage.heal();
     stage.load.release();
     stage.write(&all, rng.random_range(0..4), rng);
-    // Sometimes let it lead first, so that it has stale leader state when it is elected again.
+    // Sometimes let the server lead before it leaves, so that it has stale leader state when it is elected again.
     if rng.random_bool(0.5) && stage.crown(server) {
         stage.load.ask(server, rng);
     }
@@ -68,7 +71,7 @@ pub(in crate::generated) fn comeback(
         stage.cluster.crash(server);
     }
     go_on_without_it(stage, &others, extra, rng);
-    // Sometimes cut it off again before it has finished catching up.
+    // Sometimes cut the server off again before it has finished catching up.
     if rng.random_bool(if is_slow { 0.5 } else { 0.15 }) {
         stage.heal();
         stage.cluster.sleep(pick(rng, &[(1, 2 * stage.round_trip()), (2, TIMEOUT / 2)]));
@@ -80,7 +83,7 @@ pub(in crate::generated) fn comeback(
     if held.is_some() {
         stage.cluster.sleep(Duration::from_millis(rng.random_range(0..1500)));
     }
-    // Sometimes it leads before its service has caught up.
+    // Sometimes keep the service stalled, so that the server becomes leader before its service has caught up.
     let held = held.filter(|_| rng.random_bool(0.3));
     if stage.injector.shared.is_over() && held.is_none() {
         stage.cluster.expect_quiet_recovery();
@@ -99,8 +102,9 @@ pub(in crate::generated) fn comeback(
     }
 }
 
-/// Drops a follower's replies, so that the leader underestimates its progress. The follower may even take a snapshot
-/// before the leader does. It also misses an entry before its replies get through again.
+/// Drops a follower's replies, so that the leader underestimates the follower's progress. The leader's service is
+/// stalled meanwhile, so the follower may even take a snapshot before the leader does. Finally, the follower misses one
+/// entry before its replies get through again.
 fn fall_silent(stage: &mut Stage, server: ServerId, rng: &mut Rng) {
     let others = stage.cluster.all_but(&[server]);
     let Some(leader) = stage.wait_for_leader(&others, Duration::ZERO) else { return };

@@ -19,25 +19,25 @@ use super::stepped::{self, Case, short_reigns};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scene {
-    /// The random faults of a stress test, under load.
+    /// The workload runs while a stress test's random faults are injected.
     RandomFaults,
     /// A majority elects a leader, whose entries reach only some servers.
     Reign,
     /// A server is absent while the others make progress. It then returns and is made leader.
     Comeback,
-    /// A server is in the middle of an exchange when its term or its role changes.
+    /// A server's term or role changes while it is in the middle of a message exchange.
     Interruption,
-    /// Like a comeback, but the server and some clients are away for minutes.
+    /// Like `Comeback`, but the server and some clients are away for minutes.
     Outage,
-    /// Nothing happens for minutes.
+    /// The cluster gets no new work for minutes.
     Idle,
     /// Several short scenes, each starting from the state that the previous one left behind.
     Chain,
     /// One of the election scenarios that 3A enumerates.
     Election(Scenario),
-    /// Dozens of leaders in a row, each of which lasts only a few message hops.
+    /// Dozens of leaders are elected in a row, and each lasts for only a few message deliveries.
     ShortReigns,
-    /// Some of the directed scenarios, each of which tests one safety rule in one context.
+    /// A batch of directed scenarios, each of which tests one safety rule in one specific situation.
     Rules(Case),
 }
 

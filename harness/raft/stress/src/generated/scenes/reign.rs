@@ -1,4 +1,5 @@
-//! The reign scene: one short-lived leader. A few of these in a row produce logs like those in Figures 7 and 8.
+//! The reign scene, which elects one short-lived leader. A few of these scenes in a row produce logs like those in
+//! Figures 7 and 8 of the Raft paper.
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
@@ -36,11 +37,12 @@ pub(super) fn reign(stage: &mut Stage, rng: &mut Rng) {
 /// Returns the servers that elect the next leader, in the order in which they may campaign.
 fn choose_voters(stage: &Stage, rng: &mut Rng) -> Vec<ServerId> {
     let mut servers = stage.cluster.shuffled(rng);
-    // Prefer servers that the last leader did not reach: its committed entries must survive even in that majority.
+    // Prefer servers that the last leader did not reach, to check that its committed entries survive even when those
+    // servers elect the next leader.
     if rng.random_bool(0.6) {
         servers.sort_by_key(|server| stage.informed.contains(server));
     }
-    // Prefer the leader before last, which may have unreplicated entries and replies still in flight.
+    // Prefer the second most recent leader, which may have unreplicated entries, and replies that are still in flight.
     if rng.random_bool(0.6)
         && let Some(earlier) = stage.reigns.iter().nth_back(1)
     {
@@ -53,7 +55,8 @@ fn choose_voters(stage: &Stage, rng: &mut Rng) -> Vec<ServerId> {
     servers
 }
 
-/// Lets a server campaign while the old leader still reaches the other voters. The leader may or may not hear of it.
+/// Lets the first voter campaign while the old leader can still reach the other voters. The candidate's messages may or
+/// may not reach the old leader.
 fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], rng: &mut Rng) {
     let (rival, is_heard) = (voters[0], rng.random_bool(0.5));
     let takes_part = |server| server == old || voters.contains(&server);
@@ -93,14 +96,14 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
         stage.load.give(leader, pick(rng, &[(6, 1), (2, 2), (1, 6)]), rng);
         stage.cluster.sleep(round_trip.mul_f64(rng.random_range(0.0..1.5)));
     }
-    // Deliver old messages now that there are new entries.
+    // Sometimes deliver the leader's delayed messages now, when its log may have grown since they were sent.
     if rng.random_bool(0.3) {
         stage.deliver_early(|from, to| (from == leader || to == leader) && rng.random_bool(0.7));
     }
     if rng.random_bool(0.1) {
         stage.load.lose_reply(leader, rng);
     }
-    // A deposed leader must not make progress either.
+    // Sometimes give deposed leaders a command too. They must not be able to commit it.
     for old in stage.leaders().into_iter().filter(|old| *old != leader) {
         if rng.random_bool(0.4) {
             stage.load.give(old, 1, rng);

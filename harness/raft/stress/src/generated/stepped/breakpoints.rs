@@ -1,4 +1,5 @@
-//! Finds the points at which a server's tasks can be paused during an exchange, and pauses them at one.
+//! Finds the points at which a server's tasks can be paused during a message exchange, and pauses them at a chosen
+//! point.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -13,32 +14,32 @@ use raftapi::ServerId;
 
 use crate::torture::injector::{LONGEST_PAUSE, PauseFaults};
 
-/// A task's first few visits to a gap count as separate breakpoints. This matters if a solution always locks through
-/// one helper function, which gives all its gaps the same source location.
+/// How many of a task's visits to the same gap between two locks count as separate breakpoints. More than one is needed
+/// if a solution always locks through one helper function, which gives all its gaps the same source location.
 const VISITS: usize = 3;
 
 /// A pause point that can be recognized when the exchange is repeated. Tasks that run the same code for different peers
 /// share a breakpoint.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) struct Breakpoint {
-    /// The number of hops that have been delivered to the server.
+    /// How many rounds of messages (hops) the server has received when it reaches this breakpoint.
     hop: usize,
     visit: usize,
     opening: Option<Opening>,
     spawned_at: &'static Location<'static>,
 }
 
-/// Watches the tasks of one server, and pauses those that reach the target.
+/// Watches the tasks of one server, records the breakpoints that they reach, and pauses them at the target breakpoint.
 pub(in crate::generated) struct Tracer {
     trace: Arc<Mutex<Trace>>,
-    /// The paused tasks resume when this is dropped.
+    /// The sending half of the channel that paused tasks wait on. Dropping the sender resumes them.
     gate: Arc<Mutex<Option<Sender<()>>>>,
 }
 
 #[derive(Default)]
 struct Trace {
     hop: usize,
-    /// The points that each task has passed in this hop.
+    /// The task ID and the location of each pause point that has been passed since the server last received messages.
     visits: Vec<(u64, Option<Opening>)>,
     reached: Vec<Breakpoint>,
     has_paused: bool,
@@ -75,12 +76,14 @@ impl Tracer {
         Tracer::pausing_at(cluster, server, move |_| target)
     }
 
-    /// Like [`start`](Self::start), for an exchange whose breakpoints are unknown: pauses at the `n`-th one.
+    /// Like [`start`](Self::start), but pauses at the `n`-th breakpoint that is reached, counting from 0. Use this if
+    /// the exchange's breakpoints are not known in advance.
     pub(super) fn at_nth(cluster: &Cluster, server: ServerId, n: usize) -> Tracer {
         Tracer::pausing_at(cluster, server, move |reached| reached.get(n).copied())
     }
 
-    /// `target` chooses among the breakpoints that have been reached so far.
+    /// Starts watching the tasks of `server`. `target` is given the breakpoints that have been reached so far, and
+    /// returns the one to pause at, if any.
     fn pausing_at(
         cluster: &Cluster,
         server: ServerId,
@@ -89,8 +92,8 @@ impl Tracer {
         let (resume, resumed) = channel::bounded(1);
         let gate = Arc::new(Mutex::new(Some(resume)));
         let tracer = Tracer { trace: Arc::default(), gate: Arc::clone(&gate) };
-        // End the pause with a simulator event. A timeout inside the paused task would expire early when its server's
-        // clock jumps.
+        // Limit the length of the pause with a simulator event. A timeout inside the paused task would not work,
+        // because it would expire early when the server's clock jumps.
         event::after(LONGEST_PAUSE, move || drop(gate.lock().take()));
         let (trace, faults) = (Arc::clone(&tracer.trace), PauseFaults::new(cluster));
         let name = cluster.name_of(server).to_owned();

@@ -1,4 +1,4 @@
-//! The steps from which stepped scenes are written: elections, commands, snapshots and restarts.
+//! The building blocks of the stepped scenes: elections, commands, snapshots and restarts.
 //!
 //! A step returns `None` if the servers did not behave as the scenario needs. That ends the scenario, but does not fail
 //! the test.
@@ -22,27 +22,29 @@ use crate::generated::setting::Part;
 use crate::generated::stage::{Stage, TIMEOUT};
 use crate::torture::injector::Shared;
 
-/// The maximum number of hops in one exchange: enough to back up over a dozen entries, one at a time.
+/// The maximum number of rounds of message delivery in one exchange. This is enough for a leader to back up over a
+/// dozen entries, one entry per round trip.
 const MAX_HOPS: usize = 60;
 
-/// How many heartbeats to trigger while waiting for a leader to send a request. This must cover a leader that waits a
-/// second before it resends a snapshot.
+/// The maximum number of heartbeats to trigger while waiting for a leader to send a request. There must be enough for a
+/// leader that waits a second before it resends a snapshot.
 const HEARTBEATS: usize = 20;
 
 /// A command that a leader has accepted.
 #[derive(Clone, Copy)]
 pub(super) struct Entry {
     pub(super) id: EntryId,
+    /// The number embedded in the command, by which it can be recognized inside a message.
     mark: usize,
 }
 
-/// What a scenario looks for in a leader's request.
+/// The content that a scenario is waiting for in a leader's request.
 #[derive(Clone, Copy)]
 pub(super) enum Content {
     Anything,
-    /// This entry, or a later one.
+    /// The request carries this entry or a later one.
     Entry(Entry),
-    /// Neither this entry nor a later one.
+    /// The request carries neither this entry nor a later one.
     NothingFrom(Entry),
     Snapshot,
     EntryOrSnapshot(Entry),
@@ -55,6 +57,7 @@ pub(super) enum Others {
     AreLost,
 }
 
+/// Drives the cluster through a stepped scene, one election, command or message delivery at a time.
 pub(in crate::generated) struct Director<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) network: SteppedNetwork<'a>,
@@ -62,15 +65,17 @@ pub(in crate::generated) struct Director<'a> {
     pub(super) faults: &'a Shared,
     pub(super) rng: RefCell<&'a mut Rng>,
     commands: Cell<usize>,
-    /// The size of a heartbeat. It is measured only if marks never appear in messages, for example because commands are
-    /// compressed. Requests are then classified by size.
+    /// The size of a heartbeat in bytes, or `None` if it has not been measured.
+    ///
+    /// It is measured only if commands cannot be recognized inside messages, for example because the solution
+    /// compresses them. Any larger request is then assumed to carry entries or a snapshot.
     heartbeat_size: Cell<Option<usize>>,
 }
 
 impl<'a> Director<'a> {
     pub(super) fn new(stage: &'a Stage, rng: &'a mut Rng) -> Director<'a> {
         let (cluster, faults, part) = (&stage.cluster, &*stage.injector.shared, stage.setting.part);
-        // Before 3C, a correct server saves nothing.
+        // Watch the servers' saves only from 3C on. Before that, a correct server saves nothing.
         if part.has_crashes() {
             faults.suspects.watch(cluster, &faults.coverage);
         }
@@ -99,7 +104,7 @@ impl<'a> Director<'a> {
         self.cluster.quorum().needed()
     }
 
-    /// Returns the term after the newest that any of these servers is in.
+    /// Returns one more than the highest term that any of these servers is in.
     pub(super) fn next_term(&self, servers: &[ServerId]) -> Term {
         let newest = servers.iter().map(|server| self.network.term(*server)).max();
         Term(newest.unwrap_or_default().0.saturating_add(1))
@@ -112,7 +117,8 @@ impl<'a> Director<'a> {
         hurry(self.cluster, server);
     }
 
-    /// Makes a server a candidate in `term`. Its vote requests stay pending, but pre-votes reach `voters`.
+    /// Makes a server a candidate in `term`, and leaves its vote requests pending. If it sends pre-vote requests first,
+    /// those are delivered to `voters`.
     pub(super) fn nominate(
         &self,
         candidate: ServerId,
@@ -120,14 +126,15 @@ impl<'a> Director<'a> {
         voters: &[ServerId],
     ) -> Option<()> {
         let network = &self.network;
-        // Only the requests of the last timeout should be pending.
+        // The candidate may need several timeouts to reach `term`. Drop its messages before each one, so that only the
+        // last timeout's requests stay pending.
         for _ in 0..term.0.saturating_sub(network.term(candidate).0).min(4) {
             let (before, false) = self.cluster.look(candidate)? else { return None };
             network.lose(|message| message.from == candidate);
             self.time_out(candidate);
             if network.term(candidate) == before {
-                // The term is unchanged, so it uses pre-vote. The others grant pre-votes only after timing out
-                // themselves.
+                // The candidate's term is unchanged, so the solution uses pre-vote. The voters grant a pre-vote only
+                // after they have timed out themselves.
                 let mut voters = without(voters, candidate);
                 voters.retain(|voter| network.term(*voter) < term);
                 self.expire(&voters);
@@ -150,7 +157,7 @@ impl<'a> Director<'a> {
         self.network.lose(|message| servers.contains(&message.from));
     }
 
-    /// Makes a leader step down by showing it a newer term in a reply from one of these servers.
+    /// Makes a leader step down by delivering a reply with a newer term from one of the `others`.
     pub(super) fn depose(&self, leader: ServerId, others: &[ServerId]) -> Option<()> {
         let Some((term, true)) = self.cluster.look(leader) else { return Some(()) };
         let others = without(others, leader);
@@ -213,14 +220,15 @@ impl<'a> Director<'a> {
         self.cluster.leads(leader).then(|| self.time_out(leader))
     }
 
-    /// Lets a leader commit a new command with these peers. Returns as soon as the leader has applied it.
+    /// Submits a new command to a leader, and lets it replicate the command to `peers`. Returns as soon as the leader
+    /// has applied it.
     pub(super) fn commit(&self, leader: ServerId, peers: &[ServerId]) -> Option<Entry> {
         let entry = self.start(leader, 1)?;
         self.exchange_until(leader, peers, || self.applied(leader) >= entry.id.index)?;
         Some(entry)
     }
 
-    /// Runs until these followers have applied everything that their leader has applied.
+    /// Delivers messages until these followers have applied everything that their leader has applied.
     pub(super) fn catch_up(&self, leader: ServerId, followers: &[ServerId]) -> Option<()> {
         let index = self.applied(leader);
         self.exchange_until(leader, followers, || {
@@ -297,8 +305,8 @@ impl<'a> Director<'a> {
         self.network.release(self.network.delay(senders, receivers)?)
     }
 
-    /// Like [`deliver`](Self::deliver), but leaves the server's own requests pending if they are distinguishable from
-    /// its replies.
+    /// Delivers a server's answer to `caller`. Unlike [`deliver`](Self::deliver), this leaves the server's own requests
+    /// pending, unless the solution sends its answers as requests.
     pub(super) fn deliver_answer(&self, server: ServerId, caller: ServerId) -> Option<()> {
         let is_answer = |message: &Pending<'_>| {
             message.goes(&[server], &[caller])
@@ -341,8 +349,8 @@ impl<'a> Director<'a> {
             self.cluster.sleep(SURELY_SAVED);
         }
         for &server in servers {
-            // Report the crash, so that the checker requires the server to remember its term. Runs with clock jumps
-            // usually skip this rule because they may also pause tasks, but no task is paused here.
+            // Tell the checker about the crash, so that it requires the server to remember its term. Runs with clock
+            // jumps usually skip that check because they may also pause tasks, but no task is paused here.
             self.cluster.checker().tell(|history, now| {
                 history.elections.crashed(server, now);
                 Ok(())
@@ -351,7 +359,8 @@ impl<'a> Director<'a> {
         }
     }
 
-    /// Makes these servers campaign one by one until one wins. Its next command will overwrite any entry that it lacks.
+    /// Makes these servers campaign one by one until one wins, and returns the winner. If the winner wrongly lacks a
+    /// committed entry, its next command will overwrite that entry.
     pub(super) fn elect_among(&self, group: &[ServerId]) -> Option<ServerId> {
         tracing::info!(target: topic::TEST, "scene: {} try to take over", list(group));
         group.iter().copied().find(|server| self.elect(*server, group).is_some())
@@ -359,7 +368,8 @@ impl<'a> Director<'a> {
 
     /// Drops all messages, and has a leader commit a command that all servers apply. Returns that leader.
     ///
-    /// The servers get only that one command and take no snapshots, so this also checks that none of them is stuck.
+    /// The servers get only that one command and take no snapshots, so this also checks that each can catch up without
+    /// further help.
     pub(super) fn synchronize(&mut self) -> Option<ServerId> {
         self.network.clear();
         let all = self.shuffled();
@@ -373,7 +383,7 @@ impl<'a> Director<'a> {
             candidates.into_iter().find(|server| self.elect(*server, &all).is_some())
         });
         leader.and_then(|leader| self.reach_all(leader)).or_else(|| {
-            // Some designs need more time, or more heartbeats.
+            // Some solutions need more time or more heartbeats, so let messages flow freely until the cluster recovers.
             let cluster = self.cluster;
             let leader = self.network.unhold(|| cluster.expect_quiet_recovery());
             self.reach_all(leader)

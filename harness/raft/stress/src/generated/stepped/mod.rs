@@ -1,13 +1,14 @@
 //! Stepped scenes, which deliver every message themselves so that an unsafe decision causes visible damage.
 //!
-//! On a free-running network, a server's mistake is nearly always outvoted, or repaired by the next message. These
-//! scenes let only bare majorities communicate, and cut each one off at the worst moment:
+//! On a normal network, a server that makes a mistake is nearly always outvoted, or corrected by the next message.
+//! These scenes let only bare majorities communicate, and cut each one off at the worst moment. They deliver messages
+//! in rounds called *hops*: a request takes one hop, and its reply takes another. There are two stepped scenes:
 //!
-//! - [`short_reigns`] is a random workload of leaders that last only a few messages.
-//! - [`rules`] has a directed scenario for each safety rule, and runs it in each context.
+//! - [`short_reigns`] is a random sequence of leaders that each last for only a few hops.
+//! - [`rules`] has a directed scenario for each safety rule, and runs it in each situation where the rule applies.
 //!
-//! Neither expects a particular outcome, so a design that behaves differently is not penalized. Bugs are caught by the
-//! checker and the [disk probes](crate::torture::durability), which examine the applied entries and the leaders.
+//! Neither scene expects a particular outcome, so a solution that behaves differently is not penalized. Bugs are caught
+//! by the checker and the [disk probes](crate::torture::durability), which examine the applied entries and the leaders.
 
 pub(super) mod breakpoints;
 mod director;

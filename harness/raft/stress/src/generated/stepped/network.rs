@@ -1,4 +1,4 @@
-//! A network on which a scenario delivers every message itself, one hop at a time.
+//! A network on which a scenario delivers every message itself. Each round of deliveries is called a *hop*.
 
 use std::cell::{Cell, RefCell};
 
@@ -13,13 +13,14 @@ use raftapi::{ServerId, Term};
 use crate::generated::clocks::hurry;
 use crate::generated::links::{HELD, MOMENT, deliver_early, links};
 
-/// The hops of an election and its first heartbeat: pre-votes, votes and heartbeats, each with a reply.
+/// The number of hops needed for an election and its first heartbeat: pre-vote requests, vote requests and heartbeats,
+/// each followed by its replies.
 pub(in crate::generated) const HOPS: usize = 6;
 
-/// How long a server needs to handle a message. A server that polls for work may take longer.
+/// The time that a server is given to handle a message. A server that polls for work may need longer.
 pub(super) const HANDLING: Duration = Duration::from_micros(500);
 
-/// Delivers a message now.
+/// The action that delivers a pending message almost immediately.
 pub(super) const DELIVER: LateAction = LateAction::Deliver(Duration::from_micros(100));
 
 /// A request or reply that is waiting to be delivered.
@@ -32,13 +33,14 @@ pub(super) struct Pending<'a> {
 }
 
 impl Pending<'_> {
-    /// Returns `true` if this goes from one of the `senders` to one of the `receivers`.
+    /// Returns `true` if this message goes from one of the `senders` to one of the `receivers`.
     pub(super) fn goes(&self, senders: &[ServerId], receivers: &[ServerId]) -> bool {
         senders.contains(&self.from) && receivers.contains(&self.to)
     }
 }
 
-/// Messages that a scenario has set aside. All other methods ignore them until they are released.
+/// The call IDs of messages that a scenario has set aside. The network does not treat these messages as pending until
+/// they are released.
 #[must_use = "these messages never arrive unless they are released"]
 pub(super) struct Delayed(Vec<u64>);
 
@@ -46,7 +48,7 @@ pub(super) struct Delayed(Vec<u64>);
 pub(in crate::generated) struct SteppedNetwork<'a> {
     pub(in crate::generated) cluster: &'a Cluster,
     held: Option<LinkConditions>,
-    /// The calls whose messages are [`Delayed`].
+    /// The IDs of the calls whose messages have been set aside as [`Delayed`].
     delayed: RefCell<Vec<u64>>,
     /// `true` once a message has contained a [marked command](marks).
     pub(super) has_seen_marks: Cell<bool>,
@@ -73,7 +75,8 @@ impl<'a> SteppedNetwork<'a> {
         self.cluster.look(server).unwrap_or_default().0
     }
 
-    /// Delivers the pending requests from `caller` to `peers`, and their pending replies. Returns `false` if there are none.
+    /// Delivers one hop: the pending requests from `caller` to `peers`, and the pending replies from `peers` to
+    /// `caller`. Returns `false` if there are none.
     pub(in crate::generated) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
         let answers_are_calls = self.cluster.answers_are_calls();
         let deliver = || {
@@ -84,7 +87,7 @@ impl<'a> SteppedNetwork<'a> {
             })
         };
         if !deliver() {
-            // Some designs send only on their next tick.
+            // Some solutions send only on their next timer tick, so wait briefly and try again.
             self.cluster.sleep(MOMENT);
             return deliver();
         }
@@ -109,14 +112,15 @@ impl<'a> SteppedNetwork<'a> {
         self.exchange_until(caller, peers, || false);
     }
 
-    /// Expires a server's election timer until it reaches `term`. Its vote requests stay pending, but pre-votes reach `voters`.
+    /// Expires a server's election timer repeatedly until the server is in `term`. Its vote requests stay pending, but
+    /// any pre-vote requests are delivered to `voters`.
     pub(in crate::generated) fn nominate(
         &self,
         candidate: ServerId,
         term: Term,
         voters: &[ServerId],
     ) {
-        // No scenario leaves a server more than four terms behind.
+        // Four timeouts are enough, because no scenario leaves a server more than four terms behind.
         for _ in 0..4 {
             let Some((before, false)) = self.cluster.look(candidate) else { return };
             if before >= term {
@@ -138,11 +142,12 @@ impl<'a> SteppedNetwork<'a> {
         self.exchange_until(candidate, voters, || self.cluster.leads(candidate));
     }
 
-    /// Tries to make a server the leader of all others, with no message pending. Returns its term.
+    /// Tries to get a server elected and accepted as leader by all the others, leaving no messages pending. Returns the
+    /// server's term.
     pub(in crate::generated) fn install_leader(&self, leader: ServerId) -> Term {
         let others = self.cluster.all_but(&[leader]);
         self.drop_pending();
-        // The first attempts may only teach it a newer term.
+        // Try several times, because a server whose term is stale may only learn a newer term from its first attempts.
         for _ in 0..3 {
             hurry(self.cluster, leader);
             self.exchange(leader, &others);
@@ -226,14 +231,15 @@ impl<'a> SteppedNetwork<'a> {
         (!calls.is_empty()).then_some(Delayed(calls))
     }
 
-    /// Times out the calls of these requests, so that their senders can continue. The requests stay in flight.
+    /// Makes the calls behind these delayed requests time out, so that their senders can continue. The requests
+    /// themselves stay in flight.
     pub(super) fn abandon(&self, delayed: &Delayed) {
         act_on_late(self.cluster.network(), |call, _| {
             if delayed.0.contains(&call) { LateAction::Abandon } else { LateAction::Wait }
         });
     }
 
-    /// Delivers messages that were set aside. Returns `None` if none is left.
+    /// Delivers messages that were set aside. Returns `None` if none of them is still in flight.
     #[expect(clippy::needless_pass_by_value, reason = "they arrive only once")]
     pub(super) fn release(&self, delayed: Delayed) -> Option<()> {
         self.delayed.borrow_mut().retain(|call| !delayed.0.contains(call));

@@ -1,7 +1,8 @@
-//! Short reigns: dozens of leaders in a row, each with a bare majority and only a few message hops.
+//! The short reigns scene: dozens of leaders in a row, each of which has only a bare majority and lasts for only a few
+//! rounds of messages (hops).
 //!
-//! These leaders rarely have time to repair a log, so the logs stay like those in Figures 7 and 8. There is usually a
-//! rival that could overwrite an entry that was applied too early.
+//! These leaders rarely have time to repair a log, so the logs keep resembling those in Figures 7 and 8 of the Raft
+//! paper. If an entry is applied too early, there is usually another server that could be elected and overwrite it.
 
 use labrpc::harness::LateAction;
 use labtester::text::list;
@@ -23,9 +24,9 @@ struct Rates {
     snapshot: f64,
     /// The probability that a given server restarts after a reign.
     restart: f64,
-    /// For each reign: its last messages stay in flight, and arrive during a later one.
+    /// The probability that most of a reign's undelivered messages stay in flight, and can arrive during a later reign.
     stragglers: f64,
-    /// For each newly applied entry: a majority without the leader takes over.
+    /// The probability, per reign, that a majority without the leader takes over as soon as a new entry is applied.
     takeover: f64,
 }
 
@@ -45,7 +46,8 @@ pub(in crate::generated) fn short_reigns(director: &mut Director<'_>) {
         snapshot: rate(part == Part::Snapshots, &[0.1, 0.3, 0.6]),
         restart: rate(part.has_crashes(), &[0.03, 0.1, 0.3]),
         stragglers: rate(true, &[0.1, 0.3, 0.7]),
-        // From 3C on, fewer takeovers are needed: disk probes simulate them without ending the reign.
+        // From 3C on, fewer takeovers are needed, because the disk probes simulate takeovers on copies of the disks
+        // without ending the reign.
         takeover: if part.has_crashes() { 0.2 } else { 0.7 },
     };
     let mut reigns = Reigns { director, rates, last_leader: None };
@@ -90,7 +92,8 @@ impl Reigns<'_, '_> {
         }
     }
 
-    /// Picks a bare majority, usually without the last leader, since that puts its entries at risk.
+    /// Picks a bare majority. It usually excludes the last leader, which puts that leader's entries at risk of being
+    /// overwritten.
     fn draw_majority(&self) -> Vec<ServerId> {
         let mut servers = self.director.shuffled();
         if self.director.chance(0.8) {
@@ -100,8 +103,10 @@ impl Reigns<'_, '_> {
         servers
     }
 
-    /// Lets the members campaign in turn until one leads. Sometimes an outsider campaigns in the same term, but its
-    /// requests are delayed.
+    /// Lets the members of `group` campaign one by one until one is the leader.
+    ///
+    /// Sometimes a server outside the group campaigns in the same term, and its requests are delayed. Returns the
+    /// leader, together with that rival and its delayed requests, if any.
     fn elect(&self, group: &[ServerId]) -> Option<(ServerId, Option<(ServerId, Delayed)>)> {
         let director = self.director;
         let leader = group.iter().copied().find(|&candidate| {
@@ -118,7 +123,8 @@ impl Reigns<'_, '_> {
         Some((leader, rival))
     }
 
-    /// Delivers one hop of messages within the leader's group, after a random command, snapshot or restart.
+    /// Delivers one round of messages within the leader's group. Before that, it may submit a command, take a snapshot
+    /// or restart a member.
     fn hop(&self, leader: ServerId, group: &[ServerId]) {
         let Reigns { director, rates, .. } = self;
         if director.chance(rates.command) {
@@ -159,7 +165,8 @@ impl Reigns<'_, '_> {
     fn take_over(&mut self, leader: ServerId) {
         let director = self.director;
         let mut group = without(&director.shuffled(), leader);
-        // Prefer the servers that have heard least from the leader, since they are the most likely to lack its entries.
+        // Prefer the servers with the oldest terms. They have heard least from the leader, so they are the most likely
+        // to lack its entries.
         group.sort_by_cached_key(|server| director.network.term(*server));
         group.truncate(director.majority());
         self.last_leader = director.elect_among(&group);
@@ -168,7 +175,8 @@ impl Reigns<'_, '_> {
         }
     }
 
-    /// Occasionally probes copies of the disks to check that no other server could still win the leader's term.
+    /// Occasionally restarts copies of the servers from their disks, to check that no other server could still win the
+    /// leader's term.
     fn try_votes(&self, leader: ServerId, group: &[ServerId]) {
         let director = self.director;
         if !director.part.has_crashes() || !director.chance(0.1) {

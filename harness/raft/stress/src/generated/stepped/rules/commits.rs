@@ -7,8 +7,8 @@ use super::Path::SnapshotReply;
 use super::{Cast, Context, Side};
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
-/// Figure 8: the pivot replicates an entry from its earlier term to a majority, while a rival holds an entry from a
-/// newer term at the same index.
+/// Recreates Figure 8 of the Raft paper. The pivot replicates an entry from its earlier term to a majority, while a
+/// rival holds an entry from a newer term at the same index.
 pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let network = &director.network;
@@ -20,7 +20,7 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
         director.compact(&[pivot]);
     }
     let old = director.start(pivot, director.draw(1..3))?;
-    // Some leaders save an entry only when they send it.
+    // Wait until the entry has been sent, because some leaders save an entry only when they send it.
     director.await_request((pivot, rival), Content::Entry(old), Others::AreLost)?;
     director.elect(rival, &others)?;
     let newer = director.start(rival, 1)?;
@@ -53,7 +53,7 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     }
     director.start(pivot, 1);
 
-    // Some leaders count replicas only at their next tick.
+    // Trigger a heartbeat, because some leaders count replicas only at their next timer tick.
     director.heartbeat(pivot);
     if director.highest_applied() >= newer.id.index {
         director.elect_among(&[&cast.far[..], &followers].concat());
@@ -61,7 +61,8 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot leads, and its new entry is one copy short of a majority. A reply to an earlier request then arrives.
+/// The pivot is the leader, and its new entry is one replica short of a majority. A reply to an earlier request then
+/// arrives, which the pivot must not count towards the new entry.
 pub(super) fn acknowledged_only(
     director: &Director<'_>,
     context: Context,
@@ -74,7 +75,7 @@ pub(super) fn acknowledged_only(
     let (link, others) = ((pivot, follower), director.all_but(&[follower]));
 
     if is_earlier {
-        // The follower has more entries than the pivot, but they are from its own, earlier term.
+        // Give the follower a longer log than the pivot's, with extra entries from the earlier term in which it leads.
         director.start(follower, 3)?;
         director.elect(pivot, &others)?;
     }
@@ -94,7 +95,8 @@ pub(super) fn acknowledged_only(
     }
     let mut late = network.delay(&[pivot], &[follower])?;
     if director.chance(0.4) {
-        // Delay the reply instead of the request. The leader moves on without it, unless it waits for each call.
+        // Delay the reply instead of the request. Meanwhile the leader commits another entry, unless it waits for each
+        // call to return.
         network.release(late)?;
         late = network.delay(&[follower], &[pivot])?;
         director.commit(pivot, &cast.near_majority());
@@ -110,7 +112,8 @@ pub(super) fn acknowledged_only(
         director.compact(&[pivot]);
     }
     network.release(late)?;
-    // If the follower has only just replied, sometimes drop that reply.
+    // If it was the request that was late, the follower has just replied. Usually deliver that reply, but sometimes let
+    // it be dropped.
     if director.chance(0.8) {
         director.deliver(&[follower], &[pivot]);
     }
@@ -141,8 +144,8 @@ pub(super) fn stale_replies(
         let entry = director.start(pivot, 3)?;
         director.await_request(link, Content::Entry(entry), Others::Arrive)?;
     }
-    // Delay the request, the reply or neither. In the last case, the leader must forget the reply when it is
-    // re-elected.
+    // Delay the request, the reply or neither. If neither is delayed, the leader gets the acknowledgement in its first
+    // term, and must forget it when it is re-elected.
     let mut late = Some(network.delay(&[pivot], &[witness])?);
     let hops = director.draw(0..if context.path == SnapshotReply { 2 } else { 3 });
     if hops > 0 {
@@ -153,7 +156,7 @@ pub(super) fn stale_replies(
         network.release(late.take()?)?;
     }
 
-    // With five servers, the rest can replace the entries that the witness has acknowledged.
+    // With five servers, the other three form a majority, and can overwrite the entries that were sent to the witness.
     if director.cluster.is_majority(&rest) {
         director.elect(successor, &rest)?;
         director.commit(successor, &rest)?;
@@ -164,7 +167,7 @@ pub(super) fn stale_replies(
         director.compact(&[pivot]);
     }
     if hops == 0 || director.chance(0.5) {
-        // The witness then answers the late request in the current term.
+        // Tell the witness about the new term, so that its answer to a late request carries the current term.
         network.hop(pivot, &[witness]);
         director.lose_answers(&[witness], pivot);
     }

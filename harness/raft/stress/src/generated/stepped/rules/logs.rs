@@ -1,4 +1,5 @@
-//! Scenarios for a follower's log (Raft 5.3, 7; the receiver rules of AppendEntries and InstallSnapshot).
+//! Scenarios for the rules that govern a follower's log (Raft 5.3, 7; the receiver rules of AppendEntries and
+//! InstallSnapshot).
 
 use std::ops::Range;
 
@@ -10,7 +11,8 @@ use super::{Cast, Context, Side};
 use crate::generated::links::MOMENT;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// The pivot has entries that nobody else has. A new leader replaces them, and the far side then takes over.
+/// The pivot has uncommitted entries that conflict with a new leader's. That leader replaces them, and the far side
+/// then takes over.
 pub(super) fn conflict(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let is_follower = director.cluster.len() >= 5 && director.chance(0.7);
     let cast = if is_follower {
@@ -55,7 +57,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     director.deliver(&[leader], &[pivot])?;
 
     restart_at(1..2);
-    // If possible, commit without adding an entry, because saving that entry would mask an earlier missing save.
+    // If possible, commit without adding a new entry. Saving a new entry would also save the repaired log, and so hide
+    // that the pivot failed to save it earlier.
     if context.path == Snapshot || context.has(EarlierTerm) {
         director.commit(leader, &cast.near_majority())?;
     } else {
@@ -67,7 +70,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot has entries that nobody else has. It learns a new leader's commit index before it gets their replacements.
+/// The pivot has entries that no other server has. It learns a new leader's commit index before it receives the entries
+/// that replace them, and must not commit its stale ones.
 pub(super) fn follower_commit(
     director: &Director<'_>,
     context: Context,
@@ -92,7 +96,7 @@ pub(super) fn follower_commit(
     }
     director.network.lose(|_| true);
     if context.path == Snapshot {
-        // Heartbeats overtake the snapshot.
+        // The snapshot is delayed below, so that heartbeats overtake it.
         director.await_snapshot(link, Others::Arrive)?;
     } else {
         director.await_request(link, Content::EntryOrSnapshot(entry), Others::Arrive)?;
@@ -115,7 +119,8 @@ pub(super) fn follower_commit(
 fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Option<Cast> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let [pivot, leader, _] = cast.heads();
-    // If the far side lacks the last committed entry, the pivot must keep it when it discards its uncommitted ones.
+    // Sometimes commit an entry that the far side lacks. The pivot must keep that entry when it discards its
+    // uncommitted ones.
     if director.chance(0.5) {
         director.commit(pivot, &cast.near_majority())?;
     }
@@ -127,8 +132,8 @@ fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Optio
     Some(cast)
 }
 
-/// Like [`diverge`], but the pivot got its entries as a follower, and does not know that the first of them is committed.
-/// That takes five servers.
+/// Like [`diverge`], but the pivot receives its entries as a follower, and does not know that the first of them is
+/// committed. This needs five servers.
 fn diverge_as_follower(
     director: &Director<'_>,
     context: Context,
@@ -151,7 +156,8 @@ fn diverge_as_follower(
     Some(cast)
 }
 
-/// A request arrives after the pivot has acknowledged later entries, which only the near majority has.
+/// An old request reaches the pivot after it has acknowledged later entries. Only the near majority has those entries,
+/// so they are lost if the pivot discards them.
 pub(super) fn late_request(
     director: &Director<'_>,
     context: Context,
@@ -189,7 +195,7 @@ pub(super) fn late_request(
     if director.chance(0.3) {
         director.commit(leader, &near_majority)?;
     }
-    // A restart resets the commit index, which otherwise protects most entries.
+    // A restart resets the commit index, which would otherwise protect most entries from being wrongly truncated.
     if context.has(Restart) {
         director.restart(&cast.pivots);
     }
@@ -223,7 +229,7 @@ pub(super) fn slow_service(
         }
         director.network.exchange(leader, &[pivot]);
     }
-    // The service's own snapshot is older than those that the server has installed.
+    // Let the stalled service take a snapshot, which is older than the snapshots that its Raft has installed.
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
@@ -235,7 +241,8 @@ pub(super) fn slow_service(
     Some(())
 }
 
-/// The pivot gets what it has missed, but its replies are lost. The cluster must then recover with a single command.
+/// The pivot receives the entries or the snapshot that it has missed, but its replies are lost. Afterwards, all servers
+/// must catch up although only one more command is submitted.
 pub(super) fn lost_replies(
     director: &Director<'_>,
     context: Context,
@@ -259,7 +266,8 @@ pub(super) fn lost_replies(
     director.deliver(&[leader], &[pivot])?;
     director.lose_answers(&[pivot], leader);
     context.compact_and_restart(director, &[pivot]);
-    // The first exchange to succeed is either a heartbeat, or the same request again.
+    // Usually let the leader resend the same request, and deliver it and its reply. Otherwise, the first exchange to
+    // succeed may be a heartbeat.
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
         director.deliver(&[leader], &[pivot]);
         director.deliver(&[pivot], &[leader]);

@@ -1,4 +1,7 @@
-//! Directed scenarios for the safety rules of Figures 2 and 13, in each context that code tends to handle separately.
+//! Directed scenarios for the safety rules in Figures 2 and 13 of the Raft paper.
+//!
+//! Each rule is tested in several *contexts*: situations that solutions tend to handle in separate code paths, such as
+//! a different message type or a freshly compacted log.
 //!
 //! ```text
 //!   near side ─── pivot ─── far side
@@ -7,8 +10,8 @@
 //! ```
 //!
 //! A scenario puts one server, the *pivot*, into a context. The two majorities then take turns, so that a wrong
-//! decision by the pivot gives a term two leaders or loses an applied entry. With four servers, the majorities share a
-//! second pivot, which gets the same treatment where possible.
+//! decision by the pivot results in two leaders in one term or in the loss of an applied entry. With four servers, the
+//! majorities overlap in a second pivot, which gets the same treatment where possible.
 //!
 //! `raft/mutants/RULES.md` has the table of rules and contexts. Details that it does not list are drawn at random.
 
@@ -35,16 +38,16 @@ use super::network::Delayed;
 use crate::generated::election::Scenario;
 use crate::generated::setting::{Part, pick};
 
-/// The coverage condition of the directed scenarios.
+/// The coverage condition of the directed scenarios: at least one of them must reach the step that tests its rule.
 ///
-/// All rules share one condition, because a correct design may never reach some contexts. With pre-vote, for example, a
-/// server with an outdated log never becomes a candidate.
+/// All rules share one condition, because a correct solution may never get into some of the situations. With pre-vote,
+/// for example, a server with an outdated log never becomes a candidate.
 pub const RULES_TESTED: Premise = Premise::new(
     "a directed scenario for a safety rule reaches its decisive step",
     "that servers answer requests, and act on replies, within 10 ms",
 );
 
-/// The message that the pivot handles at the decisive moment.
+/// The type of message that the pivot is handling when the rule is put to the test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Path {
     Append,
@@ -60,11 +63,11 @@ enum Path {
 enum Condition {
     /// The pivot has just taken a snapshot.
     Compacted,
-    /// The entries in question are from a term before the leader's.
+    /// The entries that the scenario is about were created in an earlier term than the leader's current one.
     EarlierTerm,
     /// The candidate, or the new leader, is the one that the pivot voted for last time.
     SameCandidate,
-    /// The pivot restarts from the state that it saved while handling the message.
+    /// The pivot restarts during the scenario, and keeps only the state that it saved while handling messages.
     Restart,
 }
 
@@ -72,13 +75,14 @@ struct Rule {
     name: &'static str,
     paths: &'static [Path],
     conditions: &'static [Condition],
-    /// The earliest part that can run the scenario, because it has all the features that every context needs.
+    /// The earliest lab part that has the features needed by every context of this rule. An individual context that
+    /// needs more, such as restarts or snapshots, runs in a later part.
     first_part: Part,
-    /// The minimum number of times that each seed of a part runs the scenario. If there are fewer contexts, they are
-    /// repeated with different random details.
+    /// The minimum number of times that the scenario runs per seed in each part. If the rule has fewer contexts than
+    /// this, they are repeated with different random details.
     plays: usize,
-    /// Runs the scenario, starting from a leader whose log all servers have applied. Returns `None` if it fails to set
-    /// up the context.
+    /// The function that runs the scenario. It is passed the current leader, whose whole log every server has applied.
+    /// It returns `None` if it fails to set up the context.
     play: fn(&Director<'_>, Context, ServerId) -> Option<()>,
 }
 
@@ -245,7 +249,7 @@ const RULES: &[Rule] = &[
 struct Context {
     rule: usize,
     path: Path,
-    /// A bit for each condition of the rule, which is set if the condition holds.
+    /// A bit mask in which bit `i` is set if the rule's `i`-th condition holds.
     conditions: u8,
 }
 
@@ -279,13 +283,14 @@ impl Context {
             Part::Elections => first_part == Part::Elections && !self.has(Restart),
             Part::Votes => first_part == Part::Elections && self.has(Restart),
             Part::Log => !self.has(Restart),
-            // Commit rules with no restart variant run in 3C as well, where they benefit from the disk probes.
+            // The leader's commit rules that have no `Restart` condition also run in 3C, where the disk probes help to
+            // catch violations.
             Part::Persistence if !conditions.contains(&Restart) => self.path == AppendReply,
             Part::Persistence => self.has(Restart),
         }
     }
 
-    /// Returns the contexts that one seed of a part plays.
+    /// Returns the contexts to run for each seed of a part, repeating those of a rule until it has at least `plays`.
     fn of(part: Part) -> Vec<Context> {
         let all: Vec<Context> = Context::all().filter(|context| context.is_in(part)).collect();
         let mut contexts = Vec::new();
@@ -297,7 +302,7 @@ impl Context {
         contexts
     }
 
-    /// Compacts and restarts these servers, if the context calls for it.
+    /// Makes these servers take a snapshot if the context has `Compacted`, and then restarts them if it has `Restart`.
     fn compact_and_restart(self, director: &Director<'_>, servers: &[ServerId]) {
         if self.has(Compacted) {
             director.compact(servers);
@@ -343,20 +348,22 @@ impl Condition {
 /// The cluster sizes with which every context is tested.
 const SIZES: [usize; 3] = [3, 4, 5];
 
-/// The maximum number of contexts in one case. A short run is easier to shrink and to read.
+/// The maximum number of contexts in one run. A short run is easier to shrink and to read.
 const CONTEXTS_PER_CASE: usize = 20;
 
-/// One run of directed scenarios.
+/// One run of directed scenarios: a cluster size, and a subset of the part's contexts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) struct Case {
     pub(in crate::generated) servers: usize,
-    /// This run chooses from every `stride`-th context of its part, beginning with `first`.
+    /// The index of this run's first context among all contexts of the part. The run chooses from every `stride`-th
+    /// context, starting at this one.
     first: usize,
     stride: usize,
 }
 
 impl Case {
-    /// Returns the runs that each seed of a part adds to its sampled ones.
+    /// Returns the runs of directed scenarios that are executed for each seed of a part, in addition to its random
+    /// runs.
     pub(in crate::generated) fn all(part: Part) -> Vec<Case> {
         let contexts = if part == Part::Votes { 0 } else { Context::of(part).len() };
         let cases = |servers| {
@@ -380,8 +387,8 @@ impl Case {
         Case::all(part).get(usize::try_from(case).ok()?).copied()
     }
 
-    /// Returns `n` such that each seed runs one in `n` contexts at this cluster size. Larger clusters get only a
-    /// sample, because they are slower and a second pivot often masks a bug in the first.
+    /// Returns `n` such that each seed runs one in every `n` contexts at this cluster size. Larger clusters run only a
+    /// sample, because they are slower, and because a second pivot often masks a bug in the first.
     fn one_in(servers: usize) -> usize {
         match servers {
             3 => 1,
@@ -392,8 +399,8 @@ impl Case {
 
     /// Returns the contexts of this run.
     ///
-    /// The subset depends on the seed's lower 32 bits, which are the same for all cases derived from one seed. A test
-    /// checks that the default seeds cover every subset.
+    /// If this cluster size runs only a sample, the sample depends on the seed's lower 32 bits, which are the same for
+    /// all cases derived from one seed. A unit test checks that the default seeds together cover every context.
     fn contexts(self, part: Part, seed: u64) -> impl Iterator<Item = Context> {
         let one_in = Case::one_in(self.servers);
         let own = Context::of(part).into_iter().skip(self.first).step_by(self.stride);
@@ -412,25 +419,27 @@ impl Case {
             let play = RULES[context.rule].play;
             if leader.and_then(|leader| play(director, context, leader)).is_some() {
                 cluster.witness(RULES_TESTED);
-                // Outside unit tests, use a single counter: one per context would make records too long.
+                // The unit tests need a counter for each context. Other runs use a single counter, to keep their
+                // records short.
                 let name = if cfg!(test) { &context.to_string() } else { "directed-scenarios" };
                 cluster.measures().count(name, 1);
             }
-            // If the scenario elected a leader that lacks an applied entry, this overwrites the entry and exposes the
-            // bug.
+            // Synchronizing commits a new command. If the scenario elected a leader that lacks an applied entry, that
+            // command overwrites the entry and exposes the bug.
             leader = director.synchronize();
         }
     }
 }
 
-/// Returns the number of a part's first [`Case`] among its enumerated runs. In 3A, the election races come first.
+/// Returns the index of a part's first [`Case`] among its enumerated runs. This is 0 except in 3A, where the election
+/// races come first.
 pub(in crate::generated) fn first_case(part: Part) -> u64 {
     if part == Part::Elections { Scenario::count() } else { 0 }
 }
 
 /// The roles of the servers in a scenario.
 struct Cast {
-    /// The servers in both majorities. The first is *the* pivot.
+    /// The servers that belong to both majorities. Scenarios refer to the first of them as "the pivot".
     pivots: Vec<ServerId>,
     near: Vec<ServerId>,
     far: Vec<ServerId>,
@@ -444,7 +453,7 @@ enum Side {
 }
 
 impl Cast {
-    /// Assigns the roles so that the leader is the first of this side.
+    /// Assigns the roles at random, except that `leader` becomes the first server of `side`.
     fn new(director: &Director<'_>, leader: ServerId, side: Side) -> Cast {
         let mut pivots = director.shuffled();
         let outside = pivots.len() - director.majority();
@@ -460,7 +469,7 @@ impl Cast {
         Cast { pivots, near, far }
     }
 
-    /// Returns the pivot, and the first server of the near and of the far side.
+    /// Returns the pivot, the first server of the near side, and the first server of the far side.
     fn heads(&self) -> [ServerId; 3] {
         [self.pivots[0], self.near[0], self.far[0]]
     }
@@ -487,7 +496,8 @@ impl Director<'_> {
     fn delay_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {
-            // Hide from the leader that the follower has the entry, and then compact it away, which forces a snapshot.
+            // Force a snapshot: let the follower store the entry but drop its reply, so that the leader thinks it still
+            // needs the entry. Then compact the entry out of the leader's log.
             let entry = self.commit(leader, &self.all_but(&[follower]))?;
             self.await_request(link, Content::Entry(entry), Others::Arrive)?;
             self.deliver(&[leader], &[follower])?;

@@ -1,4 +1,5 @@
-//! Scenarios for check-then-act races: they pause a task between two locks, and change the state that it has read.
+//! Scenarios for check-then-act races. Each pauses a task between two critical sections, and then changes the state
+//! that the task read in the first.
 
 use raftapi::ServerId;
 
@@ -10,7 +11,7 @@ use crate::generated::links::{HEARTBEAT, MOMENT};
 use crate::generated::stepped::breakpoints::Tracer;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// The number of pause points to try in a step.
+/// The number of pause points to choose from, counting from the first that a server reaches after it is triggered.
 const POINTS: usize = 6;
 
 /// Pauses one of the leader's tasks while it sends a request. Meanwhile the log advances, or another server takes over.
@@ -57,7 +58,7 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     if context.has(EarlierTerm) {
         director.start(pivot, 1);
         director.elect(successor, &director.all_but(&[pivot]));
-        // The pivot gets the successor's log, or only its term.
+        // The pivot either receives the successor's entries, or learns only the successor's term.
         if director.chance(0.3) {
             director.commit(successor, &others);
         } else {
@@ -67,8 +68,8 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     } else if context.path == Snapshot || !context.has(Compacted) {
         director.commit(pivot, &others);
     } else {
-        // We do not know which follower the paused task serves. Commit on all of them, so that the snapshot covers the
-        // entry that the task was about to send.
+        // We do not know which follower the paused task is sending to. Commit with all of them, so that the snapshot
+        // covers the entry that the task was about to send.
         director.start(pivot, 1);
         director.commit(pivot, &director.all_but(&[]));
     }
@@ -112,12 +113,12 @@ pub(super) fn receiver(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// Most steps have only a few pause points, so the earliest are drawn most often.
+/// Draws the index of a pause point. Low indexes are favoured, because most steps have only a few pause points.
 fn early_point(director: &Director<'_>) -> usize {
     director.draw(0..POINTS).min(director.draw(0..POINTS))
 }
 
-/// Pauses a server's tasks at the `nth` point that they reach after `trigger`.
+/// Calls `trigger`, and pauses the server's tasks at the `nth` pause point that they reach from then on.
 fn pause_during(
     director: &Director<'_>,
     server: ServerId,

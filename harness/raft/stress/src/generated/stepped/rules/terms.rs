@@ -1,4 +1,5 @@
-//! The rules for terms: adopt a newer one, and reject an older one (Raft 5.1; Figure 2, "All Servers").
+//! Scenarios for the rules that a server adopts a newer term and rejects an older one (Raft 5.1; Figure 2, "All
+//! Servers").
 
 use labrt::sim;
 use labtester::Failure;
@@ -12,8 +13,8 @@ use crate::generated::links::HEARTBEAT;
 use crate::generated::setting::Part;
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
-/// The pivot leads while the others elect a successor. It learns the new term from a single message, and is then given
-/// more commands.
+/// The pivot is still the leader while the others elect a successor. It learns the new term from a single message, and
+/// is then offered more commands, which it must refuse.
 pub(super) fn leader_steps_down(
     director: &Director<'_>,
     context: Context,
@@ -75,8 +76,8 @@ pub(super) fn follower_adopts_term(
     old_leader_returns(director, context, leader, context.path, Append)
 }
 
-/// The pivot learns the new term from any message. Then it receives a request from the old leader, of the type that the
-/// context names.
+/// The pivot learns the new term from a randomly chosen type of request. Then it receives a request from the old
+/// leader, of the type that the context names.
 pub(super) fn follower_rejects_old_leader(
     director: &Director<'_>,
     context: Context,
@@ -90,7 +91,7 @@ pub(super) fn follower_rejects_old_leader(
     old_leader_returns(director, context, leader, news, context.path)
 }
 
-/// A leader's request is delayed until that same server leads again, with another log.
+/// A leader's request is delayed until the same server has been elected again, with a different log.
 fn leader_is_reelected(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Near);
     let (network, near_majority) = (&director.network, cast.near_majority());
@@ -127,8 +128,8 @@ fn old_leader_returns(
     let cast = Cast::new(director, leader, Side::Far);
     let (network, near_majority) = (&director.network, cast.near_majority());
     let [pivot, new, old] = cast.heads();
-    // Elect the successor without the old leader if possible. Only then can the old leader hold an extra entry, which
-    // would make it refuse its vote.
+    // Elect the successor without the old leader's vote if possible. Only then can the old leader be given an extra
+    // entry, because with that entry it would refuse to vote for the successor.
     let voters = match director.all_but(&[pivot, old]) {
         _ if news == Vote => near_majority.clone(),
         rest if director.cluster.is_majority(&rest) => rest,
@@ -161,8 +162,8 @@ fn old_leader_returns(
     if news != Vote {
         hear_from_leader(director, (new, pivot), news, &voters)?;
     }
-    // A pivot that obeys the old leader loses a committed entry in either order: whichever leader commits first has its
-    // entry overwritten by the other.
+    // Either leader may commit first. If the pivot wrongly obeys the old leader, a committed entry is lost in both
+    // cases, because the first leader's entry is overwritten by the other's.
     let commits_first = director.chance(0.5);
     if commits_first {
         director.commit(new, &near_majority)?;
@@ -180,7 +181,8 @@ fn old_leader_returns(
     Some(())
 }
 
-/// Delivers one request from a new leader to a server that has not heard of its term. `voters` have elected it.
+/// Delivers one request from a new leader, elected by `voters`, to a server that has not yet heard of the leader's
+/// term. Fails the run if the server applies the leader's entry without adopting its term.
 fn hear_from_leader(
     director: &Director<'_>,
     link: (ServerId, ServerId),
@@ -200,9 +202,9 @@ fn hear_from_leader(
     };
     director.deliver(&[leader], &[server])?;
 
-    // Check directly that the server's term is at least that of the entry it has just applied. A server that keeps its
-    // old term could obey an old leader or keep leading, but showing that would take five servers and several more
-    // faults.
+    // If the server has just applied the entry, check directly that its term is at least the entry's term. A server
+    // that keeps its old term could obey an old leader or keep leading, but provoking that would take five servers and
+    // several more faults.
     let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };

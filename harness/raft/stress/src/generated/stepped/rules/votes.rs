@@ -1,4 +1,4 @@
-//! The rules for granting and counting votes (Raft 5.2, 5.4.1).
+//! Scenarios for the rules on granting and counting votes (Raft 5.2, 5.4.1).
 
 use raftapi::ServerId;
 
@@ -8,7 +8,8 @@ use super::{Cast, Context, Side};
 use crate::generated::links::HEARTBEAT;
 use crate::generated::stepped::director::{Director, Others, without};
 
-/// The pivot votes for the near side and handles a message. Then the far side asks for its vote in the same term.
+/// The pivot votes for the near side's candidate, and then handles another message, which must not make it forget that
+/// vote. The far side then asks for its vote in the same term.
 pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let is_same = context.has(SameCandidate);
     let side = match context.path {
@@ -23,14 +24,15 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let (previous, other) = if is_same { (winner, rival) } else { (rival, winner) };
     let leader = if side == Side::Pivot { pivot } else { other };
 
-    // After voting, the pivot receives a request from the winner or the old leader, or a reply to one of its own
-    // earlier requests.
+    // Prepare the message that the pivot will receive after voting: a request from the winner or the old leader, or a
+    // reply to one of the pivot's own earlier requests.
     let (mut old_request, mut own_request) = (None, None);
     match context.path {
         Append | Snapshot if director.chance(0.25) => {
             old_request = Some(director.delay_request((leader, pivot), context.path)?);
         }
-        // If it misses an entry, it rejects the winner's first heartbeat.
+        // Sometimes leave the pivot's log up to date. Otherwise the next arm makes the pivot miss an entry, so that it
+        // rejects the winner's first heartbeat.
         Append if !director.part.has_commands() || director.chance(0.5) => {}
         Append | Snapshot => {
             director.commit(leader, &without(&all, pivot))?;
@@ -51,7 +53,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         director.start(rival, 1);
     }
 
-    // In the previous election, the pivot grants a vote that never reaches the candidate.
+    // Hold a preliminary election, in which the pivot grants a vote that never reaches the candidate.
     network.lose(|_| true);
     director.nominate(previous, director.next_term(&all), &all)?;
     if context.path == Vote && !is_same && director.chance(0.5) {
@@ -70,7 +72,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         network.release(request)?;
         late_reply = Some(network.delay(&[rival], &[pivot])?);
     }
-    // Sometimes tell the pivot the term first, so that granting the vote changes nothing but the vote.
+    // Sometimes let the pivot learn the new term first, so that granting the vote changes only `votedFor`.
     if let Some(reply) = late_reply.take_if(|_| director.chance(0.5)) {
         network.release(reply)?;
     }
@@ -96,7 +98,8 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot wins a term, and may step down within it. Then the far side asks for its vote in the same term.
+/// The pivot wins an election, and may step down without changing its term. Then the far side asks for its vote in the
+/// same term.
 pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let side = if director.chance(0.5) { Side::Far } else { Side::Near };
     let cast = Cast::new(director, leader, side);
@@ -128,7 +131,7 @@ pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The near majority commits an entry. Then a far server, whose log merely lacks that entry, campaigns.
+/// The near majority commits an entry. Then a server on the far side, whose log lacks only that entry, campaigns.
 pub(super) fn shorter_log(
     director: &Director<'_>,
     context: Context,
@@ -159,8 +162,8 @@ pub(super) fn shorter_log(
     challenge_with_outdated_log(director, context, &cast, leader)
 }
 
-/// A far server gets entries that nobody else has, and the near majority commits another in a newer term. Then that far
-/// server campaigns.
+/// A server on the far side appends entries that no other server has, and the near majority commits a different entry
+/// in a newer term. Then the far server campaigns.
 pub(super) fn older_log(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Far);
     let [pivot, near, rival] = cast.heads();
@@ -181,7 +184,7 @@ fn challenge_with_outdated_log(
     let [pivot, _, rival] = cast.heads();
     director.commit(leader, &near_majority)?;
     if context.has(Compacted) {
-        // The log is empty after the snapshot, or has one more entry.
+        // The pivot's snapshot will cover either its whole log, or all but the last entry.
         director.catch_up(leader, &cast.pivots)?;
         if director.chance(0.3) {
             director.commit(leader, &near_majority)?;
@@ -189,7 +192,7 @@ fn challenge_with_outdated_log(
     }
     context.compact_and_restart(director, &cast.pivots);
 
-    // The pivot may be a candidate itself, or have won a term in which it reaches nobody.
+    // Sometimes make the pivot a candidate itself, or let it win a term in which it then reaches no other server.
     if !director.cluster.leads(pivot) && !context.has(SameCandidate) {
         match director.draw(0..4) {
             0 => director.expire(&[pivot]),
@@ -234,7 +237,7 @@ pub(super) fn too_few_votes(
     let rival_requests = network.delay(&[rival], &all)?;
     director.nominate(pivot, term, &all)?;
     network.exchange(pivot, &supporters);
-    // Some candidates ask again after a while.
+    // Sometimes wait and deliver again, because some candidates resend their requests and could count a vote twice.
     if director.chance(0.3) {
         director.cluster.sleep(HEARTBEAT);
         network.exchange(pivot, &supporters);
@@ -259,7 +262,7 @@ pub(super) fn stale_votes(
     let others = without(&all, pivot);
 
     director.nominate(pivot, director.next_term(&all), &all)?;
-    // In a larger cluster, one vote may have been counted already.
+    // In a larger cluster, sometimes let the pivot count one vote before the rest are delayed.
     if cast.far.len() > 1 && director.chance(0.5) {
         director.deliver(&[pivot], &cast.far[1..])?;
         director.deliver(&cast.far[1..], &[pivot])?;
