@@ -61,7 +61,7 @@ pub struct Test {
 
 /// # Options
 impl Test {
-    /// The default limit on a run's virtual time. The Go tests have the same limit.
+    /// The default limit on a run's virtual time. MIT's Go tests have the same limit.
     pub const TIME_LIMIT: Duration = Duration::from_mins(2);
 
     /// Creates a test that is worth no points. `part` is the lab part, such as `3A`, or empty outside a lab.
@@ -107,8 +107,9 @@ impl Test {
         Test { runs_per_seed: runs, ..self }
     }
 
-    /// Adds one run for each of `cases` enumerated cases to the [runs of a seed](Self::runs_per_seed). The scenario gets
-    /// its case from [`Seed::case`](labrecord::Seed::case), so each run still depends only on its own seed.
+    /// Adds `cases` more runs to [each seed's batch](Self::runs_per_seed), one for each case that the scenario
+    /// enumerates. The case number is encoded in the run's seed, so each run still depends only on its seed. The
+    /// scenario reads it with [`Seed::case`](labrecord::Seed::case).
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Test {
         Test { cases, ..self }
@@ -133,8 +134,8 @@ impl Test {
         Test { seeds_std_hashers: true, ..self }
     }
 
-    /// Adds `--ignored` to the report's `rerun` command. This is optional, since the command for a test marked
-    /// `#[ignore]` otherwise has `--include-ignored`.
+    /// Makes the report's `rerun` command pass `--ignored`. Calling this is optional: without it, the command for a
+    /// test marked `#[ignore]` passes `--include-ignored`.
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }
@@ -170,7 +171,7 @@ impl Test {
         Test { is_guarded: true, ..self }
     }
 
-    /// Skips the test unless a filter selects it, because a correct solution need not pass it.
+    /// Skips the test unless a test filter selects it. Use this for a test that a correct solution need not pass.
     #[doc(hidden)]
     pub const fn only_when_named(self) -> Test {
         Test { is_optional: true, ..self }
@@ -202,14 +203,15 @@ impl Test {
         Test { amend, ..self }
     }
 
-    /// Systematically explores the choices on the first seed, within these limits unless the environment overrides
-    /// them. The scenario must offer the choices: see [`Choices::met`](labworld::choices::Choices::met).
+    /// Makes the test a systematic exploration, which tries combinations of forced faults (*choices*) on the first
+    /// seed. `limits` bounds the search, unless the environment overrides it. The scenario must declare where choices
+    /// can be forced: see [`Choices::met`](labworld::choices::Choices::met).
     #[doc(hidden)]
     pub const fn searched(self, limits: Limits) -> Test {
         Test { method: Method::Search(limits), ..self }
     }
 
-    /// Lets a [hunt](crate::hunt) choose seeds and force choices.
+    /// Makes the test a [hunt](crate::hunt), in which a fuzzer picks the seeds and the faults to force.
     #[doc(hidden)]
     pub const fn hunted(self, target: HuntTarget) -> Test {
         Test { method: Method::Hunt(target), ..self.virtual_time_only() }

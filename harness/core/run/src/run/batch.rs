@@ -1,5 +1,5 @@
-//! Expands one seed into a batch of runs. A generated test makes many short runs per seed, and a test makes extra runs
-//! while one of its coverage conditions is unmet.
+//! Expands one seed into a batch of runs. This serves two purposes: a generated test makes many short runs per seed,
+//! and a test that has not yet met all of its coverage conditions makes extra runs until it does.
 
 use std::sync::atomic::Ordering;
 
@@ -9,27 +9,27 @@ use labrt::sim::Engine;
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::Timelines;
 
-/// The maximum number of extra runs for meeting coverage conditions. If each run misses a condition with probability
-/// 0.2, then all of them miss it on fewer than one in 10^13 seeds.
+/// The maximum number of extra runs that a seed gets to meet the test's coverage conditions. If each run misses a
+/// condition with probability 0.2, fewer than one seed in 10^13 misses it in every run.
 const FURTHER_RUNS: u64 = 19;
 
-/// The name of the coverage counter for these extra runs.
+/// The name of the coverage counter that records how many extra runs were needed to meet the coverage conditions.
 const FURTHER: &str = "runs-for-a-premise";
 
 impl TestCase {
-    /// Runs a seed's batch, and returns the first failing run with its own seed.
+    /// Runs the batch for `seed`. If a run fails, stops and returns that run, along with the seed that it used.
     ///
-    /// If all runs pass, returns the first run with the totals for the batch. If a coverage condition was never met,
-    /// returns the first run as a failure.
+    /// If all runs pass, returns the first run, with the statistics of the other runs added to it. If they pass but a
+    /// coverage condition was never met, returns the first run, marked as failed.
     ///
-    /// The first run uses the seed itself, so rerunning a failing run's seed starts with exactly that run.
+    /// The first run of a batch uses `seed` unchanged, so passing in a failing run's seed reproduces that run first.
     pub(crate) fn run_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
         let mut total = self.run_alone(seed, options);
         if total.failure.is_some() {
             return (seed, total);
         }
-        // Ignore coverage conditions on the wall clock: the tester sees less of each server, and extra runs would take
-        // minutes.
+        // Coverage conditions are not enforced under `LAB_CLOCK=real`, where the tester can observe less of each server
+        // and extra runs would take minutes.
         let mut unmet = match options.settings.engine {
             Engine::Simulated => self.test.premises.to_vec(),
             Engine::Real => Vec::new(),
@@ -41,7 +41,8 @@ impl TestCase {
         let mut runs = 1;
         while runs < planned || !unmet.is_empty() {
             if runs >= planned + FURTHER_RUNS {
-                // Redo the first run to get it without the totals, because its timeline must match it.
+                // `total` includes the other runs, so it would not match the first run's timeline. Repeat the first run
+                // and report that instead.
                 let first = self.run_alone(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
@@ -56,7 +57,8 @@ impl TestCase {
             }
             unmet.retain(|premise| !run.measures.has_witnessed(*premise));
             runs += 1;
-            // A timeline shows the first run and checks its trace, so in that case leave the run unchanged.
+            // With `LAB_TRACE=always`, the first run is replayed for its timeline, and the replay's trace hash is
+            // checked against `total`. Adding the other runs would change that hash.
             if options.settings.timelines != Timelines::Always {
                 total.add(run);
             }
@@ -94,7 +96,7 @@ impl Run {
         self.report.trace_hash = self.report.trace_hash.rotate_left(1) ^ other.report.trace_hash;
         self.wall += other.wall;
         self.habits.add(other.habits);
-        // There is no estimate of the reference solution's CPU time for a batch.
+        // CPU time is compared with an estimate for the reference solution, and there is no such estimate for a batch.
         self.cpu = None;
     }
 }

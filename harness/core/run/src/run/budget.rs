@@ -1,7 +1,7 @@
-//! Enforces a run's limits on steps, message bytes and memory. None of them depends on the machine's speed.
+//! Enforces a run's limits on steps, message bytes and memory. None of these limits depends on the machine's speed.
 //!
 //! The limits are not meant to grade a design. They stop a run in which something grows without bound, and report what
-//! it is. The number of tasks is limited by labrt.
+//! is growing. The number of tasks is limited separately, by labrt.
 
 use std::cmp::Reverse;
 use std::fmt::Write as _;
@@ -20,41 +20,48 @@ use parking_lot::Mutex;
 
 use crate::run::habits::Habits;
 
-/// Steps allowed per second of virtual time. The reference solution uses a fifth of this in its busiest test.
+/// The number of steps allowed per second of virtual time. The reference solution uses a fifth of this in its busiest
+/// test.
 const STEPS_PER_SECOND: u64 = 100_000;
 
-/// Extra steps allowed per client operation. A cluster of seven correct servers uses a fifth of this.
+/// The number of extra steps allowed per client operation. A cluster of seven correct servers uses a fifth of this.
 const STEPS_PER_OPERATION: u64 = 500;
 
-/// How many steps a run may exceed these rates by while it is in progress.
+/// The number of steps that a run in progress may take beyond what `STEPS_PER_SECOND` and `STEPS_PER_OPERATION` allow.
 const STEPS_IN_ADVANCE: u64 = 1_000_000;
 
-/// The limit on total message bytes. A correct server that eagerly resends 1 MB commands can use a tenth of this.
+/// The limit on the total size of a run's messages, in bytes. A correct server that eagerly resends 1 MB commands can
+/// use a tenth of this.
 const TRAFFIC: u64 = 32 << 30;
 
 /// The heap limit in bytes, including the tester's allocations. It is half of a graded process's memory limit.
 const MEMORY: u64 = 512 << 20;
 
-/// A task is stopped in the middle of a step if the heap grows by this much within a few steps.
+/// The maximum heap growth between two of labrt's periodic resource checks, in bytes. A task that exceeds it is stopped
+/// in the middle of its step.
 const SURGE: u64 = 384 << 20;
 
-/// How many steps before the limit to start counting steps per task, so that the report can name the busiest tasks.
+/// When a run is this many steps away from its step limit, steps start being counted per task, so that the report can
+/// name the busiest tasks.
 const TALLIED: u64 = 20_000;
 
 const TOO_MANY_STEPS: &str = "too many steps";
 const TOO_MUCH_TRAFFIC: &str = "too much traffic";
 
-/// The budget of one run.
+/// The adjustments to the standard resource limits for one run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Budget {
-    /// A tighter step limit, used when rerunning a variation of a run whose length is known.
+    /// A tighter step limit, used when rerunning a variation of a run whose length is known. If `None`, only the
+    /// standard limit applies.
     pub(crate) steps: Option<u64>,
-    /// `true` if the harness stores every step or event. That takes memory, which must not count against the servers.
+    /// `true` if the harness stores every step or event of the run. The memory limit is then doubled, so that the
+    /// stored data does not count against the servers.
     pub(crate) is_observed: bool,
 }
 
 impl Budget {
-    /// Makes the current run fail if it exceeds this budget. Also passes each audit on to `habits`.
+    /// Makes the current run fail if it exceeds this budget. labrt periodically reports the run's resource usage, and
+    /// each such *audit* is also passed on to `habits`.
     pub(crate) fn enforce(self, measures: Arc<Measures>, habits: Arc<Mutex<Habits>>) {
         *habits.lock() = Habits::default();
         let room = if self.is_observed { 2 } else { 1 };
@@ -82,8 +89,8 @@ impl Budget {
     }
 }
 
-/// Returns `true` if a rerun would hit this failure at the same step. That does not hold for the memory limit, because
-/// a recording uses memory too.
+/// Returns `true` if a rerun would hit this failure at the same step. That is not guaranteed for the memory limit,
+/// because recording the rerun uses additional memory.
 pub(crate) fn repeats(failure: &Failure) -> bool {
     failure.repeats() && failure.title != TOO_MUCH_MEMORY
 }

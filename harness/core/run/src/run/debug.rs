@@ -1,7 +1,7 @@
-//! `LAB_STOP`: stops a run in the debugger started by `cargo debug`.
+//! Implements `LAB_STOP`, which stops a run in the debugger started by `cargo debug`.
 //!
-//! The seed runs twice. The first run lists the steps that execute solution code. If none falls at the requested time,
-//! the second run can then stop *before* that time, which matters because a debugger cannot go backwards.
+//! A debugger cannot go backwards, so the seed runs twice. The first run lists the steps that execute solution code. If
+//! there is no such step at the requested time, the second run can then stop at the last one *before* that time.
 
 mod arrival;
 
@@ -20,7 +20,7 @@ use crate::explain::failures::RESERVED_CALL;
 use crate::explain::record::is_under_test;
 use crate::run::{Run, RunOptions, TestCase};
 
-/// The first point that a node reaches during a simulation step.
+/// A simulation step in which a node executes solution code. `point` is the first labrt call to return in that step.
 #[derive(Clone, Copy)]
 struct Step {
     at: Micros,
@@ -37,7 +37,8 @@ impl TestCase {
     ) -> Result<Run, String> {
         let (run, mut all) = self.steps(seed, options);
         let stopped = RunOptions { is_stopped: true, ..options.clone() };
-        // The `debug` command in a panic's report gives the exact time of the panic, so stop only at the panic itself.
+        // A panic's report suggests a `debug` command with the exact time of the panic. If that is the requested time,
+        // stop only at the panic itself.
         let has_panicked = run.failure.is_some_and(|failure| {
             failure.verdict == Verdict::Panic && failure.title != RESERVED_CALL
         });
@@ -126,11 +127,14 @@ impl<F: Fn(&Arc<str>, Step) + Send + Sync> Observer for Watcher<F> {
     }
 }
 
-/// Returns the times at which to stop. The first is within a millisecond of the requested time, since reports have that
-/// precision. If no step is that close, it is the last step before the requested time.
+/// Returns the times at which to stop, in order.
+///
+/// Reports give times to the millisecond, so the first stop is at the first step within a millisecond after the
+/// requested time. If there is no such step, it is at the last step before the requested time.
 fn times_from(stop: &Stop, steps: &[Step]) -> Vec<Micros> {
     let during = stop.at..stop.at.saturating_add(1000);
-    // Skip visits where possible: most are just the tester polling a server's state.
+    // A visit is a step in which another node's task runs this node's code. Most visits are just the tester polling a
+    // server's state, so skip them, unless the node has no other steps or the visit is at exactly the requested time.
     let has_tasks = steps.iter().any(|step| !step.point.is_visit);
     let counts = |step: &&Step| !step.point.is_visit || !has_tasks || step.at == stop.at;
     let mut times: Vec<Micros> = steps.iter().filter(counts).map(|step| step.at).collect();

@@ -18,28 +18,31 @@ use labworld::text::span;
 use crate::explain::record::is_under_test;
 use crate::run::TestCase;
 
-/// Counting steps per task is expensive, so only one audit interval in this many is sampled.
+/// The sampling period, measured in labrt's periodic resource audits. Counting steps per task is expensive, so it is
+/// done in only one out of this many intervals between audits.
 const SAMPLED: u64 = 32;
 
-/// A task that waits longer than this between steps is not considered to be busy polling.
+/// The threshold for busy polling: a task that waits longer than this between steps does not count as polling.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// The number of busy-polling steps that takes about a tenth of a second.
+/// The number of busy-polling steps at which a warning is printed. They take about a tenth of a second.
 const MANY_TURNS: u64 = 100_000;
 
-/// Extra steps allowed per command or operation, since a task with work to do has no reason to pause.
+/// The number of steps added to `MANY_TURNS` per command or client operation, since a task with work to do has no
+/// reason to pause.
 const TURNS_FOR_WORK: u64 = 100;
 
-/// Saving this many bytes of short log entries takes a good fraction of a second just to encode them.
+/// The number of bytes saved to disk at which a warning is printed. If they are short log entries, just encoding them
+/// takes a good fraction of a second.
 const MANY_BYTES: u64 = 75_000_000;
 
 type Place = &'static Location<'static>;
 
-/// The statistics collected from a run's audits.
+/// Statistics on slow patterns, collected from labrt's periodic audits of a run's resource usage.
 #[derive(Default)]
 pub(crate) struct Habits {
     audits: u64,
-    /// The virtual time at which the current sample started.
+    /// The virtual time at which the current sample started, or `None` between samples.
     sampled_since: Option<Duration>,
     /// Tasks that ran without pausing, keyed by spawn location.
     loops: BTreeMap<Place, Loop>,
@@ -55,7 +58,9 @@ struct Loop {
 
 impl Habits {
     /// Records an audit. Returns `true` to request a sample, in which steps are counted per task until the next audit.
-    /// No sample starts while the budget is already counting all steps, because those counts are cumulative.
+    ///
+    /// `is_tallied` means that the run is close to a limit, so the budget is already counting steps per task. No sample
+    /// starts then, because those counts accumulate over many audits.
     pub(crate) fn audit(&mut self, usage: Usage, shares: &[Share], is_tallied: bool) -> bool {
         (self.saved, self.saved_at) = (usage.saved, usage.saved_at);
         if let Some(since) = self.sampled_since.take() {
@@ -102,8 +107,8 @@ impl Habits {
         let work = measures.commands.load(Relaxed).max(measures.operations.load(Relaxed));
 
         let polls = self.loops.iter().filter_map(|(spawned_at, Loop { turns, waited_at })| {
-            // A handler runs as often as its caller polls, but the loop is in the caller, so favour tasks that wait in
-            // the solution.
+            // When a loop polls by RPC, the handler runs as often as the loop does, but the loop is what needs fixing.
+            // So give more weight to tasks that wait in the solution's code than to those that it only spawned.
             let (verb, place, weight) = match waited_at.filter(is_own) {
                 Some(waited_at) => ("that wait", waited_at, 100),
                 None => ("spawned", Some(*spawned_at).filter(is_own)?, 50),

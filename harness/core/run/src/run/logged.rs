@@ -14,7 +14,8 @@ const CHANGED: &str = "warning: this seed runs differently without LAB_LOG, and 
     it. Either a log call's arguments have side effects, such as taking a lock, or the code is nondeterministic.";
 
 impl TestCase {
-    /// Logs a run, and returns the run that decides the verdict. Fails if the log file cannot be opened.
+    /// Runs the seed with logging on and then, if possible, again with logging off. Returns the run that decides the
+    /// verdict, or an error if the log file cannot be opened.
     pub(super) fn run_logged(
         &self,
         seed: Seed,
@@ -32,7 +33,8 @@ impl TestCase {
         };
         let logged = run_with_log(&format!("seed {seed}"))?;
 
-        // Outside a worker, a second run would print again, or hit the user's breakpoints.
+        // Only a worker can mute its output. In any other process, a second run would print everything again, or hit
+        // the user's breakpoints.
         let can_repeat = worker::session().is_some()
             && options.settings.engine == Engine::Simulated
             && logged.cause != Some(Cause::StuckTask);

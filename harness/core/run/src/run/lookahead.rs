@@ -1,8 +1,8 @@
 //! Runs the upcoming seeds of a test on spare cores.
 //!
-//! The test still takes its results in seed order, and reruns a failing seed alone. So its report and the output that
-//! the report quotes do not depend on the number of cores. Neither does its verdict: `labmain` offers spare cores only
-//! to code without statics, and a failure counts even if the rerun passes.
+//! The test still consumes the results in seed order, and reruns a failing seed with no others in parallel. Its report,
+//! including the output that the report quotes, therefore does not depend on the number of cores. Nor does its verdict,
+//! because `labmain` offers spare cores only to code without statics, and a failure counts even if the rerun passes.
 
 #![expect(clippy::disallowed_methods, reason = "threads outside the runs")]
 
@@ -39,7 +39,7 @@ impl Lookahead {
             let (case, options) = (case.clone(), RunOptions { quiet: true, ..options.clone() });
             let (sender, results) = mpsc::sync_channel(BUFFERED);
             lookahead.results.push_back(results);
-            // If a thread cannot start, its channel is closed, and the test carries on alone.
+            // If a thread cannot start, its channel is closed, and `next` falls back to running seeds one at a time.
             lookahead.threads.extend(thread::Builder::new().spawn(move || {
                 for seed in seeds {
                     let batch = case.run_batch(seed, &options);
@@ -53,13 +53,14 @@ impl Lookahead {
         lookahead
     }
 
-    /// Returns the result of the next seed. `run_here` runs that seed on this thread.
+    /// Returns the result of the next seed. `run_here` must run that seed on the calling thread. It is called if there
+    /// is no result from the pool, or to rerun a failure.
     pub(super) fn next(&mut self, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
         let Some(results) = self.results.pop_front() else { return run_here() };
         let received = results.recv();
         self.results.push_back(results);
         match received {
-            // A stuck task may hold a lock that any further run would wait for.
+            // Do not rerun a seed whose task got stuck: that task may still hold a lock that the rerun would wait for.
             Ok((seed, run)) if run.failure.is_none() || run.cause == Some(Cause::StuckTask) => {
                 (seed, run)
             }
@@ -95,7 +96,7 @@ impl Lookahead {
 /// Returns how many seeds of a test may run at once.
 fn cores(case: &TestCase, settings: &Settings) -> usize {
     let is_watched = settings.log.is_some() || settings.timelines == Timelines::Always;
-    // Outside the labs, the runs of a scenario may share real resources, such as a file.
+    // A scenario that is not a lab test may share real resources, such as a file, between its runs.
     if is_watched || !case.test.is_lab() || settings.supervised || settings.engine == Engine::Real {
         return 1;
     }

@@ -3,8 +3,10 @@
 use std::any::type_name;
 use std::thread;
 
-/// Returns cargo's name for the calling test, such as `raft_3A::re_election`. Outside a test, such as in an example,
-/// returns the path of the function that defines the closure type `Scenario`.
+/// Returns cargo's name for the calling test, such as `raft_3A::re_election`.
+///
+/// `Scenario` is the type of the scenario's closure. Outside a test, such as in an example, this returns the path of
+/// the function that defines that closure.
 pub fn name_of_test<Scenario>() -> String {
     // Both libtest and labmain name a test's thread after the test.
     let is_path = |name: &&str| name.chars().all(|c| c.is_alphanumeric() || "_:#".contains(c));

@@ -1,4 +1,5 @@
-//! Shared support for analyses that rerun a failure many times: parallel execution and a step allowance.
+//! Helpers for analyses that rerun a failure many times. They execute the reruns in parallel, and limit the total work
+//! to a budget of simulation steps.
 
 #![expect(clippy::disallowed_methods, reason = "threads and wall time, outside the runs")]
 
@@ -14,13 +15,14 @@ pub(crate) const GRACE: Duration = Duration::from_secs(5);
 /// How many steps a rerun may take beyond 1.5 times the original run's step count.
 pub(crate) const GRACE_STEPS: u64 = 20_000;
 
-/// The number of steps that counts as one second of analysis. One core executes about this many per second.
+/// The rate at which an analysis's time budget is converted to steps. One core executes about this many per second.
 const STEPS_PER_SECOND: u64 = 500_000;
 
 /// The cost of starting a run, in steps.
 const STEPS_PER_RUN: u64 = 500;
 
-/// Encoding, copying and saving this many message bytes costs about as much as one step.
+/// The number of message bytes that are charged as one step, because encoding, copying and saving them costs about as
+/// much.
 const BYTES_PER_STEP: u64 = 1000;
 
 /// The budget for an analysis, in simulation steps. A time limit would make the result depend on the machine.
@@ -46,7 +48,7 @@ impl Allowance {
         self.spent.load(Relaxed) >= self.limit
     }
 
-    /// Returns `true` if enough is left for `count` runs like this one.
+    /// Returns `true` if the remaining allowance covers `count` runs that each cost as much as `run`.
     pub(crate) fn affords(&self, count: u32, run: &Run) -> bool {
         self.spent.load(Relaxed) + u64::from(count) * cost(run) <= self.limit
     }

@@ -21,14 +21,16 @@ impl TestCase {
         self.rerun(&replay_variable(&shrunk.replay), record, &Values::from_env())
     }
 
-    /// Returns the command that reproduces a run. It sets `which` and every other variable that affects the run or its
-    /// verdict, and passes `--exact`, because one test's name may be a prefix of another's.
+    /// Returns the command that reproduces a run. `which` is the assignment that selects the run, such as `LAB_SEED=1`.
+    /// The command also sets every other variable that affects the run or its verdict. It passes `--exact`, because one
+    /// test's name may be a prefix of another's.
     ///
-    /// On the wall clock the seed determines only part of a run, so the rerun may pass.
+    /// Under `LAB_CLOCK=real`, the seed determines only part of a run, so the rerun may pass.
     pub(crate) fn rerun(&self, which: &str, record: &RunRecord, values: &Values) -> String {
         let mut variables = values.to_repeat();
-        // These two checks are slow, so include them only for the failures that they detect. Go by the signature,
-        // because a supervisor or a hunt may have enabled them without setting the variable.
+        // The determinism and specification checks are slow, so enable each only if it detected this failure. The
+        // failure's signature shows whether it did. The environment does not, because a supervisor or a hunt can
+        // enable a check without setting its variable.
         let is_compared = record.signature.as_deref() == Some(failures::NONDETERMINISTIC);
         if is_compared {
             variables.push_str("LAB_CHECK=determinism ");
@@ -55,7 +57,7 @@ fn this_program() -> String {
     let program = env::current_exe().unwrap_or_default();
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let release = if is_release() { " --release" } else { "" };
-    // Rustdoc gives every doctest binary this name, and deletes it afterwards.
+    // Rustdoc names every doctest binary `rust_out` and deletes it after the test, so it cannot be rerun directly.
     if name == "rust_out" {
         "cargo test --doc".to_owned()
     } else if program.with_file_name("").ends_with("examples") {

@@ -1,4 +1,4 @@
-//! `LAB_SPEC`: checks the steps of a run against the formal specification of its protocol.
+//! Implements `LAB_SPEC`, which checks the steps of a run against the formal specification of its protocol.
 
 use labrecord::Seed;
 use labrt::sim;
@@ -14,7 +14,7 @@ impl TestCase {
         if !options.settings.spec || run.failure.is_some() {
             return run;
         }
-        // The expected trace only matters for timelines, so pass 0.
+        // Rerun the seed to record it. The original run's trace hash is needed only for timelines, so pass 0 instead.
         let Conformance { refusal, unchecked } =
             self.test.kit.check(&self.recording(seed, options, 0, None));
         for what in unchecked {

@@ -14,7 +14,8 @@ use crate::run::{RunOptions, TestCase};
 use crate::settings::variables::Values;
 use crate::test::Test;
 
-/// The default number of seeds. `run` uses only ten, but many bugs appear on just a few seeds in a hundred.
+/// The default number of seeds when a failure is expected. It is higher than the ten that `Test::run` uses, because
+/// many bugs appear on just a few seeds in a hundred.
 const RUNS: u64 = 100;
 
 /// The results of running a scenario on many seeds, returned by [`Test::count_failures`].
@@ -106,7 +107,7 @@ impl Test {
             scenario: Arc::new(move |world: &World, _| scenario(world)),
         };
         let mut settings = case.settings(&values).unwrap_or_else(|error| panic!("{error}"));
-        // The caller needs a result, so the test cannot be skipped.
+        // `Test::run` skips such a test under `LAB_CLOCK=real`. Here the caller needs a result, so simulate it anyway.
         if self.virtual_time_only {
             settings.engine = Engine::Simulated;
         }

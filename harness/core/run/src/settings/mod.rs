@@ -30,18 +30,19 @@ use crate::method::Guide;
 pub struct Settings {
     /// The seeds to run each test on.
     pub seeds: Seeds,
-    /// The file to which records are appended (`LAB_RECORDS`).
+    /// The file to which each run's record is appended, if any (`LAB_RECORDS`).
     pub records: Option<PathBuf>,
     /// `true` if seeds come from a supervisor, and records go to it (`LAB_SUPERVISOR=stdin`).
     pub supervised: bool,
     /// The log configuration; `None` if logging is off.
     pub log: Option<LogSettings>,
-    /// A replay file that describes a single run to reproduce (`LAB_REPLAY`).
+    /// The replay file that describes the single run to reproduce; `None` to run seeds as usual (`LAB_REPLAY`).
     pub replay: Option<PathBuf>,
     /// The approximate time budget for shrinking a failing run, enforced by counting simulation steps; `None` disables
     /// shrinking (`LAB_SHRINK`).
     pub shrink: Option<Duration>,
-    /// The time budget for finding when a failure became likely; `None` disables this analysis (`LAB_WHEN`).
+    /// The time budget for finding the event that triggered a failure, that is, the point at which the failure became
+    /// likely; `None` disables this analysis (`LAB_WHEN`).
     pub when: Option<Duration>,
     /// The maximum number of runs of an exploration or a hunt; `None` for the test's own limit (`LAB_SEARCH`).
     pub search_runs: Option<u64>,
@@ -57,7 +58,7 @@ pub struct Settings {
     pub schedule: Schedule,
     /// Which runs get a timeline (`LAB_TRACE`).
     pub timelines: Timelines,
-    /// `true` if each seed is run twice and compared (`LAB_CHECK=determinism`).
+    /// `true` if each seed is run twice, to check that both runs are identical (`LAB_CHECK=determinism`).
     pub check_determinism: bool,
     /// Whether to run in the simulator, or on OS threads and the wall clock (`LAB_CLOCK=real`).
     pub engine: Engine,
@@ -78,14 +79,14 @@ pub enum Seeds {
     Derived(u64),
 }
 
-/// Which runs get a timeline.
+/// Selects the runs for which a timeline is written (`LAB_TRACE`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Timelines {
-    /// Only failing runs.
+    /// Write a timeline only for failing runs.
     Failures,
-    /// All runs (`LAB_TRACE=always`).
+    /// Write a timeline for passing runs as well as failing ones (`LAB_TRACE=always`).
     Always,
-    /// No run (`LAB_TRACE=never`).
+    /// Never write a timeline (`LAB_TRACE=never`).
     Never,
 }
 
@@ -98,7 +99,7 @@ pub struct LogSettings {
     pub file: Option<PathBuf>,
 }
 
-/// The time limit for an analysis, parsed from `yes`, `no`, or a number of seconds.
+/// The time budget for an analysis, parsed from `yes`, `no`, or a number of seconds. `None` disables the analysis.
 struct Limit(Option<Duration>);
 
 impl FromStr for Limit {
@@ -172,7 +173,8 @@ impl Settings {
         let file = path("LAB_LOG_FILE");
         let topics = values.parse("LAB_LOG")?.or_else(|| file.is_some().then(Topics::all));
 
-        // Analyses take time, so they are off by default in sweeps and while a single run is examined.
+        // Shrinking and the `LAB_WHEN` analysis are slow. They are off by default if any of these variables is set,
+        // because the user is then sweeping many seeds or examining a single run.
         let busy =
             ["LAB_RUNS", "LAB_RECORDS", "LAB_LOG", "LAB_LOG_FILE", "LAB_CHECK", "LAB_REPLAY"];
         let by_default = busy.iter().all(|name| values.get(name).is_none());
@@ -201,7 +203,7 @@ impl Settings {
                 _ => Guide::Both,
             },
             schedule: match values.get("LAB_SCHEDULE") {
-                // One priority change point per 2,000 operations, because runs vary widely in length.
+                // Runs vary widely in length, so think of this as a rate: one priority change per 2,000 operations.
                 Some("pct") => Schedule::Pct { changes: 100, length: 200_000 },
                 Some("pos") => Schedule::Pos,
                 _ => Schedule::Random,
@@ -228,9 +230,9 @@ impl Settings {
         })
     }
 
-    /// Returns `true` if the user set neither `variable` nor a seed. The analysis controlled by `variable` must then be
-    /// quick, so that a failing test does not take much longer than a passing one. The `rerun` command names a seed, so
-    /// it gets the full time.
+    /// Returns `true` if the user set neither `variable` nor `LAB_SEED`. The analysis controlled by `variable` must
+    /// then be quick, so that a failing test does not take much longer than a passing one. A report's `rerun` command
+    /// sets `LAB_SEED`, so running that command gives the analysis its full time budget.
     pub(crate) fn is_hurried(&self, variable: &str) -> bool {
         matches!(self.seeds, Seeds::Derived(_)) && Values::from_env().get(variable).is_none()
     }

@@ -8,21 +8,21 @@ use std::str::FromStr;
 use labrecord::Stop;
 use labsupervisor::arguments;
 
-/// An environment variable.
+/// The definition of one `LAB_` environment variable.
 #[derive(Debug, Clone, Copy)]
 pub struct Variable {
-    /// Its name.
+    /// The variable's name, including the `LAB_` prefix.
     pub name: &'static str,
-    /// The values that it accepts.
+    /// The values that the variable accepts.
     pub takes: Takes,
-    /// `true` if it can affect a run or its verdict, so the `rerun` command must include it.
+    /// `true` if the variable can affect a run or its verdict, so the `rerun` command must include it.
     pub is_repeated: bool,
 }
 
 /// The values that a variable accepts.
 #[derive(Debug, Clone, Copy)]
 pub enum Takes {
-    /// One of these words.
+    /// A keyword from the given list.
     Word(&'static [&'static str]),
     /// Free-form text. The string describes what is expected, for error messages.
     Text(&'static str),
@@ -40,9 +40,10 @@ const fn repeated(variable: Variable) -> Variable {
     Variable { is_repeated: true, ..variable }
 }
 
-/// All variables. Any other name that begins with `LAB_` is an error.
+/// All supported variables. Setting any other variable whose name begins with `LAB_` is an error.
 pub const VARIABLES: &[Variable] = &[
-    // Both backends take the same steps, but differ in stack size and in whether tasks share thread-local variables.
+    // The `rerun` command includes the backend. Both backends take the same steps, but they differ in stack size and
+    // in whether tasks share thread-local variables.
     repeated(word("LAB_BACKEND", &["coroutines", "threads"])),
     word("LAB_CHECK", &["determinism"]),
     repeated(word("LAB_CLOCK", &["real", "virtual"])),
@@ -97,8 +98,8 @@ impl Values {
         Values(variables.into_iter().filter(is_set).collect())
     }
 
-    /// Reads the environment, overridden by arguments such as `LAB_SEED=1`. libtest treats those arguments as filters
-    /// that match nothing.
+    /// Reads the variables from the environment and from command-line arguments such as `LAB_SEED=1`, which take
+    /// precedence. libtest treats such arguments as test filters that match nothing.
     pub(crate) fn from_env() -> Values {
         let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
         let mut all: BTreeMap<String, String> =

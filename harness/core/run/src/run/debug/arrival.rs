@@ -1,6 +1,6 @@
 //! Guides a debugger from inside a labrt call to a line of the solution where the variables are initialized.
 //!
-//! The test computes the route itself, so the debugger needs no scripting support.
+//! The test process works out the necessary debugger commands itself, so the debugger needs no scripting support.
 
 use std::backtrace::Backtrace;
 use std::fs;
@@ -12,24 +12,27 @@ use labrecord::Stop;
 use labrt::place;
 
 pub(super) struct Arrival {
-    /// The address at which this thread returns to the solution. It is in the middle of a source line.
+    /// The address in the solution's code to which the current labrt call returns. It is in the middle of a source
+    /// line.
     pub(super) address: usize,
     then: Then,
 }
 
-/// What the debugger does at that address.
+/// The action that the debugger takes once it reaches `Arrival::address`.
 #[derive(Debug, PartialEq)]
 enum Then {
     Stay,
-    /// Steps out of these lines. In `if let Ok(reply) = call()`, `reply` is visible before it is assigned.
+    /// Steps until execution leaves this range of source lines. Stopping within `if let Ok(reply) = call()` would show
+    /// `reply` before it has been assigned.
     Leave(RangeInclusive<usize>),
-    /// Steps out of a helper that took a lock for the closure at this `file:line`, and into the handler that the
-    /// closure calls.
+    /// Advances to the closure at this `file:line`, and steps into the handler that it calls. This is used when the
+    /// labrt call is in a helper function that takes a lock and then runs the closure.
     Enter(String),
 }
 
 impl Arrival {
-    /// Computes the route back to the solution. The current thread must be inside the call made at `place`.
+    /// Works out how the debugger gets back to the solution's code. The current thread must be inside the labrt call
+    /// made at `place`. Returns `None` if the backtrace gives no address in the solution.
     pub(super) fn after(place: &Location<'_>, solution: &[&str]) -> Option<Arrival> {
         let frames = backtrace();
         let file = place::with_slashes(place.file());
@@ -45,7 +48,7 @@ impl Arrival {
         Some(Arrival { address, then })
     }
 
-    /// Writes the commands that the debuggers read at the next stop.
+    /// Writes the command files that gdb and lldb read at the next stop.
     pub(super) fn write_scripts(&self) {
         for (name, commands) in
             [(Stop::GDB_FILE, self.for_gdb()), (Stop::LLDB_FILE, self.for_lldb())]
@@ -59,8 +62,9 @@ impl Arrival {
     fn for_gdb(&self) -> String {
         match &self.then {
             Then::Stay => String::new(),
-            // A step may end in the same statement, at the code that binds the pattern. The compiler emits instructions
-            // without a line before that code, and gdb counts them as part of whichever line precedes them.
+            // One `step` may not leave the statement: it can stop at the code that binds the pattern. The compiler
+            // precedes that code with instructions that have no line number, which gdb attributes to whichever line
+            // comes before them. So step up to twice more while still within `lines`.
             Then::Leave(lines) => {
                 let lines =
                     lines.clone().map(|line| line.to_string()).collect::<Vec<_>>().join("|");
@@ -72,8 +76,8 @@ impl Arrival {
         }
     }
 
-    /// Returns a breakpoint command for lldb. It takes only one step, because lldb ignores any breakpoint commands
-    /// after the first one that resumes the program.
+    /// Returns the lldb command that sets the breakpoint. The breakpoint steps at most once, because lldb ignores any
+    /// breakpoint commands after the first one that resumes the program.
     fn for_lldb(&self) -> String {
         const STEP: &str = "--breakpoint-name arrival -C 'breakpoint delete arrival' -C step";
         let address = self.address;
@@ -110,15 +114,16 @@ fn address_of(frame: &str) -> Option<usize> {
     usize::from_str_radix(digits, 16).ok()
 }
 
-/// Decides how to step past the assignment of a call's result. `number` is the call's line, starting at 1.
+/// Decides how to step past the assignment of a call's result. `number` is the call's 1-based line number in `source`.
 fn finish_line(source: &str, number: usize) -> Then {
     let lines: Vec<&str> = source.lines().take(number).map(str::trim).collect();
     let Some((line, above)) = lines.split_last() else { return Then::Stay };
-    // A step would pass over the handler in `call().map(|reply| ..)`, or leave the solution in `spawn(|| call())`.
+    // Do not step if the line contains a closure. Stepping would skip the handler in `call().map(|reply| ..)`, and
+    // would leave the solution's code in `spawn(|| call())`.
     if ["(|", ", |", "move |"].iter().any(|closure| line.contains(closure)) {
         return Then::Stay;
     }
-    // The pattern may be in an earlier line of the statement.
+    // The `if let` or `while let` pattern may be on an earlier line of the same statement.
     let mut statement = above.iter().rev().take_while(|line| !line.ends_with(['{', '}', ';']));
     let pattern =
         statement.position(|line| line.contains("if let ") || line.contains("while let "));
