@@ -1,10 +1,10 @@
-//! The allowlist of library items that a submission may use. The scan reports all others.
+//! The allowlist of library items that a submission may use. The scan reports any item that is not on it.
 
 use std::collections::BTreeMap;
 
 use crate::is_source_of;
 
-/// What the manifest of one lab allows.
+/// The library items that one lab's manifest allows, and the crates that students write in that lab.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Allowance {
     /// The crates that students write in the lab.
@@ -13,9 +13,11 @@ pub struct Allowance {
     pub allowed: BTreeMap<String, String>,
 }
 
-/// The allowed items of each crate; `self` means the whole crate. Allowing an item also allows everything inside it,
-/// except what `forbidden.rs` lists. A solution's other crates, such as `core`, `rand` and `anyhow`, are pure
-/// computation.
+/// The items that every lab allows, as pairs of a crate name and a whitespace-separated list of items.
+///
+/// `self` means the whole crate. Allowing an item also allows everything inside it, except for the items listed in
+/// `forbidden.rs`. The other crates that a solution can use, such as `core`, `rand` and `anyhow`, need no entry because
+/// they only compute.
 pub(crate) const ALLOWED: [(&str, &str); 7] = [
     ("std", STD),
     ("labrt", "channel collections println rand select sync thread time"),
@@ -38,10 +40,12 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
     string stringify sync task time::Duration time::TryFromFloatSecsError todo u8 u16 u32 u64 u128 unimplemented
     unreachable usize vec write writeln env::VarError env::consts process::ExitCode thread::Result thread::panicking";
 
-/// Returns the allowed items of each crate. A list that starts with `*` allows glob imports from the crate.
+/// Returns the list of allowed items for each library crate, combining the built-in lists with those of `labs`. A list
+/// that starts with `*` allows glob imports from the crate.
 ///
 /// A list may also forbid names, as in `-Volume`, and methods without arguments, as in `-.exists`. Other labs may use
-/// the same names for something else, so if `file` is given, such a list applies only if the file belongs to its lab.
+/// the same names for something else. So if `file` is given, a list that forbids anything is included only if `file`
+/// belongs to the lab that defines the list.
 pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
     let lists = labs.iter().flat_map(|lab| {

@@ -12,11 +12,11 @@ use crate::work::Work;
 /// The results of the scan and the dependency check, under a course's rubric.
 #[derive(Debug, Default)]
 pub struct Assessment {
-    /// For each unreadable crate, the reason.
+    /// The reasons why crates could not be read, one per unreadable crate.
     pub unreadable: Vec<String>,
-    /// Dependencies that are unavailable in grading.
+    /// The dependencies that the student has added, which are unavailable in grading.
     pub added: Vec<Added>,
-    /// One of those dependencies that the code cannot compile without.
+    /// The name of the first dependency in `added` that the code cannot compile without, if there is one.
     pub missing: Option<String>,
     pub rejected: Vec<Objection>,
     pub flagged: Vec<Objection>,
@@ -51,7 +51,7 @@ impl Assessment {
         let report = scanner::report_with(&work.files_of(crates), &allowances, outlines);
         assessment.hash_order = report.hash_order;
         for objection in report.objections {
-            // The grader compiles with `forbid(unsafe_code)`, whatever the rubric says.
+            // Unsafe code is rejected whatever the rubric says, because the grader compiles with `forbid(unsafe_code)`.
             let is_unsafe = objection.is_sure() && objection.finding.kind == Kind::Unsafe;
             match if is_unsafe { Action::Reject } else { rubric.action(&objection) } {
                 Action::Reject => assessment.rejected.push(objection),
@@ -62,7 +62,8 @@ impl Assessment {
         assessment
     }
 
-    /// Returns why the grader cannot build these crates, as text that follows "your work".
+    /// Returns why the grader cannot build these crates, or `None` if no reason is known. The text completes a sentence
+    /// that starts with "your work".
     pub fn why_unbuildable(&self) -> Option<String> {
         if let Some(why) = self.unreadable.first() {
             return Some(format!("cannot be read: {why}"));
@@ -73,7 +74,8 @@ impl Assessment {
         ))
     }
 
-    /// Returns why these crates earn no points regardless of the test results, as text that follows "your work".
+    /// Returns why these crates earn no points regardless of the test results, or `None` if they can earn points. The
+    /// text completes a sentence that starts with "your work".
     pub fn why_no_points(&self) -> Option<String> {
         let rejection =
             self.rejected.first().map(|rejected| format!("is rejected for {}", rejected.finding));

@@ -1,4 +1,4 @@
-//! A workspace's labs and rubric, as `cargo test` and the students' commands see them.
+//! Combines a workspace's labs and rubric, so that `cargo test` and the student commands can tell how it is graded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use crate::rubric::Rubric;
 /// The git config key that records which workspace a learner's lab folder was created from.
 pub const SOURCE: &str = "raftlab.source";
 
-/// Returns the workspace in which `grade learn` last ran for this folder.
+/// Returns the workspace from which `grade learn` last set up `folder`, or `None` if it is not a learner's lab folder.
 pub fn source_of(folder: &Path) -> Option<PathBuf> {
     let mut git = Command::new("git");
     let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;
@@ -27,7 +27,8 @@ pub struct Course {
 }
 
 impl Course {
-    /// Returns the points of each graded test in `suite`, which must consist of whole parts of `host`'s test binary.
+    /// Returns the points of each graded test in `suite`. The tests must come from the test binary of the lab `host`,
+    /// and `suite` must contain every test of each part that it covers.
     pub fn points(&self, host: &Lab, suite: &[About]) -> BTreeMap<String, f64> {
         let is_graded = |lab: &Lab| !self.rubric.ungraded_labs.contains(&lab.name);
         let mut suite = suite.to_vec();
@@ -35,7 +36,8 @@ impl Course {
         self.rubric.points(&suite, &Vec::from_iter(&self.labs))
     }
 
-    /// Returns `false` in a folder created by `make learn`, whose owner does not submit any work.
+    /// Returns `true` if the student submits this workspace for grading, and `false` in a self-study folder created by
+    /// `make learn`.
     pub fn has_grader(&self) -> bool {
         source_of(&self.root).is_none()
     }
@@ -60,7 +62,8 @@ impl Course {
         crates
     }
 
-    /// Returns where the staff's version of a crate is, if the handout says that the course uses one.
+    /// Returns the location of the staff's version of a crate, or `None` if the handout does not say that the course
+    /// uses one.
     pub(crate) fn place_of(&self, name: &str) -> Option<Place> {
         self.labs.iter().find_map(|lab| lab.staffs.get(name)).copied()
     }

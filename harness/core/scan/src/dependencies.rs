@@ -7,10 +7,11 @@ use std::{fmt, fs};
 use serde::Deserialize;
 use toml::Value;
 
-/// The key in `package.metadata` under which a handout records what [`declared`] returns for a student's crate.
+/// The key in `package.metadata` under which a handout lists the dependencies that a student's crate has in grading.
+/// The list is in the format that [`declared`] returns.
 pub const GRADED: &str = "graded-dependencies";
 
-/// Popular crates, and what to use instead.
+/// Advice on replacing popular crates. Each entry has space-separated crate names, and says what to use instead.
 const REPLACEMENTS: [(&str, &str); 8] = [
     (
         "tokio futures futures-timer futures-executor futures-util async-std async-trait smol rayon",
@@ -32,9 +33,9 @@ const REPLACEMENTS: [(&str, &str); 8] = [
 /// A dependency that is unavailable in grading.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Added {
-    /// The student's crate.
+    /// The name of the student's crate that declares the dependency.
     pub owner: String,
-    /// `name`, or `name/feature`.
+    /// The dependency's name, or `name/feature` if the student added only a feature.
     pub name: String,
 }
 
@@ -74,7 +75,8 @@ impl Manifest {
     }
 }
 
-/// Returns the dependencies added to these crates since they were handed out. There are none in the staff's workspace.
+/// Returns the dependencies added to these crates since they were handed out. In the staff's workspace, the result is
+/// always empty.
 pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
     let mut added = Vec::new();
     for owner in crates {
@@ -104,7 +106,8 @@ pub(crate) fn builds_supplied(root: &Path, name: &str) -> bool {
         .is_some_and(|path| path.starts_with("supplied/"))
 }
 
-/// Replaces the compiler's advice to run `cargo add`, because the added crate would be unavailable in grading.
+/// Rewrites compiler errors that suggest running `cargo add`, because the added crate would be unavailable in grading.
+/// The new text says what to use instead.
 pub fn correct_advice(errors: &str) -> String {
     let correct = |line: &str| {
         let (before, after) = line.split_once("`cargo add ")?;

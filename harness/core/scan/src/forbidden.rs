@@ -1,7 +1,7 @@
 //! The library items that are known to escape the simulation, each with advice on what to use instead.
 //!
-//! If only some of a module's items are allowed, all of its dangerous items must be listed here. After a glob import,
-//! these are the only names that the scan can trace back to the module.
+//! If only some of a module's items are allowed, all of its dangerous items must be listed here. When code imports the
+//! module with a glob, the scan can tell that a name comes from the module only if the name is listed.
 
 pub(crate) const HARNESS: &str =
     "This is part of the test harness. Use only the API in the lab's page and skeleton.";
@@ -15,12 +15,13 @@ pub(crate) const SETTINGS: &str = "Your environment variables are not set during
 const PANICS: &str =
     "Return a `Result` for recoverable errors. The tests report each panic with its location.";
 
-/// The methods of `Path` that read the real disk, except `metadata`, which tracing's types have too.
+/// The methods of `Path` that read the real disk. `metadata` is omitted, because types in `tracing` have a method of
+/// the same name.
 pub(crate) const DISK_METHODS: &str =
     "canonicalize exists is_dir is_file is_symlink read_dir read_link symlink_metadata try_exists";
 
-/// The names that a glob import brings in from a forbidden module. For modules not listed here, the glob import itself
-/// counts as a use.
+/// The names that a glob import brings in from each of these forbidden modules. The scan looks for them to tell whether
+/// the import is used. A glob import from any other forbidden module always counts as used.
 pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
     (
         "std::fs",
@@ -31,15 +32,17 @@ pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
     ("std::net", "TcpListener TcpStream ToSocketAddrs UdpSocket"),
 ];
 
-/// The methods that the traits in a forbidden module add to allowed types. A call uses the import without naming it.
+/// Pairs of a forbidden module and a method that one of its traits adds to allowed types. Calling such a method counts
+/// as using the module's import, even though the call does not name the trait.
 pub(crate) const TRAIT_METHODS: [(&str, &str); 3] =
     [("std::net", "to_socket_addrs"), ("std::os", "as_fd"), ("std::os", "as_raw_fd")];
 
-/// The modules whose items are listed individually, but which a lab can allow as a whole.
+/// The modules whose items are allowed, flagged or forbidden one by one. If a lab's manifest allows one of these
+/// modules as a whole, that overrides the rules for its items.
 pub(crate) const MIXED_MODULES: [&str; 3] = ["std::env", "std::process", "std::thread"];
 
-/// Items that debug helpers use, in the format of [`FORBIDDEN`]. They do not defeat the simulation, but a solution could
-/// use them to recognize the grader or a test, or to end a run.
+/// Items that are only flagged for manual review, in the format of [`FORBIDDEN`]. They are common in debugging helpers
+/// and do not defeat the simulation, but a solution could use them to recognize the grader or a test, or to end a run.
 pub(crate) const FLAGGED: [(&str, &str); 6] = [
     (
         "std::env::args std::env::args_os std::env::var std::env::var_os std::env::vars std::env::vars_os",
@@ -58,7 +61,8 @@ pub(crate) const FLAGGED: [(&str, &str); 6] = [
     ("std::path::", "Manipulating paths is fine, but methods such as `exists` read the real disk."),
 ];
 
-/// Items that defeat the simulation, each with advice. A path that ends with `::` is a module.
+/// Items that defeat the simulation. Each entry is a whitespace-separated list of paths, and advice on what to use
+/// instead. A path that ends with `::` stands for a whole module.
 pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
     (
         "std::time::Instant std::time::SystemTime std::time::UNIX_EPOCH",

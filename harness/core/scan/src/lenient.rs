@@ -5,11 +5,11 @@ use serde::de::{DeserializeOwned, Error as _};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error};
 
-/// Parses the top-level keys that `is_wanted` accepts.
+/// Deserializes the TOML in `text`, ignoring any top-level key for which `is_wanted` returns `false`.
 ///
 /// # Errors
 ///
-/// If the text is invalid. The error quotes the line.
+/// Returns an error if the text is invalid. The error quotes the offending line.
 pub fn parse<T: DeserializeOwned>(text: &str, is_wanted: fn(&str) -> bool) -> Result<T, Error> {
     // Text pasted from a web page or a word processor may have curly quotes.
     let text = text.replace(['“', '”'], "\"").replace(['‘', '’'], "'");
@@ -58,7 +58,7 @@ fn tidy_value<'a>(
     let is_percentage = matches!(path, [.., "percent_per_day" | "weight"]);
     let is_text = matches!(path, [.., "due" | "title"] | ["students", _, "name", _]);
     let bare = if is_percentage { written.trim_end_matches(['%', ' ']) } else { written };
-    // Strip only `.0` and `.00`, because `1.000` could mean a thousand.
+    // Accept `10.0` and `10.00` as integers. Do not strip three zeros, because `1.000` could mean a thousand.
     let whole = bare.split_once('.').filter(|(_, decimals)| ["0", "00"].contains(decimals));
     match (value.get_ref(), DeValue::parse(whole.map_or(bare, |(whole, _)| whole))) {
         (DeValue::Datetime(_), _) => Some(DeValue::String(written.into())),

@@ -41,7 +41,7 @@ pub use self::warning::{UNSURE, Warning, warning};
 /// File contents, keyed by relative path with `/` as the separator.
 pub type Files = BTreeMap<String, Vec<u8>>;
 
-/// Returns `true` if a path is in the `src` folder of the crate with this name.
+/// Returns `true` if `path` is in the `src` folder of the crate called `name`.
 pub fn is_source_of(name: &str, path: &str) -> bool {
     path.strip_prefix(name).is_some_and(|rest| rest.starts_with("/src/"))
 }

@@ -22,7 +22,7 @@ pub struct Lab {
     pub folder: String,
     /// The name used to select the lab, such as `3`.
     pub name: String,
-    /// What students build.
+    /// A short description of what students build in the lab.
     pub title: String,
     /// `true` if the lab is handed out and graded when no labs are selected explicitly.
     #[serde(default)]
@@ -30,28 +30,29 @@ pub struct Lab {
     pub parts: Vec<String>,
     /// The crates whose `src` folders students write. Each is in a top-level folder of the same name.
     pub crates: Vec<String>,
-    /// The labs whose crates it uses.
+    /// The names of the other labs whose crates this lab uses.
     #[serde(default)]
     pub needs: Vec<String>,
-    /// The folder of the package that contains its tests.
+    /// The folder of the package that contains the lab's tests.
     pub tests: String,
-    /// The test target of that package. Labs may share one.
+    /// The name of the lab's test target in the `tests` package. Several labs may share a target.
     pub binary: String,
-    /// `grade doctor` calls a machine slow if one seed of all tests takes at least this much CPU time.
+    /// The threshold at which `grade doctor` reports a machine as slow: the CPU time, in seconds, for running all of
+    /// the lab's tests on one seed.
     pub cpu_seconds: Option<u64>,
-    /// The tests that MIT's lab also has.
+    /// The names of the lab's tests that MIT's version of the lab also has.
     #[serde(default)]
     pub mit: Vec<String>,
     /// Name prefixes of the ungraded tests that correct designs must pass.
     #[serde(default)]
     pub stress: Vec<String>,
-    /// Its tests in the `hunt` module.
+    /// The names of the lab's hunts (fuzz tests), without their `hunt::` module prefix.
     #[serde(default)]
     pub hunts: Vec<String>,
-    /// The folder of its buggy and correct solutions [default: FOLDER/mutants].
+    /// The folder that contains the lab's buggy and correct mutants. Defaults to `FOLDER/mutants`.
     #[serde(default)]
     pub mutants: String,
-    /// The page of the book that students read first [default: FOLDER/index.md].
+    /// The page of the book that students read first. Defaults to `FOLDER/index.md`.
     #[serde(default)]
     pub page: String,
     /// Folders of packages that are handed out even though no test depends on them.
@@ -61,35 +62,37 @@ pub struct Lab {
     /// path component.
     #[serde(default)]
     pub files: Vec<String>,
-    /// For each crate, the folder that students get in place of its `src` [default: CRATE/skeleton].
+    /// The skeleton folder that students get in place of each crate's `src`, keyed by crate name. Defaults to
+    /// `CRATE/skeleton`.
     #[serde(default)]
     pub skeleton: BTreeMap<String, String>,
-    /// For each workspace library that its crates depend on, the items that the scan allows.
+    /// The items that the scan allows from each workspace library that the lab's crates depend on, keyed by library.
     #[serde(default)]
     pub allowed: BTreeMap<String, String>,
-    /// For each crate that this lab extends, the folder of modules that replace this lab's solution when that crate is
-    /// supplied.
+    /// The folder of stand-in modules for each earlier lab's crate that this lab extends, keyed by crate name. When
+    /// such a crate is supplied to students, the stand-ins replace the modules that would give away this lab.
     #[serde(default)]
     pub without: BTreeMap<String, String>,
-    /// Only in a handout: the crates for which the course uses the staff's version, and where that version is.
+    /// The crates for which the course uses the staff's version, each with the location of that version. This is set
+    /// only in a handout.
     #[serde(default)]
     pub staffs: BTreeMap<String, Place>,
 }
 
-/// Where the staff's version of a crate is. A handout's manifests record this.
+/// The location of the staff's version of a crate, as recorded in a handout's manifests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Place {
-    /// In the crate's `src`: students do not write it.
+    /// The staff's version is in the crate's `src` folder, so students do not write this crate.
     Src,
-    /// In the `supplied` folder, next to the student's `src`.
+    /// The staff's version is in the `supplied` folder, next to the student's own `src`.
     Beside,
-    /// Only in the grader, because the policy lists the crate under `reference`.
+    /// Only the grader has the staff's version, because `grade.toml` lists the crate under `reference`.
     Grader,
 }
 
 impl Place {
-    /// Returns its name in a manifest.
+    /// Returns the string that represents this value in a manifest.
     pub fn name(self) -> &'static str {
         match self {
             Place::Src => "src",
@@ -104,7 +107,7 @@ impl Lab {
     ///
     /// # Errors
     ///
-    /// If the manifest is invalid. The error names the file.
+    /// Returns an error that names the file if the manifest is invalid.
     pub fn parse(folder: &str, text: &str) -> Result<Lab, String> {
         let mistake = |what: &str| format!("{folder}/lab.toml: {what}");
         let mut lab: Lab = toml::from_str(text).map_err(|error| {
@@ -148,7 +151,8 @@ impl Lab {
         self.tests == other.tests && self.binary == other.binary
     }
 
-    /// Returns the lab that a test in this lab's test binary belongs to, judging by its part or else by its crate.
+    /// Returns the lab that `test` belongs to, among the labs that share this lab's test binary. The lab is looked up
+    /// by the test's part or, failing that, by the crate under test.
     #[doc(hidden)]
     pub fn lab_of<'a>(&self, test: &About, labs: &'a [Lab]) -> Option<&'a Lab> {
         let hosted = || labs.iter().filter(|lab| lab.shares_binary_with(self));
@@ -156,8 +160,11 @@ impl Lab {
         by_part.or_else(|| hosted().find(|lab| lab.crates.contains(&test.lab)))
     }
 
-    /// Returns `true` if this lab's tests of the crate `subject` are graded with the staff's version of the crate
-    /// `name`. The course either supplies that crate or lists it in `reference`.
+    /// Returns `true` if grading uses the staff's version of the crate `name` when it runs this lab's tests for the
+    /// crate `subject`.
+    ///
+    /// The course must have a staff's version of `name`. `is_supplied` is `true` if that version is supplied to
+    /// students, and `false` if `grade.toml` lists it under `reference`.
     #[doc(hidden)]
     pub fn replaces(&self, name: &str, subject: &str, is_supplied: bool) -> bool {
         let subject = self.crates.iter().find(|own| *own == subject).unwrap_or(&self.crates[0]);
@@ -169,7 +176,7 @@ impl Lab {
         Allowance { crates: self.crates.clone(), allowed: self.allowed.clone() }
     }
 
-    /// Returns the folder of its hidden tests, with a trailing `/`.
+    /// Returns the folder that contains the lab's hidden tests, with a trailing `/`.
     pub fn hidden(&self) -> String {
         format!("{}/hidden/", self.tests)
     }
@@ -190,7 +197,7 @@ impl Lab {
 ///
 /// # Errors
 ///
-/// If a manifest is unreadable or invalid. The error names the file.
+/// Returns an error that names the file if a manifest is unreadable or invalid.
 pub fn read_all(root: &Path) -> Result<Vec<Lab>, String> {
     let mut labs = Vec::new();
     for entry in

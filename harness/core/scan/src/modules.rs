@@ -10,13 +10,14 @@ use crate::work::{MAX_BYTES, Source, Sources};
 
 /// Code that makes the compiler read another file.
 pub(crate) struct Load {
-    /// The possible paths, or `None` if only the compiler can tell: for `#[path]`, `include!` or a `mod` in a macro.
+    /// The two paths at which a module's file may be: `name.rs` and `name/mod.rs`. `None` if only the compiler can tell
+    /// which file is read, as with `#[path]`, `include!` or a `mod` in a macro.
     pub(crate) paths: Option<[String; 2]>,
     pub(crate) gate: Gate,
 }
 
-/// Maps each path that the compiler reads to the path that was submitted. The two can differ in case if the student's
-/// file system is case-insensitive.
+/// Returns the files that the compiler reads for these crates, as a map from the path that it expects to the path that
+/// was submitted. The two can differ in letter case if the student's file system is case-insensitive.
 pub(crate) fn needed(
     sources: &Sources,
     crates: &[&str],
@@ -62,7 +63,7 @@ pub(crate) fn needed(
 
 /// Returns the code in a file that loads other files.
 pub(crate) fn loads(file: &str, text: &[u8], outlines: &mut Outlines) -> Vec<Load> {
-    // This shortcut avoids parsing most unit test files.
+    // Skip parsing if the file mentions neither `mod` nor `include`, which is true of most unit test files.
     if !["mod", "include"].iter().any(|word| has_word(text, word)) {
         return Vec::new();
     }

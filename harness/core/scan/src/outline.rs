@@ -1,7 +1,7 @@
 //! Parses a file with `syn`, and reduces it to the facts that the scan needs: what it declares, imports and refers to.
 //!
-//! `tree` visits the syntax tree. The bodies and arguments of macros have no tree, so `tokens` searches them for
-//! fragments that `syn` can parse. Nothing here looks at other files, or decides what is allowed.
+//! The `tree` module visits the syntax tree. Macro bodies and arguments have no syntax tree, so the `tokens` module
+//! searches them for fragments that `syn` can parse. Nothing here looks at other files, or decides what is allowed.
 
 mod attributes;
 mod cfg;
@@ -37,7 +37,7 @@ pub(crate) enum Code {
     Definition(String, Item),
     Static(Static),
     Path(Path, Usage),
-    /// A field or a method. `is_bare_call` is true for `.name()`.
+    /// A use of a field or a method. `is_bare_call` is `true` for a method call without arguments, as in `.name()`.
     Member {
         name: String,
         is_bare_call: bool,
@@ -49,15 +49,15 @@ pub(crate) enum Code {
     Unsafe,
     /// An `extern` block, or an attribute such as `#[no_mangle]`.
     Linkage(String),
-    /// `#[path]`. It is local if it names a Rust file in or below the current folder.
+    /// A `#[path]` attribute. `is_local` is `true` if it names a Rust file in or below the current folder.
     PathAttribute {
         is_local: bool,
     },
-    /// A `cfg` that may be true or false at grading.
+    /// A `cfg` condition, which may be either true or false in the grading build.
     Conditional,
-    /// Evidence of what a macro could do with its arguments.
+    /// Syntax that, if it appears inside a macro, shows what that macro could do with its arguments.
     Ability(Ability),
-    /// Code that was not fully understood, with a description.
+    /// Code that the scan could not fully parse. The string describes it for the finding.
     Unparsed(String),
     Refused(Refusal),
 }
@@ -83,14 +83,14 @@ pub(crate) struct Static {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Ability {
-    /// As in `$module::item` or `module::$item`.
+    /// The macro can assemble paths, as in `$module::item` or `module::$item`.
     BuildPaths,
-    /// As in `$name!(..)`.
+    /// The macro can call any macro whose name it is given, as in `$name!(..)`.
     CallAnyMacro,
-    /// As in `path = ".."`, which a macro can turn into the attribute of a module.
+    /// The macro is given or contains `path = ".."`, which it could turn into a module's `#[path]` attribute.
     NameFiles,
     DefineTypes,
-    /// As in `use $item as name` or `use item as $name`.
+    /// The macro can import an item under another name, as in `use $item as name` or `use item as $name`.
     RenameItems,
 }
 
@@ -98,15 +98,15 @@ pub(crate) enum Ability {
 pub(crate) struct Scope {
     /// The path of the module, such as `raft::log`.
     pub(crate) module: Arc<str>,
-    /// `true` inside anything other than a module, such as a function.
+    /// `true` if the code is not directly in a module, but nested in something else, such as a function.
     pub(crate) in_block: bool,
-    /// The enclosing macro calls, outermost first. A definition counts as a call of `macro_rules`.
+    /// The names of the enclosing macro calls, outermost first. A macro definition counts as a call to `macro_rules`.
     pub(crate) macros: Vec<Arc<str>>,
-    /// Identifies the outermost enclosing function within its file.
+    /// An ID for the outermost enclosing function, unique within the file. `None` outside any function.
     pub(crate) function: Option<usize>,
-    /// The name of the enclosing macro definition.
+    /// The name of the macro whose definition contains the code, if any.
     pub(crate) definition: Option<Arc<str>>,
-    /// `true` under a `cfg` that may be false.
+    /// `true` if the code is under a `cfg` condition that may be false.
     pub(crate) is_conditional: bool,
     pub(crate) gate: Gate,
 }
@@ -116,11 +116,12 @@ pub(crate) struct Scope {
 pub(crate) enum Gate {
     #[default]
     None,
-    /// It is never compiled, usually because it is for unit tests.
+    /// The code is never compiled in grading, usually because it is for unit tests.
     Test,
-    /// It is marked as test-only, but inside this many of [`Scope::macros`], any of which might remove the attribute.
+    /// The code is marked as test-only, but the attribute is inside macro calls, any of which might remove it. The
+    /// number says how many of [`Scope::macros`] enclose the attribute.
     TestInMacros(usize),
-    /// It is probably not compiled, but only the compiler can tell.
+    /// The code is probably not compiled in grading, but only the compiler can tell.
     Unclear,
 }
 
@@ -138,7 +139,7 @@ impl Outlines {
     }
 }
 
-/// Returns the module of a file: `raft::log` for `raft/src/log.rs`.
+/// Returns the module path for a file, such as `raft::log` for `raft/src/log.rs`.
 pub(crate) fn module_of(file: &str) -> String {
     let (name, inside) = file.split_once("/src/").unwrap_or(("", file));
     let name = name.replace('-', "_");
@@ -161,8 +162,8 @@ fn parse(file: &str, text: &[u8]) -> Vec<Fact> {
         let mut collector = Collector { scope, ..Collector::default() };
         match syn::parse2(tokens.clone()) {
             Ok(mut tree) => collector.visit_file_mut(&mut tree),
-            // Fall back to scanning tokens: the compiler explains a syntax error better, and may accept syntax that
-            // `syn` does not.
+            // Do not reject the file, but fall back to scanning its tokens. The compiler explains a syntax error
+            // better, and it may accept syntax that `syn` does not.
             Err(error) => {
                 collector.unparsed(error.span());
                 collector.tokens(tokens, Context::default());
@@ -176,13 +177,14 @@ fn parse(file: &str, text: &[u8]) -> Vec<Fact> {
 struct Collector {
     facts: Vec<Fact>,
     scope: Arc<Scope>,
-    /// `true` if the next attributes belong to a node that `cfg` can remove.
+    /// `true` if the next attributes to be visited belong to a syntax node that `cfg` can remove.
     at_removable_node: bool,
-    /// The line of the string literal whose contents are being read as code.
+    /// The line of the string literal whose contents are being scanned as code, or `None` outside such a literal.
     string_line: Option<usize>,
-    /// The origin of the variables in the current pattern.
+    /// The available type information for the variables bound by the pattern that is being visited.
     origin: Arc<Origin>,
-    /// In a macro, the variable or field that the previous token refers to.
+    /// The variable or field that the previous token refers to. When scanning a macro's tokens, this identifies the
+    /// receiver of a method call.
     previous: Place,
 }
 

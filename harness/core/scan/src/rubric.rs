@@ -15,7 +15,8 @@ use crate::scanner::{Kind, Objection};
 /// The path of the rubric in a handout. Without this file, the defaults apply.
 pub const FILE: &str = "grade/rubric.toml";
 
-/// A course's scoring rules. The keys are those of `grade.toml`, so it can be read from either file.
+/// A course's scoring rules. The keys match those of `grade.toml`, so a rubric can be parsed from that file as well as
+/// from a handout's `grade/rubric.toml`.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Rubric {
@@ -24,9 +25,9 @@ pub struct Rubric {
     pub tests: BTreeMap<String, Entry>,
     pub scan: BTreeMap<Kind, Action>,
     pub limits: Limits,
-    /// Only in a handout: labs that are included only because graded labs build on them.
+    /// The labs that are included only because graded labs build on them. This is set only in a handout.
     pub ungraded_labs: Vec<String>,
-    /// Only in a handout: `true` if a test may earn points although some seeds fail.
+    /// `true` if a test may earn points even though some of its seeds fail. This is set only in a handout.
     pub partial_credit: bool,
 }
 
@@ -36,11 +37,12 @@ pub struct Rubric {
 pub enum Graded {
     #[default]
     All,
-    /// MIT's tests, which share all the points of their part, and any tests that the policy assigns points to.
+    /// Grade only MIT's tests and any tests that the policy assigns points to. MIT's tests share all the points of
+    /// their part.
     Mit,
 }
 
-/// The settings of one part or test.
+/// The rubric's settings for one lab part or one test.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Deserialize)]
 pub struct Entry {
     pub points: Option<f64>,
@@ -48,18 +50,18 @@ pub struct Entry {
     pub partial_credit: bool,
 }
 
-/// What grading does about a scan finding.
+/// The action that grading takes on a scan finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
     /// Do not build the labs that use the crate, and give them no points.
     Reject,
-    /// Flag it for manual review.
+    /// Keep the points, but flag the submission for manual review.
     Flag,
     Allow,
 }
 
-/// The grader's limits on a test. Times are per seed, on average.
+/// The grader's resource limits for a test. The time limits apply to the average over the test's seeds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Limits {
@@ -80,11 +82,11 @@ impl Rubric {
         [FILE, "grade.toml"].into_iter().map(|file| root.join(file)).find(|file| file.exists())
     }
 
-    /// Parses a rubric from the text of either file.
+    /// Parses a rubric from the text of `grade.toml` or `grade/rubric.toml`.
     ///
     /// # Errors
     ///
-    /// If the text is not TOML, or a value has the wrong type.
+    /// Returns an error if the text is not TOML, or a value has the wrong type.
     pub fn parse(text: &str) -> Result<Rubric, toml::de::Error> {
         lenient::parse(text, |_| true)
     }
@@ -98,7 +100,7 @@ impl Rubric {
         }
     }
 
-    /// Returns `true` if a test may be worth something other than the points in its source.
+    /// Returns `true` if this rubric may give a test different points from those declared in its source code.
     pub fn changes_points(&self) -> bool {
         let mut entries = self.parts.values().chain(self.tests.values());
         self.graded == Graded::Mit
@@ -111,8 +113,8 @@ impl Rubric {
         self.tests.get(test)?.points
     }
 
-    /// Returns the parts whose total is fixed, either by the policy or because MIT's tests inherit all of the part's
-    /// points.
+    /// Returns the total points of each part whose total is fixed. A total is fixed if the policy sets it, or if only
+    /// MIT's tests are graded, in which case they inherit all of the part's points.
     pub fn totals<'a>(&self, suite: &'a [About], labs: &[&Lab]) -> BTreeMap<&'a str, f64> {
         let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
         let mut totals = BTreeMap::new();
@@ -129,10 +131,10 @@ impl Rubric {
         totals
     }
 
-    /// Returns the points of each graded test by name. `suite` must contain whole parts.
+    /// Returns the points of each graded test by name. `suite` must contain every test of each part that it covers.
     ///
-    /// If a part's total is fixed, the tests that the policy assigns no points share the remainder, in proportion to
-    /// their points in the source.
+    /// If a part's total is fixed, tests with points in the policy get those points first. The other tests share the
+    /// remainder, in proportion to the points declared in their source code.
     pub fn points(&self, suite: &[About], labs: &[&Lab]) -> BTreeMap<String, f64> {
         let graded = self.graded_tests(suite, labs);
         let mut points: BTreeMap<String, f64> =

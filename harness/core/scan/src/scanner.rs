@@ -3,15 +3,16 @@
 //! A submission runs in the same process as the tester. Some ways to cheat there cannot be prevented by the operating
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
-//! The scan starts from each file's facts (`outline.rs`), resolves each path through the imports (`names`) to a library
-//! item, and looks that item up (`rules`). An item is allowed (`allowed.rs`, and `allowed` in each `lab.toml`), flagged
-//! or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only about forbidden items. It reports the
-//! rest for manual review, so it also finds tricks that we have not thought of.
+//! The scan takes each file's facts (`outline.rs`), resolves each path through the imports to a library item (`names`),
+//! and looks up the rule for that item (`rules`). An item is either allowed (`allowed.rs`, and `allowed` in each
+//! `lab.toml`), flagged or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only about forbidden
+//! items. It reports flagged and unknown items for manual review, so it also finds tricks that we have not thought of.
 //!
 //! Some verdicts depend on other files: whether a `static` can change (`statics`), whether an import is used
 //! (`imports`), and whether a method is one of std's timed waits (`waits`).
 //!
-//! It does not expand macros, so a clean scan is not a proof. See "What cannot be stopped" in `grade/README.md`.
+//! The scan does not expand macros, so a clean result is not a proof. See "What cannot be stopped" in
+//! `grade/README.md`.
 
 mod checks;
 mod finding;
@@ -54,7 +55,7 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Returns `false` if grading probably does not compile the code behind this fact.
+    /// Returns `true` if grading is expected to compile the code that this fact describes.
     fn compiles(&self, fact: &Fact) -> bool {
         self.compiled == Compiled::Yes && fact.scope.gate == Gate::None
     }
@@ -76,8 +77,8 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
     for source in &mut sources {
         source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
     }
-    // A macro that is never expanded is probably dead code. A library's macro could still call it, so it is not
-    // skipped.
+    // A macro that is never expanded is probably dead code. A library's macro could still call it, so mark its body as
+    // probably not compiled instead of skipping it.
     for Fact { scope, .. } in sources.iter_mut().flat_map(|source| &mut source.facts) {
         if scope.definition.as_deref().is_some_and(|name| macros.expansions(name).next().is_none())
         {
@@ -93,7 +94,7 @@ fn facts<'a>(sources: &'a [Source]) -> impl Iterator<Item = &'a Fact> {
 
 /// The results of a scan.
 pub struct Report {
-    /// The findings, with the certain ones first.
+    /// The findings, sorted so that those the scan is sure about come first.
     pub objections: Vec<Objection>,
     pub hash_order: HashOrder,
 }
@@ -130,7 +131,8 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
             Checks { site, rules, macros, names, statics, used, objections }.run();
         }
     }
-    // Otherwise a submission could get anything past the scan by making it give up.
+    // Hitting the step limit for name resolution is itself a finding. Otherwise a submission could get anything past
+    // the scan by making it give up.
     if names.is_exhausted() {
         let what = "too many modules and imports to follow";
         objections.push(Objection::new(
@@ -153,7 +155,8 @@ pub fn needs(files: &Files, library: &str) -> bool {
     let mut is_named = false;
     for fact in facts(&sources) {
         match &fact.code {
-            // The code could be disabled by `cfg`, or the name could refer to a module.
+            // The result is not definite if `cfg` may disable the code that uses the crate, or if the name could refer
+            // to one of the submission's own modules.
             Code::Conditional => return false,
             Code::Definition(name, _) if *name == library => return false,
             Code::Path(path, usage) => {
@@ -193,7 +196,8 @@ pub fn blocking_uses(files: &Files) -> Vec<String> {
     uses
 }
 
-/// Returns the files that [`report`] does not skip. Only these may be built, because a macro could load the others.
+/// Returns the files that [`report`] scans. The build must contain only these files, because a macro could load a
+/// skipped file and so compile unscanned code.
 pub fn scanned(files: &Files) -> Files {
     let compiled = test_files::compiled(files, &mut Outlines::default());
     compiled.into_keys().map(|file| (file.to_owned(), files[file].clone())).collect()

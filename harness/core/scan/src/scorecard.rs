@@ -15,9 +15,10 @@ pub struct Mark {
     /// The test's points in this course.
     pub points: f64,
     pub has_passed: bool,
-    /// Why the test earns nothing even if it passes, as text that follows "your work".
+    /// The reason why the test earns nothing even if it passes, or `None` if it can earn its points. The text completes
+    /// a sentence that starts with "your work".
     pub forfeit: Option<String>,
-    /// The mean CPU time per seed, or 0 if unknown.
+    /// The mean CPU time per seed, in seconds, or 0 if unknown.
     pub seconds: f64,
     pub violation: Option<ViewViolation>,
 }
@@ -27,7 +28,7 @@ impl Mark {
         if self.has_passed && self.forfeit.is_none() { self.points } else { 0.0 }
     }
 
-    /// Returns `true` if it has points by default, but not in this course.
+    /// Returns `true` if the test is worth points by default, but not in this course.
     pub fn is_optional(&self) -> bool {
         self.about.points > 0 && self.points <= 0.0
     }
@@ -81,7 +82,8 @@ pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> 
     notes + &violation(&[graded, ungraded].concat()).unwrap_or_default()
 }
 
-/// Warns about the first violation in a passing test, so that full marks are not mistaken for a correct solution.
+/// Returns a warning about the first safety violation that `view` revealed in a passing test, so that full marks are
+/// not mistaken for a correct solution.
 fn violation(marks: &[&Mark]) -> Option<String> {
     let mut passed = marks.iter().filter(|mark| mark.has_passed);
     let (test, ViewViolation { title, rerun }) =
@@ -92,7 +94,7 @@ fn violation(marks: &[&Mark]) -> Option<String> {
     if marks.iter().all(|mark| mark.has_passed) {
         return Some(format!("{}\n{}\n", wrap(&warning, 2), command_line("rerun", rerun)));
     }
-    // Keep this short: the last screen of output is needed for a failure, which has its own `rerun` line.
+    // Another test has failed, and its report and `rerun` line need the last screen of output. Keep this warning short.
     Some(wrap(&format!("{warning}. For a report, run {test} with LAB_VIEW=strict."), 2) + "\n")
 }
 
@@ -101,14 +103,15 @@ fn has_partial_credit(about: &About, rubric: &Rubric) -> bool {
     rubric.partial_credit || entries.into_iter().flatten().any(|entry| entry.partial_credit)
 }
 
-/// Warns about the grader's limits. They are not enforced here, so that a slow or busy laptop changes no verdict.
+/// Returns warnings about the grader's time and memory limits. The limits are not enforced on the student's machine, so
+/// that a slow or busy laptop does not change a verdict.
 fn limits(marks: &[&Mark], limits: Limits) -> Vec<String> {
     let passed = || marks.iter().filter(|mark| mark.earned() > 0.0);
     let mut notes = Vec::new();
 
     #[expect(clippy::cast_precision_loss, reason = "only compared with a measurement")]
     let allowed = limits.wall_seconds.min(limits.cpu_seconds) as f64;
-    // The grading machine may well be half as fast.
+    // Warn at half the limit, because the grading machine may well be half as fast as this one.
     let slow = || passed().filter(|mark| mark.seconds > allowed / 2.0);
     if let Some(Mark { about, seconds, .. }) = slow().max_by(|a, b| a.seconds.total_cmp(&b.seconds))
     {

@@ -9,7 +9,8 @@ use proc_macro2::{Delimiter, Ident, Span, TokenStream, TokenTree};
 
 use crate::work::MAX_BYTES;
 
-/// The identifier that replaces `$name` in macros, so that `syn` can parse the code around it. Sources cannot use it.
+/// The placeholder identifier that replaces `$name` in macros, so that `syn` can parse the code around it. A source
+/// file that uses this identifier itself is refused.
 pub(crate) const METAVARIABLE: &str = "labscan_metavariable";
 
 const MAX_BRACKETS: usize = 128;
@@ -17,19 +18,21 @@ const MAX_BRACKETS: usize = 128;
 /// The limit on [`Depth`], summed over all enclosing brackets.
 const MAX_DEPTH: usize = 4096;
 
-/// The limit on the number of tokens, counting each once per enclosing bracket, because a token in a macro may be
-/// parsed that many times.
+/// The limit on a file's weighted token count. Each token counts once per enclosing bracket, because a token in a macro
+/// may be parsed that many times.
 const MAX_WEIGHT: usize = 4_000_000;
 
-/// Names are limited in length because they are copied into every path that contains them.
+/// The maximum length of an identifier or a module path, in bytes. The limit is needed because a name is copied into
+/// every path that contains it.
 const MAX_NAME_BYTES: usize = 1024;
 
-/// An unoptimized `syn` has large stack frames. Only the pages that it touches use memory.
+/// The stack size of the parser thread: 64 KiB per level of nesting, because an unoptimized `syn` has large stack
+/// frames. Only the pages that the parser touches use memory.
 const STACK_BYTES: usize = MAX_DEPTH * (64 << 10);
 
 const TOO_DEEP: &str = "code that is nested too deeply";
 
-/// Why a file is not parsed.
+/// The reason why the scan refuses to parse a file, and the line at which the problem occurs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refusal {
     pub(crate) line: usize,
@@ -50,13 +53,14 @@ impl fmt::Display for Refusal {
 
 /// Runs `parse` on a thread whose stack suffices for anything that [`tokenize`] accepts.
 ///
-/// This also frees the copy of the source that `proc_macro2` keeps until its thread ends.
+/// Using a separate thread also frees memory: `proc_macro2` keeps a copy of the source until its thread ends.
 #[expect(clippy::disallowed_methods, reason = "parsing happens outside any simulation")]
 pub fn with_parser_stack<T: Send>(parse: impl Fn() -> T + Sync) -> T {
     thread::scope(|scope| {
         match thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, &parse) {
             Ok(parser) => parser.join().unwrap_or_else(|payload| panic::resume_unwind(payload)),
-            // A tight `ulimit` must not stop the tests, and ordinary code needs little stack.
+            // A tight `ulimit` can prevent the thread from starting. That must not stop the tests, and ordinary code
+            // needs little stack, so parse on the current thread instead.
             Err(_) => parse(),
         }
     })
@@ -66,7 +70,7 @@ pub fn with_parser_stack<T: Send>(parse: impl Fn() -> T + Sync) -> T {
 ///
 /// # Errors
 ///
-/// If it does not consist of Rust tokens, or is too large or too deeply nested.
+/// Returns an error if the file does not consist of Rust tokens, or is too large or too deeply nested.
 pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
     if source.len() > MAX_BYTES {
         return Err(Refusal { line: 1, reason: "a file that is too large" });
@@ -100,7 +104,8 @@ fn without_shebang(text: &str) -> &str {
     if is_attribute { text } else { rest.trim_start_matches(|c| c != '\n') }
 }
 
-/// Returns an upper bound on the depth of the tokens' syntax tree.
+/// Checks the tokens against the limits on nesting, token count and name length. Returns an upper bound on the depth of
+/// their syntax tree.
 fn check_limits(
     tokens: TokenStream,
     brackets: usize,
@@ -138,12 +143,13 @@ fn check_limits(
     Ok(deepest_here + deepest_group)
 }
 
-/// An upper bound on the nesting within one pair of brackets, as in `&&&x` or `A<B<C>>`: the number of tokens since the
-/// start of the statement, match arm or list element.
+/// An upper bound on the syntactic nesting within one pair of brackets, such as that of `&&&x` or `A<B<C>>`. The bound
+/// is the number of tokens since the start of the current statement, match arm or list element.
 #[derive(Default)]
 struct Depth {
     current: usize,
-    /// The depth at the last `<` or `|`. These may open a list, so a comma does not end what precedes them.
+    /// The depth at the last `<` or `|`. Either may open a list of generic arguments or closure parameters, so a comma
+    /// resets the depth only to this value, not to zero.
     list_start: usize,
 }
 
@@ -158,7 +164,7 @@ impl Depth {
                 '>' if follows('=') => *self = Depth::default(),
                 '#' if follows_block => *self = Depth::default(),
                 ',' => self.current = self.list_start,
-                // Each line of a doc comment is an attribute, and these do not nest.
+                // Attributes do not add depth: they do not nest, and a long doc comment produces one for each line.
                 '#' => {}
                 '!' if follows('#') => {}
                 '<' | '|' => {

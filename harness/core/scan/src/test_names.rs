@@ -1,6 +1,6 @@
-//! Classifies tests by their names.
+//! Classifies tests by their names, which encode the crate, the lab part and the kind of test.
 
-/// The name of both the part and the module for tests that use real processes.
+/// The name that tests with real processes use for both their module and their lab part.
 pub const REAL: &str = "real";
 
 pub fn is_real(name: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Builds the warnings that `cargo test` and `points` show a student about code that grading treats differently.
+//! Builds the warnings that `cargo test` and `points` show when grading would reject, flag or replace a student's code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,34 +16,37 @@ use crate::outline::Outlines;
 use crate::scanner::{HashOrder, Kind};
 use crate::work::Work;
 
-/// Maximum number of findings shown. A part's output must fit on one screen.
+/// The maximum number of findings shown under each heading. It is small because a lab part's output must fit on one
+/// screen.
 const SHOWN: usize = 3;
 
-/// What happens to flagged code.
+/// The phrase that tells a student what happens to flagged code.
 pub const UNSURE: &str = "keeps its points, but is flagged for manual review";
 
-/// What the scan tells a student after the tests.
+/// The scan results that are shown to a student after the tests have run.
 #[derive(Debug, Default)]
 pub struct Warning {
     /// The lines to print.
     pub text: String,
-    /// Uses of std's hash order. They are not part of `text`, because they need neither a fix nor a review.
+    /// The uses of std's randomly ordered hash tables. They are not part of `text`, because they need neither a fix nor
+    /// a review.
     pub hash_order: HashOrder,
-    /// The first line of code that certainly escapes the simulation.
+    /// The first finding that certainly escapes the simulation, formatted for display. `None` if there is none.
     pub forbidden: Option<String>,
     /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
     pub forfeits: BTreeMap<String, String>,
-    /// One line for each crate that is graded with a different version than the one that ran.
+    /// One line of text for each crate whose graded version, the student's or the staff's, is not the one that the
+    /// tests just ran on.
     pub caveats: BTreeSet<String>,
 }
 
-/// Scans the crates used by these tests in `host`'s test binary.
+/// Scans the crates that `tests` use, and returns the warnings. The tests must be in the test binary of the lab `host`.
 ///
 /// A scan costs as much as several short tests, so a clean result is cached next to `program`, the running executable.
 pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Path>) -> Warning {
     let mut warning = Warning::default();
     let mut used = BTreeSet::new();
-    // Grading scans the student's crates of each build separately.
+    // Grading scans each build separately, so group the tests by the set of student crates that they are built with.
     let mut builds: BTreeMap<Vec<&str>, Vec<&About>> = BTreeMap::new();
     for tests in tests.chunk_by(|a, b| a.lab == b.lab && a.part == b.part) {
         let Some(lab) = host.lab_of(&tests[0], &course.labs) else { continue };
@@ -156,7 +159,7 @@ mod tests {
     use crate::manifest;
     use crate::rubric::Rubric;
 
-    /// Checks a test of this part, with the cache.
+    /// Returns the warning for one test in `part`, with the scan cache enabled.
     fn check(root: &Path, part: &str, policy: &str) -> Warning {
         let labs = manifest::read_all(root).unwrap();
         let course = Course { root: root.into(), labs, rubric: Rubric::parse(policy).unwrap() };

@@ -11,10 +11,10 @@ use crate::{Files, is_source_of, modules};
 /// Maximum total size of one crate's files, in bytes.
 pub const MAX_BYTES: usize = 1 << 20;
 
-/// The reason for ignoring a source that the compiler would not read.
+/// The reason recorded in `Work::ignored` for a Rust file that the compiler would not read.
 pub const UNUSED: &str = "no `mod` names it";
 
-/// The prefix of the reason for ignoring a whole crate.
+/// The prefix of the reason recorded in `Work::ignored` when a whole crate is left out.
 pub const LEFT_OUT: &str = "left out, because ";
 
 pub const NOT_A_SOURCE: &str = "not a Rust source of the labs";
@@ -25,7 +25,7 @@ pub const NOT_REGULAR: &str = "not a regular file";
 #[derive(PartialEq, Hash)]
 pub enum Source {
     Text(Vec<u8>),
-    /// The file was not read, for this reason. That matters only if the compiler needs it.
+    /// The file was not read, for the given reason. This is an error only if the compiler needs the file.
     Unavailable(String),
 }
 
@@ -36,7 +36,7 @@ pub type Sources = BTreeMap<String, Source>;
 pub struct Work {
     /// The source files, such as `raft/src/lib.rs`.
     pub files: Files,
-    /// The other files and folders, each with the reason that it is ignored.
+    /// The paths of all other files and folders, each with the reason why it is ignored.
     pub ignored: BTreeMap<String, String>,
 }
 
@@ -66,7 +66,7 @@ impl Work {
     ///
     /// # Errors
     ///
-    /// If a file or folder cannot be read. The error names it.
+    /// Returns an error that names the file or folder if one cannot be read.
     pub fn read(root: &Path, crates: &[&str]) -> io::Result<Work> {
         let (sources, others) = Work::read_sources(root, crates)?;
         let mut work = Work::of(sources, crates);
@@ -74,7 +74,8 @@ impl Work {
         Ok(work)
     }
 
-    /// Returns the Rust files of these crates without parsing them, and why each other file is ignored.
+    /// Reads the Rust files of these crates without parsing them. Also returns the paths of the other files, each with
+    /// the reason why it is ignored.
     pub(crate) fn read_sources(
         root: &Path,
         crates: &[&str],
@@ -129,7 +130,7 @@ impl Source {
     }
 }
 
-/// Returns why a crate cannot be read, or `None` if it can. `ignored` is the field of a [`Work`].
+/// Returns why a crate cannot be read, or `None` if it can. `ignored` is the `ignored` field of a [`Work`].
 pub fn why_left_out<'a>(ignored: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str> {
     ignored.get(&format!("{name}/src/"))?.strip_prefix(LEFT_OUT)
 }

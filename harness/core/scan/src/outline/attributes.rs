@@ -1,4 +1,4 @@
-//! Collects facts from attributes, including the code in serde's strings.
+//! Collects facts from attributes, including the string values that serde compiles as code.
 
 use std::path::{Component, Path};
 
@@ -27,7 +27,8 @@ impl Collector {
             return;
         }
         let Some(CfgAttr { condition, attributes }) = CfgAttr::of(meta) else {
-            // In thiserror's and tracing's attributes, the user chooses the names of the arguments.
+            // In thiserror's `#[error]` and tracing's `#[instrument]`, the user chooses the argument names, so a name
+            // such as `path` must not be treated as an attribute key.
             let name = meta.path().segments.last().map(|last| name_of(&last.ident));
             let in_attribute = !matches!(name.as_deref(), Some("error" | "instrument"));
             let context = Context { in_attribute, ..Context::default() };
@@ -42,7 +43,8 @@ impl Collector {
         });
     }
 
-    /// Examines a word in an attribute, and the value that `rest` may assign to it.
+    /// Records any facts about the identifier `key` in an attribute. `rest` holds the tokens after it, which may start
+    /// with `= value`.
     pub(super) fn attribute_key(&mut self, key: &Ident, rest: ParseStream) {
         let name = name_of(key);
         let rest = rest.fork();

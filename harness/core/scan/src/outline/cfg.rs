@@ -1,7 +1,8 @@
 //! Evaluates `cfg` predicates for a grading build.
 //!
-//! Only a few options are certain. The others depend on the grader's machine or on the staff's manifests, neither of
-//! which a student's scan can see, so they get their usual values: Linux on x86-64, the `dev` profile and no features.
+//! Only a few options, such as `test`, have a known value. The others depend on the grader's machine or on the staff's
+//! manifests, which a scan on a student's machine cannot see. They are assumed to have their usual values: Linux on
+//! x86-64, the `dev` profile and no features.
 
 use std::ops::Not;
 
@@ -19,7 +20,8 @@ const USUAL: &str = r#"debug_assertions panic="unwind" target_abi="" target_arch
     target_has_atomic="16" target_has_atomic="32" target_has_atomic="64" target_has_atomic="8" target_has_atomic="ptr"
     target_os="linux" target_pointer_width="64" target_vendor="unknown" unix"#;
 
-/// The value of a predicate. The variants are ordered so that `all` is the minimum and `any` is the maximum.
+/// The value of a `cfg` predicate in the grading build. The variants are ordered so that `all(..)` is the minimum of
+/// its operands and `any(..)` is the maximum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Truth {
     False,
@@ -29,7 +31,7 @@ pub(super) enum Truth {
 }
 
 impl Truth {
-    /// Returns the gate for code under this condition. `if_false` is the gate for code that is never compiled.
+    /// Returns the `Gate` for code under this condition, or `if_false` if the condition is certainly false.
     pub(super) fn gate(self, if_false: Gate) -> Gate {
         match self {
             Truth::False => if_false,
@@ -68,7 +70,8 @@ impl Parse for Truth {
         if !input.peek(token::Paren) {
             return Ok(match &*name {
                 "test" | "doc" | "doctest" | "false" => Truth::False,
-                // `_` is the last arm of `cfg_select!`. `r#true` is an ordinary option.
+                // `_` is the catch-all arm of `cfg_select!`. Compare `word` rather than `name`, because `r#true` is an
+                // ordinary option and not the literal.
                 _ if word == "true" || word == "_" => Truth::True,
                 _ => Truth::of_option(&name),
             });
@@ -89,7 +92,7 @@ fn operands(input: ParseStream) -> syn::Result<Vec<Truth>> {
     Ok(input.parse_terminated(Truth::parse, Token![,])?.into_iter().collect())
 }
 
-/// `cfg_attr(condition, attributes..)`.
+/// A parsed `#[cfg_attr(condition, attributes..)]`.
 pub(super) struct CfgAttr {
     pub(super) condition: Truth,
     pub(super) attributes: Punctuated<Meta, Token![,]>,

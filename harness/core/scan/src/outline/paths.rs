@@ -1,4 +1,4 @@
-//! Represents paths, and flattens `use` trees into them.
+//! Defines the scan's representation of a path, and flattens `use` trees into one path per import.
 
 use proc_macro2::Ident;
 use syn::{ItemExternCrate, PathArguments, UseTree};
@@ -11,22 +11,22 @@ pub(crate) const MAX_SEGMENTS: usize = 24;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Path {
-    /// The segments. There is always at least one.
+    /// The names of the path's segments. There is always at least one.
     pub(crate) names: Vec<String>,
     pub(crate) end: End,
-    /// The number of generic arguments: 2 for `Map::<K, V>::new`. In macros, it is always 0.
+    /// The number of generic arguments, such as 2 for `Map::<K, V>::new`. Inside macros, it is always 0.
     pub(crate) arguments: usize,
 }
 
-/// What follows the last name.
+/// The syntax that follows the last segment of a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum End {
     Nothing,
-    /// `as name`
+    /// The path is imported under this name, as in `path as name`.
     Renamed(String),
-    /// `::*`
+    /// The path is a glob import, as in `path::*`.
     Glob,
-    /// Something that a macro fills in.
+    /// The path continues with something that a macro fills in, as in `path::$item`.
     Variable,
 }
 
@@ -36,7 +36,7 @@ pub(crate) enum Usage {
     ExternCrate,
     Call,
     MacroCall,
-    /// A method call in a macro. It becomes a path only if the macro drops the dot.
+    /// The name in a method call inside a macro. It is a path only if the macro removes the dot before it.
     Method,
     Other,
 }
@@ -68,12 +68,13 @@ impl Usage {
 }
 
 impl Collector {
-    /// Records a path. Metavariables split it into pieces, which are recorded separately.
+    /// Records a path. If it contains metavariables such as `$name`, the pieces between them are recorded separately.
     pub(super) fn path(&mut self, segments: &[&Ident], end: End, usage: Usage) {
         let mut rest = &segments[..segments.len().min(MAX_SEGMENTS)];
         while let Some(position) = rest.iter().position(|name| *name == METAVARIABLE) {
             let span = rest[position].span();
-            // `tracing::$level!(..)` can only be a macro, and forbidden macros are found by name.
+            // A call such as `tracing::$level!(..)` can only refer to a macro. Forbidden macros are detected by name
+            // and not by module, so the rest of the path does not need to be recorded.
             if usage == Usage::MacroCall && position + 1 == rest.len() {
                 return self.add(span, Code::Ability(Ability::CallAnyMacro));
             }

@@ -1,7 +1,7 @@
 //! Collects facts from code that has no syntax tree: macro bodies, macro arguments and attributes.
 //!
-//! A macro can rearrange its tokens, so every word counts, wherever it is. After a keyword such as `use` or `static`,
-//! `syn` parses the declaration. What it cannot parse is recorded as unknown.
+//! A macro can rearrange its tokens, so every identifier is recorded, wherever it appears. After a keyword such as
+//! `use` or `static`, the declaration is parsed with `syn`. Anything that `syn` cannot parse is recorded as unknown.
 
 use std::mem;
 
@@ -24,7 +24,7 @@ pub(super) struct Context {
     pub(super) may_be_rewritten: bool,
 }
 
-/// The macro that compiles only the first of its arms whose condition holds.
+/// The name of std's `cfg_select!` macro, which compiles only the first arm whose condition holds.
 pub(crate) const CFG_SELECT: &str = "cfg_select";
 
 impl Collector {
@@ -51,7 +51,7 @@ impl Collector {
         Ok(())
     }
 
-    /// Reads the arguments of a macro that has just been entered.
+    /// Reads the arguments of a macro call. The caller must already have added the macro to the current scope.
     pub(super) fn arguments(&mut self, input: ParseStream, context: Context) -> Result<()> {
         if self.scope.macros.last().is_some_and(|name| &**name == CFG_SELECT) {
             self.arms(input, context)?;
@@ -72,7 +72,7 @@ impl Collector {
         Ok(())
     }
 
-    /// Reads the code up to `end` under a gate.
+    /// Reads the code up to `end`, marking the facts in it with `gate`.
     fn gated(
         &mut self,
         gate: Gate,
@@ -98,7 +98,7 @@ impl Collector {
         }
     }
 
-    /// Reads the contents of the next token, if that is a group.
+    /// Reads the contents of the next token if it is a bracketed group, and does nothing otherwise.
     fn group(&mut self, input: ParseStream, context: Context) -> Result<()> {
         if !is_group(input.cursor()) {
             return Ok(());
@@ -107,7 +107,7 @@ impl Collector {
         self.scoped(|this| this.sequence(&content, context))
     }
 
-    /// Reads at least one token.
+    /// Reads the next construct, such as a path, an attribute or a group. Always consumes at least one token.
     fn fragment(&mut self, input: ParseStream, context: Context) -> Result<()> {
         let previous = mem::take(&mut self.previous);
         if let Some((word, rest)) = input.cursor().ident() {
@@ -132,7 +132,7 @@ impl Collector {
             Some(':') if input.peek(Token![::]) => self.path_in_tokens(input, context),
             Some('.') if input.peek(Token![..]) => input.parse::<Token![..]>().map(drop),
             Some('.') => self.member_in_tokens(input, previous),
-            // The name of the macro may come from a repetition.
+            // A `!` with no name before it may still be a macro call, whose name comes from a `$(..)*` repetition.
             Some('!') => {
                 skip(input)?;
                 self.rewritable_group(input, context)
@@ -141,7 +141,8 @@ impl Collector {
         }
     }
 
-    /// Reads a group that becomes the arguments of a macro if the tokens before it expand to `name!`.
+    /// Reads the next group, if there is one, as the possible arguments of an unknown macro. The tokens before the
+    /// group could expand to `name!`, and that macro could rewrite the group's attributes.
     fn rewritable_group(&mut self, input: ParseStream, context: Context) -> Result<()> {
         if !is_group(input.cursor()) {
             return Ok(());
@@ -149,7 +150,7 @@ impl Collector {
         self.fragment(input, Context { may_be_rewritten: true, ..context })
     }
 
-    /// Reads `$( .. )*`.
+    /// Reads a macro repetition, such as `$( .. )*`.
     fn repetition(&mut self, input: ParseStream, context: Context) -> Result<()> {
         skip(input)?;
         self.group(input, context)?;
@@ -168,7 +169,8 @@ impl Collector {
         if arguments.is_none() {
             self.previous = Place::Field(name_of(&name));
         }
-        // A macro could drop the dot, so the name is also read as a path, but not as a function call.
+        // A macro could remove the dot and turn the method name into a path, so record it as a path too. Use
+        // `Usage::Method`, so that it does not count as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
             self.path(&[&name], End::Nothing, Usage::Method);
             skip(input)?;
@@ -191,7 +193,7 @@ impl Collector {
                     let gate = if is_certain { gate } else { Gate::Unclear };
                     return self.gated(gate, input, end, context);
                 }
-                // The attribute may apply to anything up to the closing bracket.
+                // The extent of the affected code is unknown, so assume that it reaches the closing bracket.
                 None => self.enter_gate(Gate::Unclear),
             }
         }
@@ -247,7 +249,8 @@ impl Collector {
         skip(input)
     }
 
-    /// Defines the name after the keyword at the start of `input`, without consuming either.
+    /// Records a definition for the name in a declaration such as `fn name`. `input` must start at the keyword, and
+    /// nothing is consumed.
     fn define_next(&mut self, input: ParseStream, item: Item) {
         if let Some((name, _)) = input.cursor().ident().and_then(|(_, rest)| rest.ident()) {
             self.define(&name, item);
@@ -288,7 +291,7 @@ impl Collector {
         })
     }
 
-    /// Reads a path, which may be incomplete, and the arguments if it names a macro.
+    /// Reads a path, which may be incomplete. If it is a macro call, also reads the arguments.
     fn path_in_tokens(&mut self, input: ParseStream, context: Context) -> Result<()> {
         let start = input.span();
         let mut segments = Vec::from_iter(input.call(Ident::parse_any).ok());
@@ -346,7 +349,7 @@ impl Collector {
 /// The statement, item or list element to which attributes apply.
 struct MarkedCode<'a> {
     end: Cursor<'a>,
-    /// False if a metavariable could expand to something that ends it earlier.
+    /// `false` if the code contains a metavariable whose expansion could make it end before `end`.
     is_certain: bool,
 }
 
@@ -375,7 +378,8 @@ fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>
     Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
 }
 
-/// Returns the end of the block after `if cfg!(..)`, if the condition is false in grading.
+/// If `input` starts with `if cfg!(..) { .. }` and the condition is probably false in grading, returns the position
+/// after the block.
 fn end_of_dead_branch<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<Cursor<'a>> {
     let ahead = input.fork();
     skip(&ahead).ok()?;
@@ -396,7 +400,7 @@ fn skip_arm(input: ParseStream) -> Result<Truth> {
     Ok(condition)
 }
 
-/// Consumes an element of a comma-separated list, if `parse` accepts all of it.
+/// Consumes an element of a comma-separated list if `parse` accepts all of it, and returns whether it did.
 fn skip_element<T>(input: ParseStream, parse: fn(ParseStream) -> Result<T>) -> bool {
     let ahead = input.fork();
     let is_whole = parse(&ahead).is_ok() && (ahead.is_empty() || ahead.peek(Token![,]));
@@ -427,12 +431,12 @@ fn usage_before(rest: Cursor) -> Usage {
     }
 }
 
-/// Parses a name. If there is none, a macro must be supplying it.
+/// Parses an identifier. If there is none, a macro must be supplying the name, so this returns a placeholder.
 fn name_or_metavariable(input: ParseStream, span: Span) -> Ident {
     input.parse().unwrap_or_else(|_| Ident::new(METAVARIABLE, span))
 }
 
-/// Parses a `T`, or consumes nothing.
+/// Parses a `T`. On failure, returns `None` and consumes nothing.
 fn try_parse<T: Parse>(input: ParseStream) -> Option<T> {
     let ahead = input.fork();
     let parsed = ahead.parse().ok()?;
@@ -448,14 +452,16 @@ fn is_group(cursor: Cursor) -> bool {
     cursor.any_group().is_some()
 }
 
-/// Replaces each `$name` with [`METAVARIABLE`] in a macro definition. Elsewhere, and in `$crate`, only the `$` is
-/// dropped, as a macro that is given these tokens could do.
+/// Replaces each `$name` inside a macro definition with [`METAVARIABLE`].
+///
+/// Outside a definition, `$name` becomes `name`, because a macro that receives these tokens could drop the `$`.
+/// `$crate` always becomes `crate`.
 fn replace_metavariables(tokens: TokenStream, mut in_definition: bool) -> TokenStream {
     let mut replaced = Vec::new();
     for mut token in tokens {
         match (&mut token, replaced.last()) {
             (TokenTree::Ident(name), Some(TokenTree::Punct(sign))) if sign.as_char() == '$' => {
-                // An unbound `$static` is passed on as it is.
+                // Keep the keyword in `$static`: if no metavariable has that name, the macro passes it on unchanged.
                 if in_definition && name != "crate" && name != "static" {
                     *name = Ident::new(METAVARIABLE, name.span());
                 }

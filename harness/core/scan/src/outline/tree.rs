@@ -15,8 +15,8 @@ use super::tokens::{CFG_SELECT, Context};
 use super::{Code, Collector, Gate, Item, Path, Place, Static, TypeNames, Usage};
 use crate::syntax::name_of;
 
-/// Implements the visitor for nodes that `cfg` can remove. On any other node, `cfg(test)` does not exempt code from the
-/// scan.
+/// Implements the visitor methods for the syntax nodes that `cfg` can remove. A `#[cfg(test)]` on any other kind of
+/// node does not exempt the code from the scan.
 macro_rules! removable {
     ($($visit:ident: $node:ident,)*) => {$(
         fn $visit(&mut self, node: &mut syn::$node) {
@@ -40,7 +40,8 @@ impl VisitMut for Collector {
         visit_variant_mut: Variant,
     }
 
-    /// `syn` visits the attributes of a node before its other children.
+    /// Applies a node's `cfg` conditions to the current scope, and collects facts from its attributes. The conditions
+    /// cover the whole node, because `syn` visits a node's attributes before its other children.
     fn visit_attributes_mut(&mut self, attributes: &mut Vec<Attribute>) {
         if mem::take(&mut self.at_removable_node) {
             self.enter_condition(is_compiled(attributes));
@@ -64,7 +65,8 @@ impl VisitMut for Collector {
         self.removable(|this| {
             this.enter_block();
             visit_mut::visit_impl_item_mut(this, item);
-            // An associated type is reached only through its owner, so it does not define a type name in the module.
+            // Record an associated type as a value, not as a type. It can only be named through its owner, so it does
+            // not add a type name to the module.
             if let syn::ImplItem::Const(syn::ImplItemConst { ident, .. })
             | syn::ImplItem::Type(syn::ImplItemType { ident, .. }) = item
             {
@@ -140,7 +142,8 @@ impl VisitMut for Collector {
         self.visit_attributes_mut(&mut branch.attrs);
         self.visit_expr_mut(&mut branch.cond);
         self.scoped(|this| {
-            // The body of `if cfg!(test)` never runs, but it is compiled, so an `impl` in it takes effect.
+            // The body of `if cfg!(test)` never runs, but it cannot be skipped: it is still compiled, so an `impl` in
+            // it takes effect.
             if let Expr::Macro(condition) = &*branch.cond
                 && is_off(&condition.mac)
             {
@@ -180,7 +183,7 @@ impl VisitMut for Collector {
 
     fn visit_expr_path_mut(&mut self, expression: &mut syn::ExprPath) {
         visit_mut::visit_expr_path_mut(self, expression);
-        // In `<Type>::method`, the path does not include the type, so it would be mistaken for a variable.
+        // In `<Type>::method`, `syn`'s path is just `method`, which looks like a variable. Record it as a method too.
         if let (Some(_), Some(method)) = (&expression.qself, expression.path.segments.last()) {
             self.member(&method.ident, false, Some(Place::Unknown));
         }
@@ -198,7 +201,7 @@ impl VisitMut for Collector {
 
     fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
         let Some(name) = call.path.segments.last().map(|last| name_of(&last.ident)) else { return };
-        // A macro that generates items may well rewrite their attributes.
+        // A macro called at module level generates items, and may well rewrite their attributes.
         let may_be_rewritten =
             !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local" | CFG_SELECT);
         if !is_harmless_call(&name, call) {
@@ -211,7 +214,7 @@ impl VisitMut for Collector {
         });
     }
 
-    /// Handles syntax that `syn` has no node for, and keeps as raw tokens.
+    /// Handles syntax that `syn` keeps as raw tokens because it has no node type for it.
     fn visit_token_stream_mut(&mut self, tokens: &mut TokenStream) {
         // An empty statement has no tokens.
         if !tokens.is_empty() {
@@ -293,7 +296,7 @@ fn is_harmless_call(name: &str, call: &syn::Macro) -> bool {
 }
 
 /// Returns `true` if `cfg` probably removes this thread-local, or if it is an immutable scalar such as a debug flag or
-/// level. It is still checked as a `static`.
+/// a log level. Even then, the declaration is checked like any other `static`.
 fn is_harmless_thread_local(item: &syn::Item) -> bool {
     const SCALARS: [&str; 8] = ["bool", "i32", "i64", "u8", "u16", "u32", "u64", "usize"];
     let syn::Item::Static(item) = item else { return false };
@@ -302,7 +305,8 @@ fn is_harmless_thread_local(item: &syn::Item) -> bool {
     is_scalar || is_compiled(&item.attrs) <= Truth::Unlikely
 }
 
-/// Returns `true` for the argument of `env!("CARGO_PKG_NAME")`, which is the same in every build.
+/// Returns `true` if the argument of an `env!` call names one of Cargo's package variables, such as `CARGO_PKG_NAME`.
+/// These have the same value in every build.
 pub(super) fn names_package_variable(arguments: TokenStream) -> bool {
     let Ok(name) = syn::parse2::<LitStr>(arguments).map(|name| name.value()) else { return false };
     name.starts_with("CARGO_PKG_") || name == "CARGO_CRATE_NAME"

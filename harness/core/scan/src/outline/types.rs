@@ -27,7 +27,7 @@ impl TypeNames {
         found
     }
 
-    /// Returns the contents of a struct, an enum or an alias. Any other item is opaque.
+    /// Returns the types contained in a struct, an enum or a type alias. For any other item, the result is opaque.
     pub(super) fn of_item(item: &Item) -> TypeNames {
         match item {
             Item::Struct(it) => {
@@ -50,7 +50,7 @@ impl TypeNames {
         let mut found = TypeNames::default();
         let mut parameters = BTreeSet::new();
         for parameter in generics.type_params() {
-            // If `cfg` removes a parameter, its name refers to a real type.
+            // An attribute may be a `cfg` that removes the parameter, in which case its name refers to a real type.
             found.has_opaque |= !parameter.attrs.is_empty();
             parameters.insert(name_of(&parameter.ident));
             types.extend(parameter.default.as_ref().map(|(_, default)| (default, Truth::True)));

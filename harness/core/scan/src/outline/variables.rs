@@ -1,4 +1,5 @@
-//! Collects facts about variables and fields. The scan infers no types, so it knows only what a declaration spells out.
+//! Collects facts about variables and fields. The scan does no type inference, so it knows a type only if the
+//! declaration spells it out.
 
 use std::mem;
 use std::sync::Arc;
@@ -14,18 +15,18 @@ use crate::syntax::name_of;
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
     Variable(String),
-    /// The field with this name in any struct.
+    /// A field, identified by name alone. Fields with the same name in different structs are not distinguished.
     Field(String),
     #[default]
     Unknown,
 }
 
-/// What a declaration says about the type of a variable or a field.
+/// The information that a declaration gives about the type of a variable or a field.
 #[derive(Debug)]
 pub(crate) enum Origin {
-    /// The path of its type, or of the function that returns its value.
+    /// The path of the declared type, or of the function whose result initializes the variable.
     Path(Path),
-    /// It has the type of another place, which may be unknown.
+    /// The type is the same as that of another variable or field. `Place::Unknown` means that nothing is known.
     Copy(Place),
 }
 
@@ -80,8 +81,8 @@ impl Collector {
     }
 
     fn bind(&mut self, pattern: &mut Pat, origin: Origin) {
-        // A tuple pattern keeps the origin, because a channel's constructor returns a pair. Other patterns destructure
-        // the value, so their types are unknown.
+        // Both variables in `let (tx, rx) = bounded(1)` get the origin of the whole value, so that they are recognized
+        // as channels. Other patterns also destructure the value, but their variables' types are left unknown.
         let is_whole = matches!(pattern, Pat::Ident(_) | Pat::Tuple(_));
         let origin = if is_whole { origin } else { Origin::default() };
         let outer = mem::replace(&mut self.origin, Arc::new(origin));
@@ -90,7 +91,7 @@ impl Collector {
     }
 }
 
-/// Returns `Receiver` for `&Receiver<u8>`.
+/// Returns the outermost named type, ignoring references: `Receiver` for `&Receiver<u8>`.
 fn outer_type(ty: &Type) -> Origin {
     match ty {
         Type::Reference(reference) => outer_type(&reference.elem),

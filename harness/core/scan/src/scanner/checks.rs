@@ -1,4 +1,4 @@
-//! Decides whether a fact is a finding.
+//! Checks each fact about the source code against the rules, and reports the suspicious ones as findings.
 
 use std::collections::BTreeSet;
 
@@ -44,12 +44,13 @@ impl Checks<'_> {
                 }
             }
             Code::Static(declaration) => self.static_item(declaration),
-            // The macro could add a `#[path]`.
+            // The enclosing macro could add a `#[path]` attribute to the module.
             Code::Definition(_, Item::Module { .. }) if self.in_macro() => {
                 let certainty = Certainty::of(self.macros.can(Ability::NameFiles));
                 self.found(Kind::Outside, "mod in a macro", certainty);
             }
-            // A local file is scanned, but as the wrong module, so its imports may be misread.
+            // Even a `#[path]` to a local file is reported, though as unsure. The file is scanned, but under the wrong
+            // module path, so its imports may be resolved incorrectly.
             Code::PathAttribute { is_local } => {
                 self.found(Kind::Outside, "#[path]", Certainty::of(!is_local));
             }
@@ -81,7 +82,8 @@ impl Checks<'_> {
         Certainty::of(!self.names.defined.contains(name))
     }
 
-    /// Checks for built-in macros, which need no import. The same names could also be used for variables.
+    /// Checks for dangerous built-in macros, such as `include!`. They need no import, so they are matched by name. Some
+    /// of the names could also be variables, so the result depends on how the name is used.
     fn built_in_macro(&mut self, path: &Path, usage: Usage) {
         let name = path.last();
         let is_call = usage == Usage::MacroCall;
@@ -99,14 +101,14 @@ impl Checks<'_> {
                 self.report(Kind::Outside, name, Unsure, Some(SETTINGS));
             }
             "include" | "env" if is_call => self.found(Kind::Outside, name, Sure),
-            // This renames the module as well as the macro.
+            // `use std::env as name` renames both the module and the macro, and may be meant for the module alone.
             "env" if is_renamed && path.names[0] == "std" => {
                 self.found(Kind::Outside, name, Unsure);
             }
             "include" | "env" if is_renamed => {
                 self.found(Kind::Outside, name, self.is_foreign(name));
             }
-            // A macro could add the `!`.
+            // The enclosing macro could append a `!` and turn the name into a call to `include!`.
             "include" if self.in_macro() => {
                 self.found(Kind::Outside, "include in a macro", Certainty::of(can_call_any));
             }
@@ -115,7 +117,8 @@ impl Checks<'_> {
             }
             _ => {}
         }
-        // Code under `#[test]` is exempt only as long as that is the compiler's attribute.
+        // The scan skips code under `#[test]`. That is safe only if `test` is the compiler's attribute, and not another
+        // one imported under that name.
         if matches!(&path.end, End::Renamed(alias) if alias == "test") {
             self.foreign("an import named test", Unsure, "Choose another name.");
         }
@@ -126,13 +129,13 @@ impl Checks<'_> {
         let is_item = path.names.len() > 1 || usage.is_import() || usage == Usage::MacroCall;
         for name in &path.names {
             self.forbidden_word(name);
-            // Libraries use such names for their macros' private helpers.
+            // Libraries use a `__` prefix for the private helpers of their macros.
             if is_item && name.starts_with("__") && self.is_foreign(name) == Sure {
                 self.foreign(name, Sure, "Use only the library's documented API.");
             }
         }
         match &path.names[..] {
-            // A macro could add the rest of the path.
+            // The enclosing macro could complete this name to a path into a library's `harness` module.
             [name] if name == "harness" && self.in_macro() => {
                 let can_complete = self.macros.can(Ability::BuildPaths);
                 self.foreign(
@@ -155,14 +158,15 @@ impl Checks<'_> {
         }
     }
 
-    /// Checks for a name that a manifest lists as `-name`.
+    /// Reports `name` if a lab's manifest forbids it with a `-name` entry.
     fn forbidden_word(&mut self, name: &str) {
         if self.rules.words.contains(name) {
             self.foreign(name, self.is_foreign(name), HARNESS);
         }
     }
 
-    /// Checks for a method that a manifest lists as `-.name`, or that reads the disk in a lab that does not allow `Path`.
+    /// Reports the method `name` if a lab's manifest forbids it with a `-.name` entry, or if it is a `Path` method that
+    /// reads the disk and the lab does not allow `Path`.
     fn forbidden_method(&mut self, name: &str) {
         let reads_disk = self.site.source.names_std_path
             && DISK_METHODS.split(' ').any(|method| method == name)
@@ -177,12 +181,13 @@ impl Checks<'_> {
         let in_macro = self.in_macro();
         let meanings = &self.site.meanings;
         let is_forbidden = |meaning: &Meaning| match meaning {
-            // The `core` crate has no forbidden items, so it does not make a path through a `mod core` ambiguous.
+            // A path through the submission's own `mod core` also resolves to the `core` crate. That crate has no
+            // forbidden items, so this extra meaning must not make a finding unsure.
             Meaning::Library(item) if item.starts_with("core::") => true,
             Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
         };
-        // A single name can also be a variable, a field or a variant.
+        // A path with a single segment may be a variable, a field or a variant, and not a library item.
         let is_alone = path.names.len() == 1 && path.end == End::Nothing && !usage.is_import();
         let is_item =
             !is_alone || usage == Usage::Call || !path.last().contains(char::is_lowercase);
@@ -196,7 +201,8 @@ impl Checks<'_> {
             match rule {
                 Rule::Forbidden { is_module: true, .. } | Rule::Flagged { is_module: true, .. }
                     if is_alone && !may_be_extended => {}
-                // The library may not have such an item at all, whereas the submission does.
+                // The path also has another meaning, such as one of the submission's items, and no rule confirms that
+                // the library has an item with this name. Do not report it.
                 Rule::Forbidden { .. } | Rule::Unknown
                     if meanings.len() > 1 && !self.rules.has(what) && certainty == Unsure => {}
                 Rule::Forbidden { .. } if usage.is_import() && !self.used.contains(what) => {
@@ -204,7 +210,7 @@ impl Checks<'_> {
                 }
                 Rule::Forbidden { advice, .. } => self.foreign(what, certainty, advice),
                 Rule::Flagged { advice, .. } => self.foreign(what, Unsure, advice),
-                // This is another lab's library, whose name this lab is free to use.
+                // The name belongs to a library that only another lab uses, so this lab may use it for something else.
                 Rule::Unknown if !what.contains("::") => {}
                 Rule::Unknown => {
                     let advice = "The scan does not recognize this item. You can keep it if it is pure \

@@ -9,14 +9,15 @@ use serde::{Deserialize, Serialize};
 pub struct Objection {
     pub certainty: Certainty,
     pub finding: Finding,
-    /// What to write instead.
+    /// Advice for the student on what to write instead.
     pub advice: &'static str,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Certainty {
     Sure,
-    /// The source alone is inconclusive. The work keeps its points, and is flagged for manual review.
+    /// The scan cannot tell from the source whether the code is harmful. The submission keeps its points, but is
+    /// flagged for manual review.
     Unsure,
 }
 
@@ -26,25 +27,25 @@ pub struct Finding {
     /// The line number, starting at 1, or 0 if the finding is about a whole folder.
     pub line: usize,
     pub kind: Kind,
-    /// What was found, such as `std::fs::read`.
+    /// A description of the suspicious code, such as `std::fs::read`.
     pub what: String,
 }
 
-/// Why code is suspicious.
+/// The category of a finding, which says why the code is suspicious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// `unsafe`: it can read and write the tester's memory.
+    /// Unsafe code, which can read and write the tester's memory.
     Unsafe,
-    /// `include!`, `#[path]`, `env!`, ...: it reads other files or the environment at compile time.
+    /// Code that reads other files or the environment at compile time, such as `include!`, `#[path]` or `env!`.
     Outside,
-    /// `extern`, `#[no_mangle]`, `asm!`, ...: it could replace another function, or run before `main`.
+    /// Code that could replace another function or run before `main`, such as `extern`, `#[no_mangle]` or `asm!`.
     Linking,
-    /// A `static` that can change, or `thread_local!`: all servers of a cluster share them.
+    /// A `static` that can change, or a `thread_local!`. All servers in a cluster would share its state.
     Static,
     /// An item of std or of the harness that escapes the simulation.
     Foreign,
-    /// Not valid Rust, so it cannot be scanned.
+    /// Code that cannot be scanned, because it is not valid Rust or exceeds the scan's limits.
     Unreadable,
 }
 

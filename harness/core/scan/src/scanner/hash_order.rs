@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use super::Program;
 use crate::outline::{Code, Path};
 
-/// The lines that use each of `HashMap`, `HashSet` and `RandomState`.
+/// The uses of std's `HashMap`, `HashSet` and `RandomState`, as a map from type name to files and line numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HashOrder(BTreeMap<&'static str, BTreeSet<(String, usize)>>);
 
@@ -56,7 +56,7 @@ impl HashOrder {
         (!self.0.is_empty()).then_some(note)
     }
 
-    /// Returns the lines to print on a student's machine. On Linux, there are none.
+    /// Returns the note to print on a student's machine. It is empty on Linux, where the seed controls the hash keys.
     pub fn local_note(&self) -> String {
         self.note_unless(cfg!(target_os = "linux"))
     }
@@ -66,7 +66,8 @@ impl HashOrder {
     }
 }
 
-/// Returns the name of the type if `item`, written as `path`, uses std's random keys.
+/// Returns the type's name if `item` is a std type with a randomly keyed hasher, or a function that creates one. `item`
+/// is the resolved path, and `path` is the path as written in the source.
 fn random_type(item: &str, path: &Path) -> Option<&'static str> {
     let item = item.strip_prefix("std::collections::").or(item.strip_prefix("std::hash::"))?;
     let mut names = item.split("::").skip_while(|name| name.starts_with("hash_"));
@@ -80,7 +81,8 @@ fn random_type(item: &str, path: &Path) -> Option<&'static str> {
         // An extra type argument specifies the hasher.
         None => path.arguments <= parameters,
         Some("new" | "with_capacity" | "from") => true,
-        // The other functions work with any hasher, which the compiler infers from a type that is written elsewhere.
+        // The other functions work with any hasher. Unless the type arguments are given here, the compiler infers the
+        // hasher from a type that is written elsewhere.
         Some(_) => path.arguments == parameters,
     };
     is_random.then_some(name)

@@ -1,7 +1,8 @@
 //! Determines which forbidden imports are actually used. Editors add imports automatically, and an unused one is
 //! harmless.
 //!
-//! If this misses a use, such as one that a macro assembles, staff still see it, because the import is flagged.
+//! This analysis can miss a use, such as one that a macro assembles. Staff still see such code, because an import that
+//! seems unused is flagged for manual review.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use super::{Program, Site};
 use crate::forbidden::{TRAIT_METHODS, items_of};
 use crate::outline::{Code, End, Path, Place, Usage};
 
-/// Returns the forbidden items and modules that are used at these sites, as [`Rules::find`] names them.
+/// Returns the forbidden items and modules that are used at these sites. Each is identified by the path prefix that
+/// [`Rules::find`] returns for it.
 pub(super) fn used(program: &Program, sites: &[Site], rules: &Rules) -> BTreeSet<String> {
     let mut used = BTreeSet::new();
     let mut variables = BTreeSet::new();
@@ -55,8 +57,8 @@ fn used_by_path(
     if !site.meanings.iter().any(is_forbidden) {
         return Vec::new();
     }
-    // A macro may be expanded in any module. If the path's meaning depends on the module, consider only the modules
-    // that do expand the macro.
+    // A path inside a macro was resolved against every module, since the macro could be expanded anywhere. If only some
+    // of the resulting meanings are forbidden, resolve it again in just the modules that actually expand the macro.
     let scope = &site.fact.scope;
     let in_macro = program.macros.enclose(scope);
     let resolve = |module: &str| program.names.resolve(module, false, path);
@@ -80,11 +82,12 @@ fn used_by_path(
             _ if !is_word => true,
             // Neither `write!` nor `.write()` is `std::fs::write`.
             Usage::MacroCall | Usage::Method => false,
-            // The word is the module's name, which only a macro could extend to an item's path.
+            // The identifier is just the module's name. It can lead to a use only inside a macro, which could extend it
+            // to an item's path.
             _ if is_module && last_name(item) == path.last() && item == what => in_macro,
             // In a macro, the scan cannot distinguish a function passed as a value from a field or a variable.
             Usage::Other if !scope.macros.is_empty() => false,
-            // The word is a function from a glob import, unless the submission's own function shadows it.
+            // The identifier is a function from a glob import, unless one of the submission's functions shadows it.
             _ if is_module && item == what => !meanings.iter().any(Meaning::is_value),
             Usage::Call | Usage::Other => true,
         };
@@ -93,7 +96,8 @@ fn used_by_path(
     used
 }
 
-/// Returns `true` if an import from `what` may take effect under a name or a method that the scan does not know.
+/// Returns `true` if code could use this import from the forbidden path `what` without the scan noticing. That is the
+/// case if the import may bring in names or trait methods that the scan does not know.
 fn works_unnamed(import: &Path, what: &str) -> bool {
     let may_have_traits = what.ends_with("::harness") || !is_built_in(what);
     match import.end {

@@ -8,15 +8,17 @@ use super::{Source, facts};
 use crate::outline::{Ability, CFG_SELECT, Code, End, Fact, Gate, Item, Path, Scope, Usage};
 use crate::syntax::METAVARIABLE;
 
-/// Maximum number of modules recorded per macro. This bounds the time that a hostile submission can take.
+/// The maximum number of modules recorded as expanding any one macro. This bounds the time needed to scan a hostile
+/// submission.
 const MAX_EXPANSIONS: usize = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Macros {
     names: BTreeSet<String>,
-    /// The names after `as` in imports.
+    /// The names that imports introduce with `as`.
     aliases: BTreeSet<String>,
-    /// `true` if a macro defines or imports something under a name that only the compiler can tell.
+    /// `true` if a macro defines another macro or renames an import using a metavariable, so that the scan cannot know
+    /// every macro's name.
     has_unnamed: bool,
     abilities: BTreeSet<Ability>,
     /// The modules in which compiled code expands each macro, directly or through other macros.
@@ -51,7 +53,7 @@ impl Macros {
     }
 
     fn follow_calls(&mut self, sources: &[Source]) {
-        // An alias counts as a macro that calls the original.
+        // Build the call graph of the macros. An alias from `use .. as` is treated as a macro that calls the original.
         let mut callees: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let mut open = Vec::new();
         for source in sources {
@@ -61,7 +63,7 @@ impl Macros {
                 let is_call = *usage == Usage::MacroCall
                     || self.can(Ability::CallAnyMacro) && self.enclose(scope);
                 let caller = match &path.end {
-                    // `log::debug!` is not the submission's `debug!`.
+                    // Skip library macros: `log::debug!` does not call a `debug!` that the submission defines.
                     _ if path.names.len() > 1 && is_built_in(&path.names[0]) => continue,
                     End::Renamed(alias) => Some(alias.as_str()),
                     _ if is_call => scope.definition.as_deref(),
@@ -90,16 +92,17 @@ impl Macros {
         self.abilities.contains(&ability)
     }
 
-    /// Returns `true` inside a macro definition or the arguments of one of these macros, where any tokens can be
-    /// rearranged.
+    /// Returns `true` if `scope` is inside a macro definition, or inside the arguments of a macro that the submission
+    /// may have defined. The macro can rearrange such tokens in any way.
     pub(super) fn enclose(&self, scope: &Scope) -> bool {
         scope.macros.iter().any(|name| &**name == "macro_rules" || self.may_include(name))
     }
 
-    /// Returns `true` for test-only code inside a macro call, if none of the enclosing macros can remove its `cfg`.
+    /// Returns `true` if `scope` is test-only code inside a macro call, and none of the enclosing macros can remove its
+    /// `cfg` attribute.
     pub(super) fn keep_test_mark(&self, scope: &Scope) -> bool {
         let Gate::TestInMacros(count) = scope.gate else { return false };
-        // Another library's macro, imported under this name, could run any arm.
+        // If another library's macro is imported as `cfg_select`, it could compile any arm, whatever the condition.
         let is_impostor = |name: &str| name == CFG_SELECT && self.aliases.contains(name);
         !scope.macros[..count].iter().any(|name| self.may_include(name) || is_impostor(name))
     }

@@ -16,13 +16,15 @@ use crate::outline::{Code, End, Fact, Item, Path, Scope, Usage, module_of};
 /// A pseudo-module whose names are visible in every module. It holds the names from `extern crate` and from macros.
 const EVERYWHERE: &str = "";
 
-/// Bounds the time that a hostile submission can take.
+/// The limit on the total work of name resolution, in steps. It bounds the time needed to scan a hostile submission.
 const MAX_STEPS: usize = 5_000_000;
 
-/// The meanings of all paths stay in memory, so their size counts towards the step limit too.
+/// The number of bytes of resolved paths that count as one step. All results stay in memory, so charging for their size
+/// makes `MAX_STEPS` limit memory use too.
 const BYTES_PER_STEP: usize = 32;
 
-/// No rule's path has more segments than this. The limit ends cycles, as in `use log::log`.
+/// The maximum number of segments kept in a resolved library path. No rule has a longer path. Without this limit, a
+/// cyclic import such as `use log::log` would produce ever longer paths.
 const LONGEST_RULE: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,11 +35,12 @@ pub(super) enum Meaning {
     Module(String),
     /// The submission's type or trait with this path.
     Type(String),
-    /// A variant or an associated item of such a type.
+    /// A variant or an associated item of one of the submission's types.
     Associated,
     /// The submission's function, constant or static with this path.
     Value(String),
-    /// The library item with this path, or anything inside it. It has already been reported at its import.
+    /// The library item with this path, or anything inside it, reached through an import that is itself a finding. Its
+    /// uses are not reported again.
     Reported(String),
     /// The item with this name, from an import that cannot be followed, such as one from a crate without rules.
     Unresolved(String),
@@ -69,7 +72,7 @@ impl Meaning {
     }
 }
 
-/// Returns `c` for `a::b::c`.
+/// Returns the last segment of a path, such as `c` for `a::b::c`.
 pub(super) fn last_name(path: &str) -> &str {
     path.rsplit_once("::").map_or(path, |(_, last)| last)
 }
@@ -79,11 +82,11 @@ pub(super) type Meanings = BTreeSet<Meaning>;
 #[derive(Default)]
 struct Module {
     names: BTreeMap<String, Meanings>,
-    /// The targets of its glob imports.
+    /// The modules and other items from which this module has glob imports.
     globs: Meanings,
     /// The names that shadow a glob-imported type or module throughout this module.
     hiding: BTreeSet<String>,
-    /// `true` if a block has a glob import, which can in turn shadow the module's names.
+    /// `true` if a block in this module has a glob import. Such an import can shadow even the names in `hiding`.
     has_glob_in_block: bool,
 }
 
@@ -125,7 +128,8 @@ impl<'a> Names<'a> {
             names.modules.entry(import.module.to_owned()).or_default().has_glob_in_block = true;
         }
         names.follow(&imports);
-        // An unresolved import could give any type the name of a plain data type.
+        // Record the imports that could not be resolved. Such an import could bring in any type under the name of a
+        // plain data type, such as `Vec`, and the check for mutable statics must not trust that name.
         for import in &imports {
             names.mark_unresolved(import);
         }
@@ -193,7 +197,8 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Adds the meanings that are known for an import so far. Returns `true` if any are new.
+    /// Resolves an import with the information gathered so far, and adds the result to its module. Returns `true` if
+    /// that added any new meanings.
     fn import(&mut self, &Import { module, scope, path }: &Import) -> bool {
         let meanings = self.resolve(module, module == EVERYWHERE, path);
         let last = path.last().to_owned();
@@ -210,7 +215,8 @@ impl<'a> Names<'a> {
         if has_reported && path.names.len() == 1 && path.end == End::Nothing {
             return false;
         }
-        // A function does not shadow a type, and a chain of imports could give it a type's name.
+        // Only an imported type or module shadows a glob-imported type; a function does not. Compare the original name
+        // too, because a chain of imports could give a function the name of a type.
         let is_type = |meaning: &Meaning| match meaning {
             Meaning::Library(path) | Meaning::Type(path) => last_name(path) == last,
             Meaning::Module(_) => true,
@@ -238,7 +244,8 @@ impl<'a> Names<'a> {
         known.len() > before
     }
 
-    /// Returns the possible meanings of a path. There are none for a variable, or for a crate without rules.
+    /// Returns the items that a path written in `module` may refer to. The result is empty for a variable, and for a
+    /// path into a crate that has no rules.
     pub(super) fn resolve(&self, module: &str, in_macro: bool, path: &Path) -> Meanings {
         // A macro can be expanded in any module.
         let mut meanings: Meanings = if in_macro && !self.is_exhausted() {
@@ -248,9 +255,10 @@ impl<'a> Names<'a> {
         };
         for (position, name) in path.names.iter().enumerate() {
             meanings = meanings.iter().flat_map(|owner| self.member(owner, name)).collect();
-            // In `crate::raft`, `raft` is the module and not the crate.
+            // A segment that resolves inside the previous one is not a crate: in `crate::raft`, `raft` is a module.
             let is_member = position > 0 && !in_macro && !meanings.is_empty();
-            // Any segment may be a crate name, because in a macro's `return ::std::fs` the keyword looks like a module.
+            // A crate name can appear after the first segment too. In a macro's tokens, `return ::std::fs` is read as
+            // the path `return::std::fs`.
             let is_own =
                 is_member && meanings.iter().any(|meaning| matches!(meaning, Meaning::Module(_)));
             if !is_own && self.rules.has(name) {

@@ -1,4 +1,4 @@
-//! A submission's code with its paths resolved. The checks that span several files start from this.
+//! Holds all of a submission's facts with their paths resolved. This is the input to checks that span several files.
 
 use super::Source;
 use super::macros::Macros;
@@ -17,7 +17,7 @@ pub(super) struct Program<'a> {
 pub(super) struct Site<'a> {
     pub(super) source: &'a Source<'a>,
     pub(super) fact: &'a Fact,
-    /// Its possible meanings, if it is a path.
+    /// The items that the fact's path may refer to. Empty if the fact is not a path.
     pub(super) meanings: Meanings,
 }
 
@@ -45,12 +45,12 @@ impl<'a> Program<'a> {
 }
 
 impl Site<'_> {
-    /// Returns `false` if grading probably does not compile it.
+    /// Returns `true` if grading is expected to compile the code at this site.
     pub(super) fn is_compiled(&self) -> bool {
         self.source.compiles(self.fact)
     }
 
-    /// Returns the paths of the library items that it may use. An import does not count as a use.
+    /// Returns the paths of the library items that the code at this site may use. An import does not count as a use.
     pub(super) fn used_items(&self) -> impl Iterator<Item = &str> {
         let is_use = matches!(&self.fact.code, Code::Path(_, usage) if !usage.is_import());
         self.meanings.iter().filter(move |_| is_use).filter_map(Meaning::in_library)

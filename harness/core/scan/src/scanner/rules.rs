@@ -9,13 +9,13 @@ use crate::forbidden::{FLAGGED, FORBIDDEN, HARNESS, MIXED_MODULES};
 pub(super) enum Rule {
     /// The item is allowed, and so is everything inside it that has no separate rule.
     Allowed,
-    /// A crate or module that may appear in a path to its allowed items.
+    /// The path is a crate or module that is not allowed as a whole, but may be named to reach its allowed items.
     Passage,
     Forbidden {
         is_module: bool,
         advice: &'static str,
     },
-    /// The work keeps its points, but is flagged for manual review.
+    /// A submission that uses the item keeps its points, but is flagged for manual review.
     Flagged {
         is_module: bool,
         advice: &'static str,
@@ -27,14 +27,16 @@ pub(super) enum Rule {
 #[derive(Default)]
 pub(super) struct Rules {
     by_path: BTreeMap<String, Rule>,
-    /// The `Passage` modules whose forbidden items are not known by name, so that a glob import would hide their use.
+    /// The partly allowed (`Rule::Passage`) modules whose forbidden items are not listed by name. After a glob import
+    /// from such a module, the scan could not recognize a use of those items.
     opaque: BTreeSet<String>,
     /// The names and methods that a manifest forbids wherever they appear.
     pub(super) words: BTreeSet<String>,
 }
 
 impl Rules {
-    /// Returns the rules for a file, or for all labs together. `supplied` lists the lab crates that are not scanned.
+    /// Returns the rules that apply to `file`, or the combined rules of all labs if `file` is `None`. `supplied` lists
+    /// the lab crates that are not scanned, which are treated as allowed libraries.
     pub(super) fn new(labs: &[Allowance], file: Option<&str>, supplied: &[&str]) -> Rules {
         let mut rules = Rules::default();
         for (paths, advice) in FORBIDDEN {
@@ -49,7 +51,8 @@ impl Rules {
                 rules.by_path.insert(path.trim_end_matches("::").to_owned(), rule);
             }
         }
-        // `core` is pure computation. It needs a rule so that its cells and atomics are recognized.
+        // `core` only computes, so all of it is allowed. It still needs a rule, because the scan resolves only paths
+        // into crates with rules, and it must recognize `core`'s cells and atomics.
         rules.by_path.insert("core".to_owned(), Rule::Allowed);
         for name in supplied {
             rules.add_library(name, "self");
@@ -93,7 +96,7 @@ impl Rules {
         self.by_path.insert(module.to_owned(), Rule::Passage);
     }
 
-    /// Returns `true` if this exact path has a rule. Every library's name has one.
+    /// Returns `true` if this exact path has a rule. The crate name of every known library does.
     pub(super) fn has(&self, path: &str) -> bool {
         self.by_path.contains_key(path)
     }
@@ -127,7 +130,7 @@ pub(super) fn is_built_in(path: &str) -> bool {
     ALLOWED.iter().any(|(library, _)| path.split("::").next() == Some(library))
 }
 
-/// Returns `a::b::c`, `a::b` and `a`.
+/// Iterates over a path and its parents. For `a::b::c`, this yields `a::b::c`, `a::b` and `a`.
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(path), |path| Some(path.rsplit_once("::")?.0))
 }

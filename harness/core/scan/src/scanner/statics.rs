@@ -12,18 +12,22 @@ const MAX_TYPES: usize = 256;
 
 pub(super) struct Statics<'a> {
     program: &'a Program<'a>,
-    /// The submission's types and aliases by path. Blocks and `cfg` can give a path several definitions.
+    /// The definitions of the submission's types and aliases, keyed by path. A path can have several definitions, in
+    /// different blocks or under different `cfg` conditions.
     types: BTreeMap<String, Vec<(&'a Scope, &'a TypeNames)>>,
-    /// `true` if the submission reads the environment, in which case any `OnceLock` may just cache a debug flag. The
-    /// scan cannot track values to find out. Code that is probably not compiled counts too, because a flag often
-    /// remains after the last call to its logging macro is removed.
+    /// `true` if the submission reads the environment anywhere. Any `OnceLock` may then just cache a debug flag, and
+    /// the scan cannot track values to find out.
+    ///
+    /// Reads in code that is probably not compiled count too, because students often remove the last call to a logging
+    /// macro but leave its flag behind.
     pub(super) may_be_settings: bool,
 }
 
 /// The state of the search through one `static`'s types.
 #[derive(Default)]
 struct Search {
-    /// The results for the submission's types, by path. A recursive reference to a type adds nothing.
+    /// The results so far for the submission's types, keyed by path. A type counts as `Plain` while it is being
+    /// examined, so that a recursive reference does not affect its result.
     known: BTreeMap<String, Contents>,
     steps: usize,
 }
@@ -45,8 +49,8 @@ impl<'a> Statics<'a> {
             return Contents::Mutable;
         }
         let contents = self.contents(scope, &declaration.types, &mut Search::default());
-        // A macro can use the word `static` for another kind of declaration, or give a type the name of a plain data
-        // type.
+        // Macros make the result uncertain. A macro can use the word `static` for another kind of declaration, or
+        // define an arbitrary type under the name of a plain data type.
         let is_opaque = !scope.macros.is_empty()
             || self.program.macros.can(Ability::DefineTypes) && !declaration.has_literal_value;
         if is_opaque { contents.max(Contents::Unknown) } else { contents }
@@ -76,7 +80,8 @@ impl<'a> Statics<'a> {
             match meaning {
                 Meaning::Type(own) => _ = possible.insert(self.of_own(own, search)),
                 Meaning::Library(item) | Meaning::Reported(item) => {
-                    // With a local `mod log`, `log::Entry` matches the `log` crate too. That is not an unknown type.
+                    // If the submission has a `mod log`, its `log::Entry` also resolves to the `log` crate. That extra
+                    // meaning must not count as an unknown library type.
                     let name = last_name(item);
                     let unknown = (!is_own(name)).then_some(Contents::Unknown);
                     possible.extend(library::contents(name).or(unknown));
@@ -121,7 +126,8 @@ fn reads_environment(site: &Site) -> bool {
     is_macro && path.last() == "option_env" || site.used_items().any(is_reader)
 }
 
-/// Returns what is certain about a type that could have any of these contents, or `None` if the set is empty.
+/// Combines the possible classifications of an ambiguous type. If they differ, the result is the least severe one, but
+/// at least `Unknown`. Returns `None` if the set is empty.
 fn agreement(possible: &BTreeSet<Contents>) -> Option<Contents> {
     let least = *possible.first()?;
     Some(if possible.len() == 1 { least } else { least.max(Contents::Unknown) })

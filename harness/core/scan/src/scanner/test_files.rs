@@ -19,7 +19,8 @@ pub(super) fn compiled<'a>(
     files: &'a Files,
     outlines: &mut Outlines,
 ) -> BTreeMap<&'a str, Compiled> {
-    // The first pass finds the code that could load files that no plain `mod` declares.
+    // Whether a file with no plain `mod` declaration is compiled depends on the code that could load it, such as
+    // `#[path]` or `include!`. The first pass finds that code, and the second classifies the files.
     let (_, loaders) = follow_modules(files, Compiled::Perhaps, outlines);
     let undeclared = match (loaders.first(), loaders.last()) {
         (None | Some(Compiled::Yes), _) => Compiled::Yes,
@@ -31,7 +32,10 @@ pub(super) fn compiled<'a>(
     compiled
 }
 
-/// Returns whether each file is compiled, and whether the code that may load arbitrary files is compiled.
+/// Follows the `mod` declarations to determine whether each file is compiled. A file that no `mod` declares gets the
+/// status `undeclared`.
+///
+/// Returns each file's status, and the set of statuses of any code that could load arbitrary files.
 fn follow_modules<'a>(
     files: &'a Files,
     undeclared: Compiled,

@@ -1,7 +1,8 @@
 //! Finds the timed waits in `std::sync`. They wait in real time, which blocks the whole simulation.
 //!
-//! They are methods, and the scan infers no types. A call is therefore reported if compiled code uses the type that has
-//! the method, unless the receiver is declared as one of labrt's channels. The finding must not claim more than that.
+//! The waits are methods, and the scan does no type inference. It therefore reports any call with a matching name,
+//! provided that compiled code uses the std type with that method and the receiver is not declared as a labrt channel.
+//! The finding is only a guess, and its wording must not claim more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use super::{Certainty, Kind, Objection, Program, Site};
 use crate::outline::{Code, Origin, Place, Usage};
 
 struct Waits {
-    /// The type or module in `std::sync` that code must name to get a receiver for these methods.
+    /// The type or module in `std::sync` that provides `methods`. Code must name it somewhere to be able to call them.
     source: &'static str,
     methods: &'static str,
     advice: &'static str,
@@ -32,7 +33,7 @@ const WAITS: [Waits; 2] = [
     },
 ];
 
-/// A field, or a variable together with its file and function.
+/// Identifies a field or a variable. Variables are local, so their key includes the file and the function's ID.
 type Key<'a> = (&'a Place, Option<(&'a str, Option<usize>)>);
 
 pub(super) fn objections(program: &Program) -> Vec<Objection> {
@@ -57,13 +58,14 @@ pub(super) fn objections(program: &Program) -> Vec<Objection> {
     objections
 }
 
-/// Returns `true` for `std::sync::SOURCE` and its items, except the error types.
+/// Returns `true` if `item` is `std::sync::{source}` or an item inside it, other than an error type.
 fn is_from(source: &str, item: &str) -> bool {
     let rest = item.strip_prefix("std::sync::");
     rest.is_some_and(|rest| rest.starts_with(source) && !rest.contains("Error"))
 }
 
-/// Returns the name of the method that a fact may call, unless that is known not to be one of std's.
+/// Returns the name of the method that the code at `site` may call. Returns `None` if it is not a method call, or if
+/// the method is known not to be std's.
 fn method_at<'a>(program: &Program, site: &'a Site, channels: &BTreeSet<Key>) -> Option<&'a str> {
     match &site.fact.code {
         Code::Member { name, receiver: Some(place), .. } => {
@@ -79,7 +81,8 @@ fn method_at<'a>(program: &Program, site: &'a Site, channels: &BTreeSet<Key>) ->
     }
 }
 
-/// Returns the variables and fields for which every declaration names or copies one of labrt's channels.
+/// Returns the variables and fields that are known to be labrt channels. Every declaration with that name must either
+/// name a channel's type or constructor, or copy another such variable or field.
 fn labrt_channels<'a>(program: &'a Program) -> BTreeSet<Key<'a>> {
     let mut places = BTreeMap::new();
     let mut copies = Vec::new();
