@@ -2,21 +2,24 @@
 
 use labrecord::{RunRecord, TOO_MUCH_MEMORY, words};
 
-/// How many lines to search at the end of the output. std prints a few more lines after the message.
+/// The number of lines at the end of the output that are searched for the abort message. The message need not be last,
+/// because std prints a few more lines after it.
 const LAST_LINES: usize = 4;
 
-/// The maximum length of a hint. Any real call stack is shorter, but a solution can print anything.
+/// The maximum number of output lines copied into a report's hint. Any real call stack is shorter, but a solution can
+/// print anything.
 const HINT_LINES: usize = 50;
 
 struct Abort {
-    /// A substring that identifies the message.
+    /// A substring that identifies this kind of abort message in the worker's output.
     marker: &'static str,
     title: &'static str,
     expected: &'static str,
     hint: &'static str,
 }
 
-/// Marks a panic that was still unwinding when a destructor panicked. Its hint follows on indented lines.
+/// The text that identifies labrt's message for a double panic, in which a destructor panicked while an earlier panic
+/// was unwinding. The message describes the earlier panic, and the indented lines after it become the report's hint.
 const FIRST_PANIC: &str = " panicked first: ";
 
 const ABORTS: [Abort; 4] = [
@@ -71,7 +74,7 @@ pub fn remove_message(printed: &mut String) {
 }
 
 fn find(printed: &str) -> Option<(&'static Abort, &str)> {
-    // Skip indented lines, because a backtrace pushes the message further from the end.
+    // Indented lines do not count towards `LAST_LINES`, because a long backtrace may follow the message.
     let lines = printed.lines().rev().filter(|line| !line.is_empty() && !line.starts_with(' '));
     lines
         .take(LAST_LINES)

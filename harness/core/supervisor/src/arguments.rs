@@ -6,10 +6,11 @@ use std::{env, thread};
 use getopts::{Matches, Options};
 use labrecord::shell;
 
-/// If this variable is set, a test binary runs its tests in-process, for use under a debugger, profiler or emulator.
+/// The environment variable that makes a test binary run its tests in-process, for use under a debugger, profiler or
+/// emulator.
 pub const NO_SUPERVISOR: &str = "NO_SUPERVISOR";
 
-/// The options that take no value, as short name, long name and description.
+/// The options that take no value. Each entry is a short name (empty if there is none), a long name and a description.
 const FLAGS: [[&str; 3]; 17] = [
     ["", "exact", "Match filters against the full test name"],
     ["", "ignored", "Run only ignored tests"],
@@ -32,7 +33,8 @@ const FLAGS: [[&str; 3]; 17] = [
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Like `Pretty`, but each failure's line includes its title, and failures are not listed again at the end.
+    /// The default format. It is like `Pretty`, but each failure's line includes its title, and failures are not listed
+    /// again at the end.
     Lab,
     Pretty,
     Terse,
@@ -46,7 +48,7 @@ pub struct Arguments {
     /// All parsed options, including those that have no field here.
     pub options: Matches,
     pub format: Format,
-    /// `None` to detect colour support from the terminal.
+    /// Whether to print in colour (`--color`), or `None` to detect colour support from the terminal.
     pub has_colours: Option<bool>,
     pub threads: usize,
     pub shuffle_seed: Option<u64>,
