@@ -4,7 +4,8 @@
 //!  grade ◀──records── this process ◀──verdict── raftd test ◀──events, replies── raftd serve
 //! ```
 //!
-//! Only the last of these runs the submission's code, and it inherits neither of the first two channels.
+//! Only `raftd serve` runs the submission's code. It inherits neither the channel that carries the records nor the one
+//! that carries the verdict.
 
 use std::env;
 use std::path::Path;
@@ -14,7 +15,7 @@ use labtester::report::{Failure, Verdict};
 
 use super::RealTest;
 
-/// Returns the output of `raftd test --json` for a run. `None` means that the run passed.
+/// Returns the line that `raftd test --json` prints for a run. `failure` is `None` if the run passed.
 pub fn verdict_line(failure: Option<&(Verdict, Report)>) -> String {
     serde_json::json!(failure).to_string()
 }
@@ -30,11 +31,11 @@ fn about(test: RealTest) -> About {
 }
 
 pub(super) fn run(test: RealTest) -> Result<(), String> {
-    // The sandbox has a private temporary directory.
+    // A fixed folder name is safe here, because the sandbox has a private temporary directory.
     answer_supervisor(&about(test), |seed| record(test, seed, &env::temp_dir().join("real")))
 }
 
-/// Runs one seed, with its files in `folder`.
+/// Runs the test with one seed, keeping its files in `folder`, and returns the run's record.
 pub(super) fn record(test: RealTest, seed: Seed, folder: &Path) -> Record {
     let record = Record { servers: test.servers, ..Record::new(&about(test), seed) };
     let failure = failure(test, seed, folder).unwrap_or_else(|error| {

@@ -26,23 +26,24 @@ pub use graded::verdict_line;
 pub use scenario::follow;
 pub use schedule::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
 
-/// A test in the module `real`, and the one with the same name in `from_real`.
+/// A pair of tests with the same name: `real::NAME` runs a cluster of real processes, and `from_real::NAME` replays its
+/// last failure in the simulation.
 #[derive(Debug, Clone, Copy)]
 pub struct RealTest {
-    /// The name, without the module.
+    /// The test's name, without the module prefix.
     pub name: &'static str,
     /// The number of servers.
     pub servers: usize,
-    /// The size limit for the Raft state, or `None` for no snapshots.
+    /// The size limit for the saved Raft state, in bytes. `None` disables snapshots.
     pub max_raft_state: Option<usize>,
 }
 
 impl RealTest {
-    /// Builds `raftd`, and has it run three seeds, or as many as `LAB_RUNS` says.
+    /// Builds `raftd` and uses it to run the test. It runs three seeds, unless `LAB_RUNS` sets another number.
     ///
     /// # Panics
     ///
-    /// If a run fails, or cannot be started.
+    /// Panics if a run fails or cannot be started.
     pub fn run(self) {
         if !self.is_requested("real") {
             return;
@@ -76,7 +77,7 @@ impl RealTest {
         }
     }
 
-    /// Returns the command that runs one seed, with its files in `folder`.
+    /// Returns the `raftd test` command that runs one seed and keeps its files in `folder`.
     fn command(self, seed: Seed, folder: &Path) -> Command {
         let mut raftd = raftd();
         raftd.args([
@@ -91,11 +92,12 @@ impl RealTest {
         raftd
     }
 
-    /// Returns the simulated test and the schedule of the last failed real run, if there is one.
+    /// Returns the schedule of the last failed real run, and the simulated test in which to replay it. Returns `None`
+    /// if `from_real` was not requested, or if the real test has not failed.
     ///
     /// # Panics
     ///
-    /// If the schedule is invalid.
+    /// Panics if the saved schedule is invalid.
     pub fn last_failure(self, lab: Lab) -> Option<(Lab, Schedule)> {
         if !self.is_requested("from_real") {
             return None;
@@ -112,7 +114,7 @@ impl RealTest {
 
     /// Returns the simulated test in which to [`follow`] this schedule.
     pub fn simulated(self, lab: Lab, schedule: &Schedule) -> Lab {
-        // A busy machine can stretch a schedule to any length.
+        // A busy machine can stretch a real run to any length, so add the schedule's length to the time limit.
         let length = Duration::from_millis(schedule.0.last().map_or(0, |(at, _)| *at));
         let lab = lab.servers(self.servers).kv(self.max_raft_state);
         lab.time_limit(length + Lab::TIME_LIMIT).virtual_time_only()
@@ -150,7 +152,8 @@ fn raftd() -> Command {
 
 fn build_raftd() -> io::Result<Pinned> {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
-    // Cargo set these variables for the test. Passing them on would rerun the build scripts that watch them.
+    // Remove the variables that cargo set for this test. If the nested cargo inherited them, it would rerun the build
+    // scripts that watch them.
     for (name, _) in env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"]
             .iter()
@@ -167,7 +170,8 @@ fn build_raftd() -> io::Result<Pinned> {
     Pinned::new(&program.ok_or_else(|| io::Error::other(String::from_utf8_lossy(&output.stderr)))?)
 }
 
-/// Reads a schedule, with generous limits: it is normally a few KiB and lasts 15 s, unless the machine was very busy.
+/// Reads a schedule file, and rejects it if it is too large or lasts too long. The limits are generous: a schedule is
+/// normally a few KiB and lasts 15 s, unless the machine was very busy.
 fn read_schedule(file: &Path) -> Result<Schedule, String> {
     const MAX_MIB: usize = 16;
     const HOUR_MILLIS: u64 = 3_600_000;

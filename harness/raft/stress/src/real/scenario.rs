@@ -10,7 +10,7 @@ use raftapi::ServerId;
 
 use super::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
 
-/// Runs the steps, heals the cluster, and reads all keys, as a real run does.
+/// Replays `schedule` on a simulated cluster. Like a real run, it then heals the cluster and reads all keys.
 pub fn follow(kv: &KvCluster, schedule: &Schedule) {
     let clients = (0..kv.len() * CLIENTS).map(|_| client(kv)).collect();
     let mut run = Run { kv, clients, leader: ServerId(0), paused: Vec::new(), links: Vec::new() };
@@ -42,7 +42,7 @@ fn client(kv: &KvCluster) -> (Sender<Op>, Begun<()>) {
                 Op::Put(key, value) => client.put(&key, &value),
                 Op::Append(key, value) => {
                     client.append(&key, &value);
-                    client.get(&key); // as raftd does, for the length
+                    client.get(&key); // raftd also reads after an append, to get the length
                 }
             }
         }
@@ -52,7 +52,7 @@ fn client(kv: &KvCluster) -> (Sender<Op>, Begun<()>) {
 
 struct Run<'a> {
     kv: &'a KvCluster,
-    /// [`CLIENTS`] for each server.
+    /// Each client's command queue and task. There are [`CLIENTS`] clients per server, in server order.
     clients: Vec<(Sender<Op>, Begun<()>)>,
     leader: ServerId,
     paused: Vec<ServerId>,
@@ -112,7 +112,8 @@ impl Run<'_> {
         }
     }
 
-    /// Changes a link. Real clerks run inside the servers' processes, so their links change too.
+    /// Sets the condition of the link from `from` to `to`. Real clerks run inside the servers' processes, so this also
+    /// changes the corresponding links of those servers' clients.
     fn set_link(&self, from: ServerId, to: ServerId, link: Link) {
         tracing::info!(target: topic::FAULT, "{from} to {to}: {link:?}");
         let up = Conditions::reliable();

@@ -1,4 +1,4 @@
-//! Faults and commands, in a form that both real processes and the simulation can follow.
+//! A timed list of faults and client commands, which can be run both on real processes and in the simulation.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,10 +17,10 @@ pub const KEYS: [&str; 3] = ["x", "y", "z"];
 /// only if it targets the same role.
 pub type Rank = usize;
 
-/// The condition of the link from one server to another, for requests and replies in this direction.
+/// The condition of the link from one server to another. It affects requests and replies that travel in that direction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Link {
-    /// No fault.
+    /// The link works normally.
     #[default]
     Up,
     /// Nothing arrives, and callers notice immediately.
@@ -49,26 +49,29 @@ pub enum Op {
 /// The number of clients per server.
 pub const CLIENTS: usize = 3;
 
-/// Something that happens to a cluster.
+/// One action in a schedule, such as a fault or a client command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Makes later ranks relative to the current leader, if there is one. No server is paused at this step.
+    /// Looks up the current leader, if there is one, and makes it rank 0 for the following steps. No server is paused
+    /// when this step runs.
     FindLeader,
-    /// Queues a command for one of a server's clients, unless that client already has one queued.
+    /// Queues a command for a client, which is identified by its server and its index among that server's clients. Does
+    /// nothing if the client already has a command queued.
     Command(Rank, usize, Op),
-    /// A server is killed.
+    /// Kills a server.
     Kill(Rank),
-    /// All servers are killed, and lose what they have not synced.
+    /// Kills all servers. They lose any data that they have not synced to disk.
     PowerLoss,
-    /// A server is paused.
+    /// Pauses a server.
     Pause(Rank),
     /// Sets the condition of every link from a server in the first list to one in the second.
     Links(Vec<Rank>, Vec<Rank>, Link),
-    /// Servers are restarted and resumed, and all links are up again.
+    /// Restarts killed servers, resumes paused ones, and repairs all links.
     Heal,
 }
 
-/// Steps with their times in milliseconds, in order. As text, each is a line of JSON.
+/// A list of steps in chronological order, each with its time in milliseconds since the start of the run. The text
+/// format has one line of JSON per step.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Schedule(pub Vec<(u64, Step)>);
 
@@ -107,7 +110,7 @@ impl Schedule {
     }
 }
 
-/// The faults of a schedule. Each occurs once before any occurs again.
+/// The kinds of fault in a schedule. A schedule uses every kind once before it repeats any.
 #[derive(Clone, Copy)]
 enum Kind {
     Partition,
@@ -116,7 +119,7 @@ enum Kind {
     Delays,
     Pause,
     KilledMinority,
-    /// The leader hears nothing, while a follower is killed.
+    /// All links to the leader fail, and a follower is killed at the same time.
     DeafLeader,
     PowerLoss,
 }
@@ -134,7 +137,7 @@ impl Kind {
     ];
 }
 
-/// Returns the steps that begin a fault, and its average duration.
+/// Returns the steps that begin a fault, and the fault's average duration in milliseconds.
 fn fault(kind: Kind, servers: usize, rng: &mut impl RngExt) -> (Vec<Step>, u64) {
     let all: Vec<Rank> = (0..servers).collect();
     let (minority, majority) =

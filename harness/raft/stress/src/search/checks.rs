@@ -1,4 +1,6 @@
-//! Checks that run only in hunts. Graded tests detect these bugs only by their effects, which take additional faults.
+//! Extra checks on the servers' views, which run only in hunts.
+//!
+//! Graded tests detect the same bugs only by their consequences, which take additional faults to bring about.
 
 use labrt::time::Duration;
 use labtester::Quorum;
@@ -6,7 +8,8 @@ use labtester::report::Failure;
 use labtester::text::{at, list};
 use raftapi::{RaftView, ServerId, Term};
 
-/// Checks that a leader, between two views in one term, has not forgotten what a follower acknowledged.
+/// Checks that a leader has not forgotten which entries a follower acknowledged. `before` and `view` are successive
+/// views of the leader in the same term.
 pub(super) fn progress(
     leader: ServerId,
     before: &RaftView,
@@ -49,7 +52,7 @@ pub(super) fn election(
     now: Duration,
 ) -> Result<(), Failure> {
     let has_not_voted = |view: &RaftView| match view.current_term {
-        Term(0) => false, // it may still be reading its disk
+        Term(0) => false, // the server may still be reading its disk
         own if own == term => view.voted_for != Some(leader),
         own => own < term,
     };

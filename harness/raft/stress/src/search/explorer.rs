@@ -24,10 +24,11 @@ use super::shape;
 use super::state::{Message, RunState, Sent, Server, hash_of};
 use crate::torture::durability::try_disks;
 
-/// The cluster is quiet if nothing new has happened for this long.
+/// The cluster counts as quiet after this long without a new message, disk change or applied entry.
 const QUIET: Duration = Duration::from_millis(250);
 
-/// How long to wait for the cluster to become quiet. Recovery is checked at the end of the scenario.
+/// The longest wait for the cluster to become quiet. Timing out is not a failure, because the scenario checks at its
+/// end that the cluster has recovered.
 const PATIENCE: Duration = Duration::from_secs(8);
 
 /// How long a preempted task sleeps: several round trips on a fast network.
@@ -38,7 +39,8 @@ pub(super) struct Explorer {
     scope: Scope,
     cluster: WeakCluster,
     run: Arc<Mutex<RunState>>,
-    /// The servers that have crashed, and whether each restarts immediately.
+    /// Reports each crashed server to the task that restarts servers, with the choice (`Crash` or `Restart`) that
+    /// crashed it.
     crashed: Sender<(ServerId, Choice)>,
 }
 
@@ -77,7 +79,7 @@ impl Explorer {
         explorer
     }
 
-    /// Stops offering choices, and lets all servers receive again.
+    /// Stops offering choices, and lets deafened servers receive requests again.
     pub(super) fn end(&self) {
         let mut run = self.run.lock();
         run.over = true;
@@ -94,7 +96,7 @@ impl Explorer {
         self.run.lock().given += 1;
     }
 
-    /// Waits, at most [`PATIENCE`], until there is a leader and nothing new happens.
+    /// Waits until there is a leader and the cluster is quiet, or until [`PATIENCE`] has elapsed.
     pub(super) fn quiet(&self, cluster: &Cluster) {
         const LOOK: Duration = Duration::from_millis(50);
         let deadline = sim::elapsed() + PATIENCE;
@@ -119,8 +121,8 @@ impl Explorer {
         }
     }
 
-    /// Handles a crashed server: either restarts it, or leaves it down in place of the previous crashed server, which
-    /// restarts instead.
+    /// Completes a forced crash. For `Restart`, the victim restarts immediately. For `Crash`, it stays down, and any
+    /// server that was already down restarts instead.
     fn follow_up(&self, cluster: &Cluster, victim: ServerId, choice: Choice) {
         if choice == Choice::Restart {
             cluster.revive(victim);
@@ -132,7 +134,7 @@ impl Explorer {
         self.run.lock().down = Some(victim);
     }
 
-    /// Decides what happens to a message that is about to leave. Offers a choice if the message is new.
+    /// Decides what happens to a message that is about to be sent. Offers a choice if the message is new.
     fn sends(&self, message: &Outgoing<'_>) -> Decision {
         let Outgoing { kind, method, bytes, .. } = *message;
         let (Some(from), Some(to)) = (server(message.from), server(message.to)) else {
@@ -174,7 +176,8 @@ impl Explorer {
         decision
     }
 
-    /// Like [`sends`](Self::sends), between a client and a server. Only messages to and from leaders matter.
+    /// Like [`sends`](Self::sends), but for a message between a client and a server. Offers a choice only if that
+    /// server is a leader.
     fn sends_for_client(&self, message: &Outgoing<'_>) -> Decision {
         let leads = |server: &ServerId| self.run.lock().servers[server.0].leads;
         let Some(server) = server(message.from).or(server(message.to)).filter(leads) else {
@@ -215,7 +218,7 @@ impl Explorer {
         }
     }
 
-    /// Offers a choice if a server has changed its disk. Runs in the task that saves.
+    /// Offers a choice if a save has changed the contents of a server's disk. Runs in the task that made the save.
     fn saves(&self, server: ServerId, disk: &Persister) {
         if self.run.lock().over {
             return;
@@ -237,7 +240,8 @@ impl Explorer {
         }
     }
 
-    /// Offers to preempt the running task, if something could happen to its server meanwhile.
+    /// Offers to preempt the running task at a gap between critical sections, if its server's state could change while
+    /// the task is preempted.
     fn is_at(&self, gap: Gap) {
         let mut run = self.run.lock();
         if run.over || run.last_change_at + PREEMPTED < sim::elapsed() {
@@ -257,8 +261,8 @@ impl Explorer {
         }
     }
 
-    /// Offers the choices at this point, and returns the forced one, if any. A choice that affects the running task or
-    /// the current message is left to the caller; any other is applied here.
+    /// Offers the choices for this event, and returns the one that is forced, if any. The caller must carry out a
+    /// choice that affects the running task or the current message. All other choices are carried out here.
     fn offer(&self, what: Trigger) -> Option<Choice> {
         let cluster = self.cluster.upgrade()?;
         let mut run = self.run.lock();
@@ -296,7 +300,7 @@ impl Explorer {
         chosen
     }
 
-    /// Crashes the server that the running task belongs to, at this line.
+    /// Crashes `victim` at the point of this call. The running task must belong to `victim`.
     fn crash_here(&self, victim: ServerId, choice: Choice) {
         self.forget(victim);
         let crashed = self.crashed.clone();

@@ -17,7 +17,8 @@ use super::explorer::Explorer;
 use super::scope::Scope;
 use crate::torture::injector::leaders;
 
-/// Lets the seed choose the size of the cluster, the speed of its network, and whether the service takes snapshots.
+/// Adjusts `setup` for a hunt. The seed determines the cluster size, the network speed, and whether the service takes
+/// snapshots.
 pub fn setup(mut setup: Setup, seed: u64) -> Setup {
     let mut rng = Stream::new(seed, "hunt/setup").fixed_rng();
     setup.servers = [3, 3, 3, 3, 3, 3, 4, 5][rng.random_range(0..8)];
@@ -30,11 +31,13 @@ pub fn setup(mut setup: Setup, seed: u64) -> Setup {
     setup
 }
 
-/// The bounds on the workload's duration.
+/// The minimum duration of the workload.
 const SHORTEST: Duration = Duration::from_secs(2);
+/// The maximum duration of the workload.
 const LONGEST: Duration = Duration::from_secs(30);
 
-/// The workload ends this long after the last fault, so forcing more choices can extend a run from any point.
+/// How long the workload continues after the last fault. A hunt can therefore extend a run from any point by forcing
+/// another choice.
 const AFTERMATH: Duration = Duration::from_millis(800);
 
 const KEY: &str = "k";
@@ -61,7 +64,7 @@ impl Load {
         end.checked_sub(sim::elapsed()).filter(|left| !left.is_zero())
     }
 
-    /// Waits until commands are due, and returns their number, or `None` at the end.
+    /// Waits until the next batch of commands is due, and returns its size. Returns `None` once the workload has ended.
     fn next(&self, rng: &mut Rng) -> Option<u32> {
         let left = self.left()?;
         let _asked = self.asked.recv_timeout(self.longest_pause.mul_f64(rng.random()).min(left));
@@ -69,14 +72,16 @@ impl Load {
     }
 }
 
-/// Stops offering choices, and waits for the restarts that have begun.
+/// Stops offering choices, and gives restarts that are in progress time to finish.
 fn end_faults(cluster: &Cluster, explorer: &Explorer) {
     explorer.end();
     cluster.sleep(Duration::from_millis(50));
 }
 
-/// Submits commands to every server that believes it is the leader. Finally, a majority must agree, and then all
-/// servers.
+/// Runs the hunt scenario for Raft, which submits commands to every server that believes it is the leader.
+///
+/// After the faults end, the servers that are up must agree on a command. Then any crashed server is restarted, and all
+/// servers must agree.
 pub fn raft(cluster: &Cluster) {
     let explorer = make_requests(cluster, &|leader, _| _ = cluster.propose(leader));
     if cluster.count_up() < cluster.len() {
@@ -108,7 +113,8 @@ fn make_requests(cluster: &Cluster, request: &dyn Fn(ServerId, &mut Rng)) -> Exp
     explorer
 }
 
-/// Lets a few clients read and write one key. In the end all operations must complete, and be linearizable.
+/// Runs the hunt scenario for the key/value service, in which a few clients read and write a single key. All operations
+/// must eventually complete, and must be linearizable.
 pub fn kv(kv: &KvCluster) {
     const CLIENTS: u64 = 4;
     let (load, explorer) = Load::begin(kv, CLIENTS);
@@ -121,7 +127,7 @@ pub fn kv(kv: &KvCluster) {
             while let Some(operations) = load.next(&mut rng) {
                 for _ in 0..operations {
                     written += 1;
-                    // Long enough that a few writes lead to a snapshot.
+                    // Pad the value, so that a few writes are enough to trigger a snapshot.
                     let value = format!("{:.<80}", format!("{}.{written} ", client.name()));
                     match rng.random_range(0..10) {
                         0 => client.put(KEY, &value),
@@ -152,8 +158,8 @@ pub fn kv(kv: &KvCluster) {
     kv.client().get(KEY);
 }
 
-/// If several servers believe they are the leader, writes to the newest and then reads from the oldest. This needs new
-/// clients, because the existing ones stick to the leader that they know.
+/// Tries to provoke a stale read. If several servers believe they are the leader, this writes to the newest and then
+/// reads from the oldest. It creates new clients, because the existing ones stick to the leader that they know.
 fn visit_rivals(kv: &KvCluster) -> Option<Begun<()>> {
     let mut leaders = leaders(kv);
     leaders.sort_unstable();

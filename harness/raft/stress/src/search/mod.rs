@@ -16,17 +16,17 @@
 //! code unchanged. `Explorer` offers the choices and applies them. The book's page "Systematic exploration" describes
 //! the choices and the bugs that they have found.
 //!
-//! # Points
+//! # Choice points
 //!
-//! - A message is a point if it is *new*: its bytes differ from those of the last message of its kind on
-//!   its link, or it is the reply to a new request. Heartbeats that repeat the previous one, and
-//!   retransmissions, are not points.
-//! - *Deafen* stands for an election timer that fires first: the receiver of the request gets no more
-//!   requests until it asks for votes, for at most 3 s. In an asynchronous system the adversary controls
-//!   time, but the tester cannot set a student's timer.
-//! - With [`Pace::Together`], a task that is between two critical sections while a new request to its server is in
-//!   flight is a point as well. It can be preempted until the request has been handled.
-//! - A [`hunt`] uses the same points with more choices, and does not try all combinations.
+//! - A message is a choice point if it is *new*: its bytes differ from those of the last message of its kind on its
+//!   link, or it is the reply to a new request. Retransmissions, and heartbeats that repeat the previous one, are not
+//!   choice points.
+//! - The *deafen* choice simulates a server whose election timer fires first. The receiver of the request gets no more
+//!   requests until it asks for votes, for at most 3 s. In an asynchronous system the adversary would control the timer
+//!   directly, but the tester cannot set a student's timer.
+//! - With [`Pace::Together`], there is also a choice point whenever a task is between two critical sections while a new
+//!   request to its server is in flight. The task can be preempted there until the request has been handled.
+//! - A [`hunt`] uses the same choice points. It offers more choices, and does not try all combinations.
 //!
 //! # Limitations
 //!
@@ -35,12 +35,12 @@
 //! Messages are not duplicated, although the sender of a late message may retry it. Servers are not paused, clocks are
 //! accurate, and two servers are never down together for more than an instant. There are no snapshots.
 //!
-//! A choice is tried only once in each *state*. The state consists of the terms, roles, votes, logs and
-//! indexes that servers show, their disks, what they have applied, the new messages in flight, which servers
-//! are down or deaf, how many commands were given, and the event at which the choice is offered. If two states
-//! are equal, what follows has already been explored, after at most as many deviations, unless timers or hidden
-//! state of a server make a difference. Without [`RaftServer::view`](labtester::system::RaftServer::view), more of
-//! the state is hidden.
+//! A choice is tried only once in each *state*. The state consists of the terms, roles, votes, logs and indexes in the
+//! servers' views, their disks, the entries they have applied, the new messages in flight, which servers are down or
+//! deaf, the number of commands submitted, and the event at which the choice is offered. When a state recurs, its
+//! continuations have already been explored, starting from a run with no more deviations than this one. This can miss
+//! bugs if the two states differ in their timers, or in server state that the tester cannot see. The tester sees less
+//! if the solution does not implement [`RaftServer::view`](labtester::system::RaftServer::view).
 
 mod checks;
 mod explorer;

@@ -7,7 +7,8 @@ use raftapi::ServerId;
 
 use super::scope;
 
-/// Held messages arrive in order, and this many times faster than they were sent.
+/// The speed-up with which held messages are delivered once a hold ends. They arrive in order, this many times faster
+/// than they were sent.
 const CATCH_UP: u32 = 32;
 
 #[derive(Default)]
@@ -45,7 +46,7 @@ impl Outages {
         self.0.retain(|outage| outage.until > now);
     }
 
-    /// Returns when the last outage ends, if there is any.
+    /// Returns the time at which the last outage ends, or `None` if there are no outages.
     pub(super) fn end(&self) -> Option<Duration> {
         self.0.iter().map(|outage| outage.until).max()
     }
@@ -54,7 +55,8 @@ impl Outages {
         self.0.iter().any(|outage| outage.kind == Kind::Isolated(server))
     }
 
-    /// Returns the fate of a message sent at `now`, or `None` if no outage affects it. The most severe outage wins.
+    /// Decides what happens to a message sent at `now`. Returns `None` if no outage affects it. If several do, the most
+    /// severe one wins.
     pub(super) fn decide(&self, from: ServerId, to: ServerId, now: Duration) -> Option<Decision> {
         let mut arrival = None;
         for &Outage { kind, since, until } in &self.0 {

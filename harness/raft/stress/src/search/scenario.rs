@@ -16,7 +16,7 @@ pub enum Pace {
     Together,
 }
 
-/// The time between two commands of [`Pace::Together`]: less than a round trip.
+/// The interval between commands with [`Pace::Together`]. It is shorter than a round trip.
 const TOGETHER: Duration = Duration::from_micros(300);
 
 /// Submits commands to the current leader while faults are injected, and checks that all servers agree afterwards.

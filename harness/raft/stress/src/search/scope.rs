@@ -22,9 +22,10 @@ use super::state::{RunState, hash_of};
 
 #[derive(Clone)]
 pub(super) enum Scope {
-    /// Few choices, because all combinations are tried.
+    /// Systematic exploration, which offers only a few choices because it tries all combinations. `preempts` says
+    /// whether tasks can be preempted.
     Search { preempts: bool },
-    /// All choices. A message on the channel asks a client for a command.
+    /// A hunt, which offers every choice. Sending on the channel asks a client to submit a command.
     Hunt(Sender<()>),
 }
 
@@ -33,7 +34,7 @@ impl Scope {
         matches!(self, Scope::Hunt(_))
     }
 
-    /// Returns the choices at an event, except the default that nothing happens.
+    /// Returns the choices that can be forced at an event. The default, in which no fault occurs, is not included.
     pub(super) fn choices(&self, what: Trigger, run: &RunState) -> &'static [Choice] {
         let (search, hunt): (&[Choice], &[Choice]) = match what {
             // Do not offer `Deafen` for a leader: it simulates an election timeout, and leaders have none.
@@ -60,7 +61,8 @@ impl Scope {
         if self.is_hunt() { hunt } else { search }
     }
 
-    /// Refreshes the known state of the servers. A hunt observes only the server that is acting, and checks its view.
+    /// Updates `run` with the servers' current state. A hunt observes only the server at which the event occurs, and
+    /// also checks that server's view.
     pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, run: &mut RunState) {
         for (server, known) in cluster.servers().zip(&mut run.servers) {
             let is_wanted = match what {
@@ -81,7 +83,8 @@ impl Scope {
                 if stream("hunt/new leaders").at(known.term.0).random_bool(0.7) {
                     self.propose();
                 }
-                // Some views omit votes or report the wrong term, so first check that this one shows its own vote.
+                // Some views omit votes or report the wrong term. Check the election only if the leader's view shows
+                // that it voted for itself in this term.
                 let vote = seen.view.as_ref().map(|view| (view.current_term, view.voted_for));
                 // With membership changes, the views do not show which set of voters the candidate counted.
                 if vote == Some((known.term, Some(server)))
@@ -110,7 +113,7 @@ impl Scope {
 
     pub(super) fn propose(&self) {
         if let Scope::Hunt(clients) = self.clone() {
-            event::after(Duration::ZERO, move || _ = clients.send(())); // sending here could switch tasks
+            event::after(Duration::ZERO, move || _ = clients.send(())); // a direct send could switch tasks
         }
     }
 }
@@ -133,7 +136,8 @@ fn check_election_soon(cluster: &Cluster, leader: ServerId, term: Term) {
 
 /// Returns how long a message is delayed or a service stalls: 4 ms to 4 s, with each power of two equally likely.
 ///
-/// Shrinking renumbers the points, so neither this nor any other parameter depends on a point's number.
+/// Like every other fault parameter, the duration does not depend on the number of the choice point, because shrinking
+/// renumbers the points.
 pub(super) fn lag(what: Trigger) -> Duration {
     let mut rng = stream("hunt/lag").at(hash_of(&what.unnumbered()));
     let least: u64 = 1 << rng.random_range(2..12);
@@ -146,7 +150,8 @@ pub(super) fn outage(what: Trigger) -> Duration {
     )
 }
 
-/// Sometimes delays a service while it executes a command, so that in some runs services often lag behind Raft.
+/// Simulates the time that a service takes to execute a command. In some runs, many commands are slow, so that the
+/// services often lag behind Raft. In the other runs, this does nothing.
 pub(super) fn execute(server: ServerId, index: LogIndex) {
     let mut rng = stream("hunt/service").at(hash_of(&(server, index)));
     if stream("hunt/slow services").at(0).random_bool(0.4) && rng.random_bool(0.3) {
@@ -154,8 +159,8 @@ pub(super) fn execute(server: ServerId, index: LogIndex) {
     }
 }
 
-/// Returns a server's snapshot interval. Some are long, because a snapshot would rescue a follower that log replication
-/// fails to repair, and hide the bug.
+/// Returns the number of entries between a server's snapshots. Some intervals are long, because a snapshot would rescue
+/// a follower that log replication fails to repair, and so hide the bug.
 pub(super) fn snapshot_interval(server: ServerId) -> u64 {
     [1, 2, 3, 5, 8, 100][stream("hunt/snapshots").at(server.0 as u64).random_range(0..6)]
 }

@@ -7,10 +7,10 @@ use raftapi::{EntryId, LogIndex, RaftView};
 
 use super::state::{Server, hash_of};
 
-/// A shape shows at most this many terms of each log.
+/// The maximum number of terms from the end of each log that a shape includes.
 const TERMS: usize = 3;
 
-/// The summary of one log from which shapes are computed.
+/// A summary of one server's log, from which shapes are computed.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct Log {
     /// The last index in the snapshot.

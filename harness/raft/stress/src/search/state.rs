@@ -13,7 +13,7 @@ use raftapi::{EntryId, FollowerView, RaftView, RoleView, ServerId, Term};
 use super::outages::Outages;
 use super::shape::Log;
 
-/// A deaf server that has not campaigned receives requests again after this time.
+/// How long a deafened server stays deaf if it does not start an election.
 const DEAF: Duration = Duration::from_secs(3);
 
 /// The current state of the run. Its lock is held only briefly, and never while a task waits.
@@ -21,17 +21,17 @@ const DEAF: Duration = Duration::from_secs(3);
 pub(super) struct RunState {
     pub(super) over: bool,
     pub(super) points: u32,
-    /// When something new last happened.
+    /// The time of the last choice point, not counting those at gaps between critical sections.
     pub(super) last_change_at: Duration,
-    /// The gaps at which a choice has been offered since then.
+    /// The gaps between critical sections at which preemption has been offered since `last_change_at`.
     pub(super) gaps: Vec<(ServerId, Gap)>,
-    /// The last message of each kind on each link, as a hash.
+    /// The hash of the last message for each sender, receiver, message kind and method.
     pub(super) last: BTreeMap<(ServerId, ServerId, MessageKind, &'static str), u64>,
-    /// New requests on each link to which no reply has been sent yet.
+    /// The caller, callee and method of each new request that has not been replied to yet.
     pub(super) unanswered: BTreeSet<(ServerId, ServerId, &'static str)>,
     /// The message that is being sent, if it is new.
     pub(super) leaving: Option<Message>,
-    /// New messages in flight, by the numbers of their calls.
+    /// The new messages that are in flight, keyed by call number.
     pub(super) flying: BTreeMap<u64, Message>,
     pub(super) down: Option<ServerId>,
     pub(super) outages: Outages,
@@ -44,7 +44,7 @@ pub(super) struct RunState {
     pub(super) servers: Vec<Server>,
 }
 
-/// A message between two servers, as it leaves.
+/// A message that one server is about to send to another.
 pub(super) struct Sent {
     pub(super) from: ServerId,
     pub(super) to: ServerId,
@@ -58,28 +58,28 @@ pub(super) struct Message {
     pub(super) hash: u64,
     pub(super) kind: MessageKind,
     pub(super) to: ServerId,
-    /// The term of its sender when it left.
+    /// The sender's term when it sent the message.
     pub(super) term: Term,
     pub(super) is_late: bool,
 }
 
 #[derive(Clone, Default)]
 pub(super) struct Server {
-    /// A hash of its disk.
+    /// A hash of the contents of the server's disk.
     pub(super) disk: u64,
-    /// How many times its disk has changed.
+    /// The number of saves that have changed the server's disk.
     pub(super) changes: u64,
-    /// The time at which it became deaf, if it is deaf.
+    /// The time at which the server was deafened, or `None` if it receives requests normally.
     pub(super) deaf: Option<Duration>,
-    /// Its last observed term. `leads` and `view` are from the same observation.
+    /// The server's term when it was last observed. `leads` and `view` come from the same observation.
     pub(super) term: Term,
     pub(super) leads: bool,
     pub(super) view: Option<RaftView>,
-    /// Its log, which is remembered while it is down.
+    /// A summary of the server's log. It is kept while the server is down.
     pub(super) log: Log,
-    /// The last entry that it has applied since its start.
+    /// The last entry that the server's current incarnation has applied.
     pub(super) applied: EntryId,
-    /// The last new message that it has received since its start.
+    /// The last new message that the server's current incarnation has received, if any.
     pub(super) received: Option<Message>,
 }
 
@@ -98,7 +98,8 @@ impl RunState {
         differs
     }
 
-    /// Returns the effect of an earlier choice on this message, if its receiver is deaf or its link has an outage.
+    /// Returns what an earlier choice does to this message, because its receiver is deaf or its link has an outage.
+    /// Returns `None` if no earlier choice affects it.
     pub(super) fn blocking_fault(&mut self, sent: &Sent, now: Duration) -> Option<Decision> {
         let deaf = &mut self.servers[sent.to.0].deaf;
         deaf.take_if(|since| *since + DEAF < now);
@@ -108,7 +109,7 @@ impl RunState {
         self.outages.decide(sent.from, sent.to, now)
     }
 
-    /// Records that a new message is leaving.
+    /// Records that a new message is about to be sent, so that it can be tracked while in flight.
     pub(super) fn track_in_flight(&mut self, sent: &Sent, decision: Decision) {
         let Sent { from, to, kind, hash, .. } = *sent;
         let term = self.servers[from.0].term;
@@ -116,14 +117,16 @@ impl RunState {
         self.leaving = Some(Message { hash, kind, to, term, is_late });
     }
 
-    /// Returns `true` if a server is isolated, and another has applied an entry of a newer term than any in its log.
+    /// Returns `true` if `server` is isolated, and another server has applied an entry whose term is newer than any in
+    /// `server`'s log.
     pub(super) fn is_left_behind(&self, server: ServerId) -> bool {
         let last = self.servers[server.0].last();
         self.outages.isolates(server)
             && self.servers.iter().any(|other| other.applied.term > last.term)
     }
 
-    /// Returns a hash of everything that can be observed of the cluster, and of the event.
+    /// Returns the exact state hash, which covers the event `what` and everything that can be observed about the
+    /// cluster.
     pub(super) fn exact(&self, what: Trigger) -> u64 {
         let of_server = |server: &Server| {
             let shown = hash_of(&(server.term, server.leads, server.view.as_ref().map(contents)));
@@ -138,7 +141,7 @@ impl RunState {
         hash_of(&(servers, flying, self.down, self.given, what.unnumbered(), content))
     }
 
-    /// Returns a hash of the event, the servers involved, and a few facts about the others.
+    /// Returns the *outline*: a coarse hash of the event, the servers involved in it, and a few facts about the others.
     ///
     /// It omits server IDs, and uses only comparisons between terms and between indexes. That keeps the number of
     /// outlines small, so that a new one is significant.

@@ -4,10 +4,11 @@
 //! A *probe* starts a majority from copies of its disks, without the other servers, in a separate run that does not
 //! affect the current one. These servers must elect a leader and agree on a command. Any two majorities overlap, so at
 //! least one of them has each committed entry, and only such a server can win the election (Raft 5.4.1). Likewise, one
-//! of them has voted for each past leader (5.2). If the probe shows otherwise, a crash at that moment would have caused
-//! the damage, whatever happens later in the run.
+//! of them has voted for each past leader (5.2). If a probe loses an entry or elects a second leader, a real crash at
+//! that moment would have done the same, so the test fails whatever happens later in the run.
 //!
-//! Probes do not inspect messages or the servers' views. Most are random samples; [`suspects`] triggers targeted ones.
+//! Probes do not inspect messages or the servers' views. Most are made at random moments, but [`suspects`] also
+//! triggers them when an entry seems to be at risk.
 
 pub(crate) mod suspects;
 
@@ -30,11 +31,11 @@ use rand::seq::SliceRandom as _;
 /// The maximum number of probes in one run. Each takes a few milliseconds.
 const TRIALS: u64 = 24;
 
-/// The command on which the restarted servers agree. No test uses it.
+/// The command that a probe submits to the restarted servers. It differs from every command that a test submits.
 const PROBE: &[u8] = b"torture: is anything lost?";
 
 /// Checks that a random majority, restarted from its disks, still has an applied entry. The majority excludes
-/// `server`, which has just applied the entry and so has it.
+/// `server`, which has just applied the entry and is therefore known to have it.
 pub(crate) fn try_disks(
     cluster: &Cluster,
     coverage: &Coverage,
@@ -50,8 +51,8 @@ pub(crate) fn try_disks(
     try_majority(cluster, coverage, &entry, &candidates, rng.random());
 }
 
-/// Checks that a majority that includes `suspect` still has the last entry that was applied. The others are those that
-/// have applied least, since they are the likeliest to lack it as well.
+/// Checks that a majority that includes `suspect`, restarted from its disks, still has the last applied entry. The rest
+/// of the majority are the servers that have applied the fewest entries, since they are the likeliest to lack it too.
 pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: ServerId) {
     let mut candidates: Vec<ServerId> = cluster.servers().collect();
     let entry = cluster.checker().ask(|history| {
@@ -72,12 +73,13 @@ pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: S
 struct AppliedEntry {
     id: EntryId,
     command: Bytes,
-    /// The first server that applied it.
+    /// The first server that applied the entry.
     by: ServerId,
     when: Duration,
 }
 
-/// Checks that the first majority of the candidates cannot elect a second leader for a past term.
+/// Checks that a majority, restarted from its disks, does not elect a second leader for a past term. The majority is
+/// taken from the front of `candidates`.
 pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[ServerId]) {
     let Some(probe) = Probe::run(cluster, coverage, candidates, 0) else { return };
     let Takeover { leader: rival, term, .. } = probe.takeover;
@@ -102,7 +104,8 @@ pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[Se
         .raise()
 }
 
-/// Restarts the first majority of the candidates in a separate run with this seed, and looks for the entry.
+/// Checks that a majority, restarted from its disks, still has `entry`. The majority is taken from the front of
+/// `candidates`, and runs in a separate simulation with the given seed.
 fn try_majority(
     cluster: &Cluster,
     coverage: &Coverage,
@@ -118,7 +121,7 @@ fn try_majority(
         Some((term, found)) if found != PROBE => {
             format!("replaced it with {} from {term}", show(&Bytes::from(found.clone())))
         }
-        // A snapshot covers the index.
+        // The leader applied later entries but not this one, so a snapshot covers the index.
         None if applied.keys().any(|index| *index > id.index) => return,
         _ => "gone on without that entry".to_owned(),
     };
@@ -145,7 +148,8 @@ struct Probe {
 }
 
 impl Probe {
-    /// Restarts the first majority of the candidates. The first candidate campaigns first.
+    /// Restarts a majority taken from the front of `candidates`, and lets the first of them start the first election.
+    /// Returns `None` if the probe is skipped or inconclusive.
     fn run(
         cluster: &Cluster,
         coverage: &Coverage,

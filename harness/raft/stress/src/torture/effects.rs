@@ -18,7 +18,8 @@ pub(crate) struct Effects {
     last: Mutex<Last>,
 }
 
-/// The sequence number of the latest event of each kind.
+/// The sequence numbers of the most recent network events: the last event of any kind, the last message lost on each
+/// link, and the last request received and last message sent by each server.
 #[derive(Default)]
 struct Last {
     event: u64,
@@ -32,19 +33,20 @@ impl Effects {
         Arc::new(Effects { coverage, last: Mutex::default() })
     }
 
-    /// Observes the messages of a cluster. Without this, no fault is counted.
+    /// Starts observing a cluster's messages. No fault is counted unless this has been called.
     pub(crate) fn watch(self: &Arc<Self>, cluster: &Cluster) {
         let seen = Arc::clone(self);
         cluster.network().observe(move |event| seen.last.lock().see(event));
     }
 
-    /// Returns the number of the last event. A fault that begins now is counted if it affects a later one.
+    /// Returns the sequence number of the latest network event. Call it when a fault begins, and pass the result as
+    /// `since` when counting the fault.
     pub(crate) fn last_event(&self) -> u64 {
         self.last.lock().event
     }
 
-    /// Counts a link fault if a message was lost on a cut link after event `since`. `cuts(from, to)` identifies those
-    /// links.
+    /// Counts a link fault if a message was lost after event `since` on one of the links that the fault cut.
+    /// `cuts(from, to)` returns `true` for those links.
     pub(crate) fn count_cut(
         &self,
         met: Situation,

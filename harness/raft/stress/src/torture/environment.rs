@@ -20,7 +20,7 @@ use super::injector::Lateness;
 pub(crate) const RAFT: &str = "raft";
 pub(crate) const KV: &str = "kv";
 
-/// The longest time that a save takes.
+/// The maximum duration of a slow save.
 pub(super) const SLOW_SAVE: Duration = Duration::from_millis(30);
 
 /// How long a slow service takes per entry. A backlog of a few hundred entries is enough to make requests time out.
@@ -39,39 +39,43 @@ pub(crate) struct Environment {
     pub(crate) lateness: Lateness,
     /// Faults that recur on a timer, independently of events.
     pub(crate) recurring: BTreeMap<Situation, Every>,
-    /// The probabilities of faults that occur at certain events.
+    /// The probability of each fault that is triggered by an event, such as a save. A fault with no entry never occurs.
     pub(crate) chances: BTreeMap<Situation, f64>,
-    /// Probability that a crash at a random moment hits the leader.
+    /// The probability that a crash at a random moment targets the leader.
     pub(crate) crash_leader: f64,
-    /// Probability that the leader is in the smaller part of a partition, or alone.
+    /// The probability that a partition leaves the leader alone or on the smaller side. One-way link faults target the
+    /// leader with the same probability.
     pub(crate) isolate_leader: f64,
-    /// The fraction of gaps between two locks at which tasks are paused.
+    /// The fraction of gaps between critical sections at which tasks may be paused. Zero disables these pauses.
     pub(crate) stopping_gaps: f64,
     pub(crate) slow_applies: bool,
-    /// How long a service occasionally takes over a single message.
+    /// The longest delay when a service is occasionally slow to handle an apply message. Zero disables these delays.
     pub(crate) longest_apply: Duration,
     /// The rate of each server's clock; 1.0 is accurate.
     pub(crate) clocks: Vec<f64>,
     /// Each server's snapshot interval, in entries, or `None` for no snapshots.
     pub(crate) snapshots: Option<Vec<u64>>,
-    /// By how many entries each server's snapshots lag behind; empty if none do.
+    /// For each server, the number of entries by which its snapshots lag behind the last applied entry. Empty if no
+    /// server's snapshots lag.
     pub(crate) snapshot_lags: Vec<u64>,
-    /// Probability that a newly applied entry triggers a disk probe.
+    /// The probability that a newly applied entry triggers a durability probe, which restarts a majority from copies of
+    /// its disks.
     pub(crate) tried_on_disks: f64,
     /// The fraction of snapshots that are delayed, so that heartbeats can overtake them.
     pub(crate) slow_snapshots: f64,
-    /// Probability that a server crashes between two back-to-back saves. It decreases after the first few such pairs.
+    /// The probability that a server crashes between two back-to-back saves. This is the initial value: the crash
+    /// becomes less likely with each such pair of saves.
     pub(crate) crash_between_saves: f64,
     /// `true` if the scenario itself pauses servers or advances their clocks.
     pub(crate) has_pauses: bool,
-    /// The size limit for the persisted Raft state (Lab 4 only).
+    /// The size limit for the saved Raft state, in bytes, or `None` for no limit (Lab 4 only).
     pub(crate) max_raft_state: Option<usize>,
     /// The size of a command or value, in bytes.
     pub(crate) command_bytes: usize,
-    /// The total number of commands from all clients. It is lower if they are large.
+    /// The total number of commands that all clients together may submit. It is lower when commands are large.
     pub(crate) commands: u64,
     pub(crate) burst: u64,
-    /// The mean time between two bursts of one client.
+    /// The mean time that a client waits between two bursts of commands.
     pub(crate) between_bursts: Duration,
     pub(crate) clients: u64,
     /// `true` if commands go to every server that believes it is the leader, rather than only to the newest leader.
@@ -83,9 +87,9 @@ pub(crate) struct Environment {
 impl Environment {
     /// Derives the environment from the seed.
     ///
-    /// The choices share one random stream, so reordering them changes the run of every seed. Give a new choice a
-    /// separate stream, as `slow_applies` has. The graded generated runs inherit every choice that they do not
-    /// override.
+    /// The settings are drawn from one random stream, so reordering the draws changes the run of every seed. Draw any
+    /// new setting from a separate stream, as is done for `slow_applies`. The graded generated runs inherit every
+    /// setting that they do not override.
     pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
         let rng = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
         let mut drawn = Environment {
@@ -156,7 +160,8 @@ impl Environment {
         if is_kv {
             drawn.suit_clients(rng);
         }
-        // The Raft stress test stalls services instead, which causes longer delays.
+        // Only the key/value stress test has slow applies. The Raft stress test stalls services instead, which causes
+        // longer delays.
         let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).fixed_rng();
         drawn.slow_applies = is_kv && applies.random_bool(0.3);
         drawn
@@ -201,7 +206,7 @@ impl Environment {
                 rng.random_bool(0.4)
             });
         }
-        // With so many clients, an isolated leader has ten or more entries that no other server has.
+        // Sometimes use so many clients that an isolated leader collects ten or more entries that no other server has.
         if rng.random_bool(0.25) {
             self.clients = rng.random_range(12..20);
         }

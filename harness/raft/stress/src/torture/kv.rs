@@ -13,7 +13,7 @@ use super::injector::FaultInjector;
 use super::raft::{OLD_MESSAGES, announce, conclude};
 use super::task_leaks;
 
-/// The deadline for an operation once a majority is up and connected, whatever was blocking it before.
+/// The time allowed for an operation once a majority is up and connected, whatever was blocking it before.
 const PROGRESS: Duration = Duration::from_secs(20);
 
 /// The number of keys, which is small so that clients share them.

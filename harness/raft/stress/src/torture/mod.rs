@@ -1,9 +1,9 @@
 //! Randomized stress tests that inject all kinds of faults together, in an environment chosen by the seed.
 //!
-//! The first phase injects every fault in the `Environment`. All of the checker's rules apply at each event, and
-//! occasionally a majority is started from copies of its disks (`durability`). In the second phase, the faults stop for
-//! a majority, which must make progress by a deadline, and then for all servers. Finally, `kill()` must stop every
-//! server.
+//! The first phase injects every fault in the `Environment`. The checker enforces all of its rules at each event, and
+//! the `durability` module occasionally restarts a majority from copies of its disks. In the second phase, the faults
+//! stop for a majority, which must make progress by a deadline, and then for all servers. Finally, `kill()` must stop
+//! every server.
 //!
 //! - `raft` and `kv` are the scenarios of the two stress tests.
 //! - The environment, including the cluster size, depends only on the seed. It is printed in the log and in failure
@@ -28,13 +28,13 @@ pub use raft::raft;
 /// The virtual time limit. It covers the faults, recovery of a majority and then of all servers, and an idle period.
 const TIME_LIMIT: Duration = Duration::from_mins(4);
 
-/// Lets the seed choose the cluster for a test whose scenario is `raft`.
+/// Configures `lab` for the `raft` scenario, so that the seed determines the cluster's setup.
 pub const fn raft_setup(lab: Lab) -> Lab {
     lab.time_limit(TIME_LIMIT)
         .setup_by_seed(|setup, seed| environment::setup(setup.system, seed, environment::RAFT))
 }
 
-/// Lets the seed choose the cluster for a test whose scenario is `kv`.
+/// Configures `lab` for the `kv` scenario, so that the seed determines the cluster's setup.
 pub const fn kv_setup(lab: Lab) -> Lab {
     lab.kv(None)
         .time_limit(TIME_LIMIT)

@@ -20,7 +20,7 @@ use super::environment::{Environment, RAFT};
 use super::injector::{FaultInjector, leaders};
 use super::task_leaks;
 
-/// After this time, all messages that were delayed by the faults have arrived.
+/// The time that it takes, after the faults end, for all delayed messages to arrive.
 pub(super) const OLD_MESSAGES: Duration = Duration::from_secs(9);
 
 /// How long the idle cluster is observed.

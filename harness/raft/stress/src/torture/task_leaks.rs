@@ -1,9 +1,9 @@
 //! Detects leaked tasks: an idle server should have few, and none should keep running after `kill()`.
 //!
 //! `kill()` must stop a server's background activity. Calls in flight, sleeps and deliveries may finish first, so the
-//! check waits for them. A task that is blocked forever costs only memory, so a few may remain, as many as a design
-//! normally has: say one per peer and a few more. (Solutions to the Go labs leave such threads behind too.) A loop that
-//! keeps running is a bug, because it sends, saves or wakes up forever.
+//! check waits for them. A task that is blocked forever costs only memory, so a server may leave behind as many as a
+//! typical design has: about one per peer and a few more. (Solutions to the Go labs leave such threads behind too.) A
+//! loop that keeps running is a bug, because it sends, saves or wakes up forever.
 
 use labrt::node::LiveTask;
 use labrt::sim;
@@ -20,7 +20,7 @@ const AT_REST: usize = 200;
 /// How long to wait after `kill()` for work in flight to finish.
 const WINDING_UP: Duration = Duration::from_secs(5);
 
-/// How many tasks may stay blocked after that, in addition to two per server in the cluster.
+/// The number of blocked tasks that a killed server may leave behind, in addition to two per server in the cluster.
 const LEFT_WAITING: usize = 8;
 
 /// Checks that each server has few tasks when idle, and stops when killed. All servers are down afterwards.

@@ -4,10 +4,10 @@ use labtester::forced::Choice::{Cut, Hold, Isolate, Rejoin};
 
 use super::*;
 
-/// No outage is this short.
+/// A time at which every outage that began at time zero is still in effect.
 const SOON: Duration = Duration::from_millis(100);
 
-/// Makes each choice at a message from the first server to the second.
+/// Returns the outages that result from forcing each `(choice, from, to)` at a request from server `from` to `to`.
 fn after(choices: &'static [(Choice, usize, usize)]) -> Outages {
     let choose = move || {
         let mut outages = Outages::default();
@@ -21,7 +21,7 @@ fn after(choices: &'static [(Choice, usize, usize)]) -> Outages {
     sim::run(Config::with_seed(1), choose).result.unwrap()
 }
 
-/// Lists the links between three servers that lose (`x`) or delay (`~`) a message.
+/// Lists the links in a cluster of three that would lose (`0x1`) or delay (`0~1`) a message sent at `now`.
 fn links(outages: &Outages, now: Duration) -> Vec<String> {
     let describe = |(from, to)| match outages.decide(ServerId(from), ServerId(to), now)? {
         Decision::Lost => Some(format!("{from}x{to}")),

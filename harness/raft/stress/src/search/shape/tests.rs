@@ -2,7 +2,7 @@ use raftapi::Term;
 
 use super::*;
 
-/// Each digit is the term of an entry, and spaces separate the servers.
+/// Returns the shape of the given logs. Each digit is the term of one entry, and spaces separate the servers' logs.
 fn shape(logs: &str) -> u64 {
     let server = |log: &str| {
         let entries = log.bytes().map(|digit| Term((digit - b'0').into())).collect();

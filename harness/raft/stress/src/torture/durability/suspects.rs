@@ -1,4 +1,4 @@
-//! Triggers disk probes at the moments when they are most likely to find a bug.
+//! Triggers durability probes at the moments when they are most likely to find a bug.
 //!
 //! A probe costs as much as several elections, and an entry is often at risk only until the next message, so random
 //! probes tend to miss. However, [marked commands](labtester::marks) show which entries each disk probably holds. After
@@ -18,14 +18,14 @@ use raftapi::{EntryId, LogIndex, Persister, ServerId, Term};
 
 use super::{AppliedEntry, try_majority};
 
-/// What the servers' disks appear to hold. Does nothing until [`watch`](Self::watch) is called.
+/// Tracks which entries each server's disk appears to hold. It does nothing until [`watch`](Self::watch) is called.
 #[derive(Default)]
 pub(crate) struct Suspects(Mutex<Option<Disks>>);
 
 struct Disks {
     coverage: Arc<Coverage>,
     logs: Vec<SavedLog>,
-    /// The entry that `start` returned for each mark.
+    /// The entry id that `start` returned for each marked command, indexed by the command's mark.
     entries: Vec<Option<EntryId>>,
     applied_terms: BTreeMap<LogIndex, Term>,
     last_applied: Option<AppliedEntry>,
@@ -39,7 +39,7 @@ struct SavedLog {
 }
 
 impl Suspects {
-    /// Starts watching every server's saves. This adds no step to the run.
+    /// Starts watching every server's saves. Watching adds no simulation steps to the run.
     pub(crate) fn watch(self: &Arc<Self>, cluster: &Cluster, coverage: &Arc<Coverage>) {
         *self.0.lock() = Some(Disks {
             coverage: Arc::clone(coverage),
@@ -76,12 +76,12 @@ impl Suspects {
         self.update(cluster, |disks| {
             disks.applied_terms.insert(id.index, id.term);
             let entry = AppliedEntry { id, command: command.clone(), by, when: sim::elapsed() };
-            // Ignore unmarked commands, such as those in the ending of a run.
+            // Ignore unmarked commands, such as those that a run's final checks submit.
             disks.last_applied = (!marks::find(command).is_empty()).then_some(entry);
         });
     }
 
-    /// Applies a change, and probes the disks if an entry then seems to be in danger.
+    /// Applies `change` to the tracked state, and runs a probe if the last applied entry then seems to be at risk.
     fn update(&self, cluster: &Cluster, change: impl FnOnce(&mut Disks)) {
         let mut guard = self.0.lock();
         let Some(disks) = &mut *guard else { return };
@@ -99,13 +99,15 @@ impl Suspects {
 }
 
 impl Disks {
-    /// Returns a server that lacks the entry, followed by enough servers that would vote for it (Raft 5.4.1).
+    /// Looks for a server that lacks `entry` but could win an election (Raft 5.4.1). Returns that server, followed by
+    /// enough servers that would vote for it to form a majority.
     fn majority_without(&self, entry: EntryId) -> Option<Vec<ServerId>> {
         let mut servers: Vec<_> =
             (0..).zip(&self.logs).map(|(n, log)| (self.last(log), n)).collect();
         servers.sort_unstable();
         let needed = servers.len() / 2 + 1;
-        // Servers with equal logs vote for each other, so one of these can win if any can.
+        // The servers are sorted by their last entry, and each would vote for any server after it. Servers with equal
+        // logs vote for each other, so if any server without the entry can win, one at `needed - 1` or later can.
         let lacks_entry = |place: &usize| !self.holds(&self.logs[servers[*place].1], entry);
         let rival = (needed - 1..servers.len()).find(lacks_entry)?;
         Some(
@@ -127,7 +129,7 @@ impl Disks {
         self.entries_of(log).next().filter(|id| id.index > log.snapshot).unwrap_or(last_included)
     }
 
-    /// Returns the entries of a log, the last one first.
+    /// Returns the entries of a saved log in reverse order.
     fn entries_of(&self, log: &SavedLog) -> impl Iterator<Item = EntryId> {
         log.marks.iter().rev().filter_map(|mark| *self.entries.get(*mark)?)
     }
@@ -136,7 +138,7 @@ impl Disks {
 impl SavedLog {
     fn read(disk: &Persister) -> SavedLog {
         let (state, snapshot) = disk.contents();
-        // The tester's own service has encoded the snapshot.
+        // The snapshot comes from the tester's own service, so it is known to begin with its last index.
         let snapshot = labgob::Decoder::new(&snapshot).decode().unwrap_or_default();
         SavedLog { snapshot, marks: marks::find(&state) }
     }

@@ -27,7 +27,7 @@ impl FaultInjector {
     }
 }
 
-/// Counts a conflict if this server's log has lost entries to one since it was last observed.
+/// Counts a log conflict if entries in server `who`'s log have been overwritten since it was last observed.
 fn count_conflicts(
     cluster: &Cluster,
     who: ServerId,

@@ -21,16 +21,16 @@ use rand::RngExt as _;
 use super::{FaultInjector, Shared};
 use crate::torture::environment::SLOW_SAVE;
 
-/// Two saves within this time belong to the same step, because no message arrives that quickly.
+/// The longest interval between two saves that count as one step of a server. No message arrives this quickly.
 pub(super) const ONE_STEP: Duration = Duration::from_micros(50);
 
-/// Follow-up work for a tester task, needed because the code that injects a fault must not block.
+/// Follow-up work that is handed to a tester task, because the code that injects a fault must not block.
 pub(super) enum Order {
     Restart(ServerId),
     CutOff(ServerId, Duration),
     /// Submits a command to the leader, to race with a paused task.
     Propose,
-    /// Checks that a majority with this server still has everything that was applied.
+    /// Checks that a majority that includes this server still has the last applied entry on disk.
     TryDisks(ServerId),
 }
 
@@ -50,13 +50,14 @@ fn announce(server: ServerId, met: Situation) {
 }
 
 impl Shared {
-    /// Crashes the server that the running task belongs to, at this line, and restarts it immediately.
+    /// Crashes `server` at the point of this call, and restarts it immediately. The running task must belong to
+    /// `server`.
     pub(super) fn crash_here(&self, server: ServerId, met: Situation) {
         announce(server, met);
         nemesis::crash_here(self.restart(server, met));
     }
 
-    /// Crashes any server at this instant, and restarts it immediately.
+    /// Crashes `server` at this instant, whichever task is running, and restarts it immediately.
     pub(super) fn crash_now(&self, cluster: &Cluster, server: ServerId, met: Situation) {
         announce(server, met);
         cluster.crash_now(server, self.restart(server, met));
@@ -67,7 +68,7 @@ impl Shared {
         event::after(Duration::ZERO, move || _ = orders.send(Order::TryDisks(server)));
     }
 
-    /// Returns a function that is called after a crash. It counts the crash, and restarts the server.
+    /// Returns the callback to run after a crash. It counts the crash for coverage, and has the server restarted.
     fn restart(&self, server: ServerId, met: Situation) -> impl FnOnce(bool) + Send + 'static {
         let (orders, coverage) = (self.orders.clone(), Arc::clone(&self.coverage));
         move |crashed| {
@@ -119,8 +120,8 @@ impl FaultInjector {
             let (size, snapshots) = (disk.raft_state_size(), disk.snapshots());
             let (size_before, snapshots_before) =
                 std::mem::replace(&mut *last.lock(), (size, snapshots));
-            // Ignore a byte or two, which may be a cleared vote. Snapshots routinely shrink the state, so only sample
-            // those.
+            // Ignore a decrease of a byte or two, which may just be a cleared vote. A snapshot routinely shrinks the
+            // state, so probe only a small sample of the saves that include one.
             let is_suspect = size + 2 < size_before
                 && (snapshots == snapshots_before || fate.at(disk.saves()).random_bool(0.03));
             if is_suspect {

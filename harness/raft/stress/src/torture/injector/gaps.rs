@@ -21,7 +21,7 @@ use super::crashes::Order;
 use super::pauses::{PauseBudget, PauseFaults};
 use super::{FaultInjector, Shared};
 
-/// The longest wait for a message: a few heartbeat intervals.
+/// The longest time that a paused task waits for its server's next message. It spans a few heartbeat intervals.
 const NEXT_MESSAGE: Duration = Duration::from_millis(300);
 
 struct Stops {
@@ -33,17 +33,18 @@ struct Stops {
     bells: Mutex<Vec<Option<Sender<()>>>>,
 }
 
-/// Lets a scene pause a server's tasks.
+/// Lets a scene of a generated run set a trap, which pauses some of a server's tasks.
 #[derive(Clone)]
 pub struct Traps {
     shared: Arc<Shared>,
     wakeups: f64,
 }
 
-/// Dropping this resumes the tasks that a trap has paused.
+/// A guard for the tasks that a trap has paused. Dropping it resumes them.
 pub(crate) type StoppedTasks = Sender<()>;
 
-/// Pauses some of one server's tasks until the scene releases them. Only the first visit to each gap can be caught.
+/// Pauses some of one server's tasks until the scene releases them. At each gap between critical sections, only the
+/// first task to arrive can be caught.
 pub(crate) struct Trap {
     shared: Arc<Shared>,
     release: Sender<()>,
@@ -61,7 +62,7 @@ impl Trap {
     /// Stops catching tasks. Those already caught stay paused until the result is dropped.
     pub(crate) fn close(self) -> StoppedTasks {
         let open = self.shared.trap.lock().take();
-        drop(open); // not under the lock, because its channel may let other tasks run
+        drop(open); // drop it outside the lock, because closing its channel may let other tasks run
         self.release
     }
 }
@@ -132,7 +133,8 @@ impl Stops {
         self.pause(server, point, |deadline| self.wait_for_changes(server, deadline, &mut rng));
     }
 
-    /// Calls `wait` with the deadline of the pause. Returns `false` if the task may not be paused.
+    /// Pauses the running task by calling `wait` with the time by which the pause must end. Returns `false`, without
+    /// calling `wait`, if the task may not be paused.
     fn pause(&self, server: ServerId, point: PausePoint, wait: impl FnOnce(Duration)) -> bool {
         let deadline = self.budget.lock().deadline(point.task, sim::elapsed());
         let Some(deadline) = deadline.filter(|_| self.faults.begin(server, point)) else {
@@ -158,7 +160,7 @@ impl Stops {
             }
             self.wait_for_a_message(server, limited(NEXT_MESSAGE));
         }
-        time::sleep(limited(Duration::from_micros(200))); // until it has been handled
+        time::sleep(limited(Duration::from_micros(200))); // let the server handle the last message
     }
 
     /// Decides whether an open trap catches the running task. If so, returns its server and the channel to wait on.
@@ -175,7 +177,8 @@ impl Stops {
 
     fn wait_for_a_message(&self, server: ServerId, timeout: Duration) {
         let (bell, rings) = channel::bounded(1);
-        // Wake any task that was already waiting: the current task has just raced with it.
+        // Replacing the sender wakes any task that was already paused here. The current task has just raced with that
+        // task, so its pause has served its purpose.
         let earlier = self.bells.lock()[server.0].replace(bell);
         drop(earlier);
         let _ = rings.recv_timeout(timeout);

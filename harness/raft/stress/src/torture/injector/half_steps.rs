@@ -1,9 +1,9 @@
 //! Checks the state that a server would recover if it crashed between two saves of one step (a *half step*).
 //!
-//! In the run itself, the other servers nearly always outvote a server with a bad disk. This module therefore starts
-//! the server from that disk in a separate run, where it has the deciding vote. The candidate is an earlier copy of
-//! another server, and the rest of the majority has empty disks. As Figure 2 requires, the server must not vote twice
-//! in a term, or vote for a log that ends before its snapshot.
+//! In the main run, the other servers nearly always outvote a server whose disk is inconsistent. This module therefore
+//! starts the server from that disk in a separate run, where it has the deciding vote. The candidate is another server,
+//! started from an earlier copy of its disk, and the rest of the majority has empty disks. As Figure 2 requires, the
+//! server must not vote twice in a term, or vote for a candidate whose log ends before the server's snapshot.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,14 +20,16 @@ use raftapi::{EntryId, LogIndex, Persister, ServerId, Term};
 use super::FaultInjector;
 use super::crashes::ONE_STEP;
 
-/// How many past disks are kept. Those whose Raft state exceeds `LARGEST` bytes are skipped.
+/// The maximum number of earlier disk states that are kept.
 const KEPT: usize = 200;
+/// A disk state is kept only if its Raft state has at most this many bytes.
 const LARGEST: usize = 8000;
 
-/// The maximum number of separate runs per run. Some correct designs save twice in most steps.
+/// The maximum number of trial elections in one run. A limit is needed because some correct designs save twice in most
+/// steps.
 const TRIALS: usize = 12;
 
-/// What a server's disk held before one of its saves.
+/// The contents of a server's disk just before one of its saves.
 #[derive(Clone)]
 struct Saved {
     server: ServerId,
@@ -48,21 +50,21 @@ struct Server {
     half_step: Option<Saved>,
 }
 
-/// The earlier disks of all servers.
+/// Earlier states of all servers' disks, from which candidates are started.
 #[derive(Default)]
 pub(super) struct Past {
     disks: VecDeque<Saved>,
-    /// Empty unless half steps are being checked.
+    /// The tracked state of each server. Empty until `try_half_steps` is called.
     servers: Vec<Server>,
     trials: usize,
 }
 
-/// Why a server must refuse a candidate.
+/// The reason why a server must refuse to vote for a candidate.
 #[derive(Clone, Copy)]
 enum Promise {
     /// The server has been leader in this term, so it has already voted for itself.
     Vote(Term),
-    /// Its snapshot ends with this entry.
+    /// The server's snapshot ends with this entry, so it must reject a candidate whose log ends earlier.
     Snapshot(EntryId),
 }
 
@@ -70,7 +72,7 @@ enum Promise {
 struct Victory {
     /// The term on the candidate's disk.
     began_in: Term,
-    /// The id of its first command as leader.
+    /// The entry id that the candidate gave its first command as leader.
     first: EntryId,
 }
 
@@ -91,7 +93,8 @@ impl Past {
         known.half_step.clone()
     }
 
-    /// Returns the earlier disks of other servers that are the likeliest to make `voter` break a promise.
+    /// Returns the earlier disk states of other servers that, as candidates, are the likeliest to get a vote that
+    /// `voter` must refuse.
     fn choose_candidates(&mut self, voter: ServerId, promise: Promise) -> Vec<Saved> {
         let others = self.disks.iter().filter(|saved| saved.server != voter);
         let mut found: Vec<Saved> = match promise {
@@ -116,7 +119,8 @@ impl Past {
 }
 
 impl FaultInjector {
-    /// Starts checking the intermediate disks of steps that save more than once. This adds no step to the run.
+    /// Starts checking the intermediate disk state whenever a server saves more than once in a step. The checks add no
+    /// simulation steps to the run.
     pub(crate) fn try_half_steps(&self) {
         self.shared.past.lock().servers = vec![Server::default(); self.cluster.len()];
         for server in self.cluster.servers() {
@@ -134,7 +138,8 @@ impl FaultInjector {
     }
 }
 
-/// Records a server's term and role. If it has just left a term that it led, checks that step's intermediate disk.
+/// Records a server's term and role. If the server has just left a term that it led, and saved more than once in doing
+/// so, checks the intermediate disk state.
 pub(super) fn on_change(
     cluster: &Cluster,
     past: &Mutex<Past>,
@@ -160,7 +165,7 @@ fn try_disk(cluster: &Cluster, past: &Mutex<Past>, voter: &Saved, promise: Promi
     }
 }
 
-/// Returns the last entry of a saved snapshot, if the snapshot is ahead of the server's service.
+/// Returns the last entry of the snapshot in `saved`, if the server's service has not applied that entry yet.
 fn installed(cluster: &Cluster, saved: &Saved) -> Option<EntryId> {
     let index: LogIndex = labgob::Decoder::new(&saved.contents.1).decode().ok()?;
     let term = sim::observe(|| {
@@ -172,7 +177,8 @@ fn installed(cluster: &Cluster, saved: &Saved) -> Option<EntryId> {
     Some(EntryId { term, index })
 }
 
-/// Lets a candidate time out in a separate run, where it cannot win without the voter.
+/// Makes `candidate` start an election in a separate run, where it cannot win without `voter`. Returns `None` unless it
+/// wins.
 fn campaign(cluster: &Cluster, candidate: &Saved, voter: &Saved) -> Option<Victory> {
     let copy =
         |saved: &Saved| (saved.server, (saved.contents.0.to_vec(), saved.contents.1.to_vec()));

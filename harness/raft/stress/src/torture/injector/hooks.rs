@@ -1,4 +1,4 @@
-//! Faults while a command is applied: crashes, isolation, calls back into Raft, slow services.
+//! Faults that are injected while a command is applied: crashes, isolation, calls back into Raft and slow services.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -42,7 +42,7 @@ use super::durability::try_disks_again;
 use super::effects::Effects;
 use super::environment::{Environment, Every};
 
-/// Situations that cannot be counted in the stress test of Raft, which has no clients.
+/// Situations that cannot be counted in the Raft stress test, which has no key/value clients.
 const NOT_OVER_RAFT: [Situation; 3] =
     [Situation::Operations, Situation::Retries, Situation::SlowApplies];
 
@@ -51,7 +51,8 @@ const NOT_OVER_RAFT: [Situation; 3] =
 const NOT_OVER_THE_SERVICE: [Situation; 4] =
     [Situation::Stalls, Situation::CallsBack, Situation::CommandsTaken, Situation::CommandsLost];
 
-/// Situations that are counted by examining every message, or by the scenario of a stress test.
+/// Situations that `without_effects` does not count, because counting them takes either an observer of every message or
+/// the scenario of a stress test.
 const EFFECTS: [Situation; 13] = [
     Situation::ConflictsOfOne,
     Situation::ConflictsOfFew,
@@ -80,7 +81,7 @@ pub(crate) struct FaultInjector {
 #[derive(Default)]
 struct Gate {
     is_closed: bool,
-    /// Held by each call in progress.
+    /// A token that each call to the server holds while it is in progress.
     calls: Token,
 }
 
@@ -91,16 +92,17 @@ pub(crate) struct Shared {
     effects: Arc<Effects>,
     /// `true` once a server's view has included its log. Without that, log conflicts cannot be counted.
     pub(crate) logs_are_shown: AtomicBool,
-    /// Held while the tester's services must take no snapshots.
+    /// While this token is held, the tester's services take no snapshots.
     pub(crate) no_snapshots: Token,
     phase: Phase,
     /// Held while crashing, starting or pausing a server, so that these happen one at a time.
     turn: Mutex<()>,
     gates: parking_lot::Mutex<Vec<Gate>>,
     orders: Sender<Order>,
-    /// Holds a message if a leader was elected since it was last read.
+    /// A one-slot channel that signals elections. It holds a message if a leader has been elected since the last
+    /// receive.
     elections: (Sender<()>, Receiver<()>),
-    /// For each server, a token that is held while its service must wait.
+    /// One token per server. While it is held, that server's service is stalled.
     holds: Vec<Token>,
     trap: parking_lot::Mutex<Option<OpenTrap>>,
     past: parking_lot::Mutex<Past>,
@@ -112,7 +114,8 @@ impl Shared {
         self.phase.is_over()
     }
 
-    /// Begins a call to a server, which ends when the result is dropped. Returns `None` if the server is paused.
+    /// Registers a call to a server, so that the server is not paused until the returned guard is dropped. Returns
+    /// `None` if the server is already paused.
     pub(crate) fn enter(&self, server: ServerId) -> Option<Hold> {
         let gate = &self.gates.lock()[server.0];
         (!gate.is_closed).then(|| gate.calls.hold())
@@ -120,8 +123,8 @@ impl Shared {
 }
 
 impl FaultInjector {
-    /// Creates an injector that is idle until [`begin`](Self::begin). The environment's service hooks apply
-    /// immediately.
+    /// Creates an injector. Faults that are injected through the service hooks are active immediately, and all others
+    /// start at [`begin`](Self::begin).
     pub(crate) fn new(cluster: &Cluster, environment: Environment) -> FaultInjector {
         let injector = FaultInjector::idle(cluster, environment);
         injector.shared.effects.watch(cluster);
@@ -216,7 +219,7 @@ impl FaultInjector {
         start("stalls", Situation::Stalls, FaultInjector::stall);
     }
 
-    /// Starts a task that injects faults until the phase is over.
+    /// Starts a task that belongs to the fault phase. `run` should inject faults until the phase is over.
     pub(crate) fn start(
         &self,
         name: &str,
@@ -227,8 +230,8 @@ impl FaultInjector {
         self.shared.phase.start(&format!("torture: {name}"), task);
     }
 
-    /// Ends the phase: links work, clocks are accurate, all servers are up and connected. Messages that
-    /// are already delayed still arrive late.
+    /// Ends the fault phase. Afterwards, all links work, clocks are accurate, and all servers are up and connected.
+    /// Messages that are already delayed still arrive late.
     pub(crate) fn end(&self) {
         self.shared.phase.end();
         let _turn = self.shared.turn.lock();
@@ -248,17 +251,19 @@ impl FaultInjector {
         }
     }
 
-    /// Sleeps for `length`, or until the phase is over. Returns whether the phase continues.
+    /// Sleeps for `length`, or until the fault phase is over. Returns `false` if the phase is over.
     pub(crate) fn sleep(&self, length: Duration) -> bool {
         self.shared.phase.sleep(length)
     }
 
-    /// Waits for a leader to be elected, unless one has been since the last call. Returns `None` on timeout.
+    /// Waits for a leader to be elected. Returns immediately if one has been elected since the last call, and returns
+    /// `None` on timeout.
     pub(crate) fn wait_for_an_election(&self, patience: Duration) -> Option<()> {
         self.shared.elections.1.recv_timeout(patience).ok()
     }
 
-    /// Submits a command to every leader (Lab 3 only). This uses a separate task, because the call may be paused too.
+    /// Submits a command to every leader (Lab 3 only). It does so in a separate task, because the call into the server
+    /// may itself be paused.
     fn propose(&self) {
         let is_raft = matches!(self.cluster.setup().service, ServiceKind::Tester { .. });
         if is_raft && !self.shared.is_over() {

@@ -1,4 +1,5 @@
-//! The bookkeeping for paused tasks: each pause is a fault that shrinking can remove, and their total length is limited.
+//! The bookkeeping for paused tasks: each pause is a fault that shrinking can remove, and their total length is
+//! limited.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +15,8 @@ use raftapi::ServerId;
 /// The longest pause, as stated in the book.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// Consecutive pauses of a task count as one, unless the task gets to run for this long between them.
+/// How long a task must run after a pause before its next pause gets a fresh time limit. Pauses that are closer
+/// together share one limit.
 const RECOVERY: Duration = Duration::from_millis(100);
 
 /// Records pauses as faults. It does not keep the cluster alive, so a hook can own it.

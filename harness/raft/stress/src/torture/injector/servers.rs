@@ -34,7 +34,7 @@ impl FaultInjector {
                     return None;
                 }
                 if let Some(running) = self.cluster.running(victim) {
-                    running.node.resume(); // so that it observes the kill
+                    running.node.resume(); // a paused server would not notice the kill
                 }
                 self.shared.coverage.met(Situation::CrashesAnyTime);
                 self.cluster.crash(victim);
@@ -84,14 +84,16 @@ impl FaultInjector {
         });
     }
 
-    /// Blocks the tester from calling a server. Returns `false`, without blocking it, if a call is in progress.
+    /// Closes a server's gate, so that the tester stops calling it. Returns `false`, and leaves the gate open, if a
+    /// call is in progress.
     fn close(&self, server: ServerId) -> bool {
         let gate = &mut self.shared.gates.lock()[server.0];
         gate.is_closed = !gate.calls.is_held();
         gate.is_closed
     }
 
-    /// Stalls a server's service, in either lab, until the result is dropped.
+    /// Stalls a server's service until the returned guard is dropped. This works both for the tester's service (Lab 3)
+    /// and for the student's (Lab 4). Returns `None` if the fault is omitted from this run.
     pub(crate) fn hold_service(&self, server: ServerId) -> Option<Hold> {
         let happens =
             self.cluster.choices().fault(Verb::Stall, || format!("the service of {server}"));

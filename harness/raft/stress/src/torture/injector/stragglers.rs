@@ -11,14 +11,15 @@ use rand::RngExt as _;
 
 use crate::generated::pick;
 
-/// How a run treats late messages. Each field is a probability.
+/// How a run treats late messages.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Lateness {
-    /// The caller of a late request waits for the reply.
+    /// The probability that the caller of a late request waits for the reply.
     pub(crate) is_awaited: f64,
-    /// A late message arrives when its receiver or its sender has become leader.
+    /// The probability that a late message is delivered as soon as its sender or receiver becomes leader.
     pub(crate) ends_at_victory: f64,
-    /// A late message arrives when its receiver's role or term changes in any other way.
+    /// The probability that a late message is delivered as soon as its receiver's role or term changes in any other
+    /// way.
     pub(crate) ends_at_change: f64,
 }
 
@@ -53,7 +54,8 @@ impl Stragglers {
             return;
         }
         let (name, rng) = (cluster.name_of(server), &mut *self.rng.lock());
-        // Deliver them before, among or after the replies to the requests that the server is about to send.
+        // Vary the delivery window, so that the late messages arrive before, among or after the replies to the requests
+        // that the server is about to send.
         let within = Duration::from_micros(pick(rng, &[(2, 100), (2, 2_000), (1, 20_000)]));
         let delivered = labrpc::harness::deliver_early(cluster.network(), |message| {
             let is_concerned = message.to == name || (leads && message.from == name);
