@@ -1,4 +1,4 @@
-//! Checks that a service built on Raft keeps working without any particular server.
+//! Checks that a service built on Raft keeps working no matter which server is unavailable.
 
 use labrpc::Conditions;
 use labrt::channel::{self, RecvTimeoutError, Sender};
@@ -12,14 +12,15 @@ use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::task;
 
-/// The timeout for the operations in one round. It allows for several elections, and for a clerk with long retry
-/// pauses.
+/// The time allowed for the client's operations while one minority is disconnected. It covers several elections, and a
+/// clerk that waits a long time between retries.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The length of the random alphanumeric value that is written in each round.
+/// The length of the random alphanumeric value that is written each time a minority is disconnected.
 const LETTERS: usize = 400;
 
-/// A lower bound on the encoded size of that value, even if compressed: each character carries almost six bits.
+/// A lower bound on the encoded size of a value of `LETTERS` random characters. It holds even if the value is
+/// compressed, because each character carries almost six bits of entropy.
 const FEWEST_BYTES: usize = 256;
 
 impl Cluster {
@@ -68,8 +69,8 @@ impl Cluster {
         }
     }
 
-    /// Divides the servers into minorities, of which there are none with fewer than three servers. The leader goes in
-    /// the last one, so that a single election is usually enough.
+    /// Divides the servers into minorities. A cluster of fewer than three servers has none. The leader goes in the last
+    /// minority, so that a single election is usually enough.
     fn minorities(&self) -> Vec<Vec<ServerId>> {
         let size = self.len() - self.quorum().needed();
         if size == 0 {
@@ -83,7 +84,7 @@ impl Cluster {
 
     /// Starts a watchdog that fails the run unless the returned sender is dropped in time.
     fn limit_turn(&self, absent: &[ServerId]) -> Sender<()> {
-        // The failure names no server, so that the report follows the waiting client instead.
+        // Name no server in the failure, so that the report shows the waiting client's history instead.
         let failure = Failure::liveness("the service stops when a minority is away")
             .expected(format!(
                 "any connected majority serves a client within {} (Raft 2, 8)",
@@ -107,8 +108,8 @@ impl Cluster {
         serving
     }
 
-    /// Checks that the commands delivered in a round, which total `bytes`, are large enough to contain the round's
-    /// value.
+    /// Checks that the commands delivered since `began`, whose total size is `bytes`, are large enough to contain the
+    /// random value that the client wrote.
     fn expect_value_in_commands(&self, began: Duration, bytes: usize) {
         // The tester cannot observe apply channels when running on the wall clock.
         if bytes >= FEWEST_BYTES || !sim::active() {

@@ -1,4 +1,4 @@
-//! Macros with which a lab's tests connect the student's `Raft` and servers to the tester.
+//! Macros that a lab's tests use to connect the student's `Raft` and servers to the tester.
 
 /// Re-exports the items that the expansion of [`adapt_raft!`](crate::adapt_raft) refers to.
 #[doc(hidden)]

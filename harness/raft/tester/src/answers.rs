@@ -1,9 +1,9 @@
 //! Support for designs in which RPCs return nothing, and responses are separate RPCs in the other direction, as in
 //! etcd.
 //!
-//! A scenario that delays or drops replies is aiming at the responses, and a limit on requests is really a limit on
-//! exchanges. In these designs, the tester cannot tell a response from a request, so a fault aimed at replies affects
-//! everything that the responding server sends on the link.
+//! A scenario that delays or drops replies means to target the responses, and a limit on requests is meant as a limit
+//! on request/response pairs. In these designs, the tester cannot tell a response from a request, so a fault that
+//! targets replies affects everything that the responding server sends on the link.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -14,11 +14,11 @@ use raftapi::ServerId;
 use crate::cluster::Cluster;
 use crate::purpose::Purpose;
 
-/// A reply of at most this many bytes is too short to hold both a term and a result.
+/// The maximum size, in bytes, of a reply that only acknowledges receipt. It is too small for both a term and a result.
 const MERE_RECEIPT: usize = 1;
 
-/// The length of the longest reply to a vote request, and to a heartbeat. Each is stored plus one, so that 0 can mean
-/// that there has been no reply yet.
+/// The sizes of the longest vote reply and the longest heartbeat reply so far. Each is stored as its size in bytes plus
+/// one, so that 0 can mean that there has been no reply yet.
 #[derive(Default)]
 pub(crate) struct Replies([AtomicUsize; 2]);
 
@@ -46,7 +46,7 @@ impl Cluster {
         lengths.any(|length| (1..=MERE_RECEIPT + 1).contains(&length))
     }
 
-    /// Converts a count of requests between servers into the count that a limit applies to.
+    /// Adjusts a count of requests between servers, so that it can be compared with a test's limit.
     ///
     /// If responses are [sent as separate RPCs](Self::answers_are_calls), each exchange takes two requests, so the
     /// count is halved. Otherwise it is returned unchanged.

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use labrt::sim::{self, ObserveError};
 
-/// The number of failed observations after which the tester gives up, if none has succeeded. In an observable design,
-/// attempts fail only while a lock is held, so one succeeds as soon as a request reaches an idle server.
+/// The number of failed observations after which the tester gives up, if none has ever succeeded. If a design can be
+/// observed at all, attempts fail only while a lock is held, so one succeeds as soon as a request reaches an idle
+/// server.
 const PATIENCE: u32 = 64;
 
-/// The attempts to observe a cluster's servers. `get_state` and `view` are tracked separately, because a design may
-/// allow observing one but not the other.
+/// Tracks whether attempts to observe a cluster's servers succeed. `get_state` and `view` are tracked separately,
+/// because a design may allow observing one but not the other.
 #[derive(Default)]
 pub(crate) struct Attempts {
     pub(crate) at_states: Tally,
@@ -26,7 +27,8 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// Like [`sim::observe`]. `look` returns `None` if the server is down, which counts as neither success nor failure.
+    /// Like [`sim::observe`], but returns `None` without trying once the tester has given up. `look` should return
+    /// `None` if the server is down, which counts as neither success nor failure.
     pub(crate) fn observe<T>(&self, look: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.has_succeeded.load(Relaxed) {
             return sim::observe(look)?;

@@ -21,7 +21,7 @@ use crate::views::Views;
 #[derive(Debug, Default)]
 pub struct Measures {
     pub(crate) of_world: Arc<labworld::Measures>,
-    /// Fault coverage, if the scenario counts situations itself.
+    /// The run's coverage counters, or `None` if the scenario does not count situations itself.
     pub coverage: parking_lot::Mutex<Option<Arc<Coverage>>>,
 }
 
@@ -30,7 +30,7 @@ impl Measures {
         Measures::from(Arc::clone(world.measures()))
     }
 
-    /// Resets everything, for a second run.
+    /// Resets all measurements, so that they can be reused for another run.
     pub fn reset(&self) {
         self.of_world.reset();
         *self.coverage.lock() = None;
@@ -64,7 +64,8 @@ impl Deref for Measures {
 pub struct Checker {
     history: Mutex<History>,
     changed: Condvar,
-    /// Uses a real lock rather than a simulated one, because network observers update it.
+    /// The checks that elections and commits involve a majority. The lock is a real one rather than a simulated one,
+    /// because network observers update this state.
     pub(crate) majorities: parking_lot::Mutex<Majorities>,
     /// Adds the group's name to a failure.
     accuse: Box<Amend>,
@@ -78,7 +79,7 @@ type Amend = dyn Fn(Failure) -> Failure + Send + Sync;
 pub struct History {
     /// The commands that servers have applied.
     pub applied: Applied,
-    /// Terms and leaders.
+    /// The terms and leaders that have been observed.
     #[doc(hidden)]
     pub elections: Elections,
     /// The views that servers have returned.

@@ -24,12 +24,12 @@ impl Choices {
         Choices(Arc::new(labworld::choices::Choices::new(kept, record)))
     }
 
-    /// Records a point at which choices were available.
+    /// Records that the run has reached a choice point.
     pub fn met(&self, point: Point) {
         self.0.met(point.map_id(|id| Position { epoch: id.term.0, index: id.index.0 }));
     }
 
-    /// Returns what has happened, if the run was recorded.
+    /// Returns the faults, commands, messages and choice points of the run so far, if it is being recorded.
     pub fn happened(&self) -> Happened {
         let labworld::choices::Happened { faults, commands, messages, points } = self.0.happened();
         let entry = |at: Position| EntryId { term: Term(at.epoch), index: LogIndex(at.index) };

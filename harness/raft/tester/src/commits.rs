@@ -26,11 +26,11 @@ pub(crate) struct Commits(Mutex<Seen>);
 struct Seen {
     /// The highest index of a command that any server has delivered.
     highest: LogIndex,
-    /// When that command was first delivered.
+    /// The time at which the command at `highest` was first delivered, or `None` if no command has been delivered.
     delivered: Option<Duration>,
-    /// The total size of the commands up to `highest`.
+    /// The total size in bytes of the commands up to `highest`.
     bytes: usize,
-    /// The time of each server's last save.
+    /// The time of each server's last save, or `None` if it has never saved.
     saved: Vec<Option<Duration>>,
 }
 
@@ -119,7 +119,7 @@ impl Cluster {
     }
 }
 
-/// Evidence of a commit that was expected but not observed.
+/// A sign of a commit that the tester expected but did not observe, described for the failure report.
 struct Missing {
     what: String,
     hint: &'static str,

@@ -8,7 +8,7 @@ use labworld::Requirement;
 pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
-// A type alias could be deprecated, but would break `use Lives::Short`.
+// This re-export is not marked deprecated. That would take a type alias, which would break `use Lives::Short`.
 pub use crate::kv::Incarnations as Lives;
 use crate::views::Seen;
 use crate::{Applied, Cluster, Failure, Following, KvCluster, Views};
@@ -54,7 +54,7 @@ impl Following {
         self.on_append_sent(server, call, state, now);
     }
 
-    /// Records that a server receives or has handled another server's request.
+    /// Records that a server has received or handled another server's request.
     #[deprecated = "use `on_request_handled`"]
     pub fn is_busy(&mut self, server: ServerId, now: Duration) {
         self.on_request_handled(server, now);

@@ -48,9 +48,9 @@ situations! {
     CrashesAnyTime = "crashes-any-time",
     CrashesAtSave = "crashes-at-save",
     CrashesAtSend = "crashes-at-send",
-    /// A server crashed at the moment when its reply was delivered.
+    /// A server crashed just as one of its replies was delivered.
     CrashesAtReply = "crashes-at-reply",
-    /// A server crashed at the moment when its first reply in a term, usually a vote, was delivered.
+    /// A server crashed just as its first reply in a term, usually a vote, was delivered.
     CrashesAtVote = "crashes-at-vote",
     /// A server crashed soon after rejoining the cluster.
     CrashesComingBack = "crashes-coming-back",
@@ -97,7 +97,8 @@ situations! {
     LateReplies = "late-replies",
     /// A majority was restarted from copies of its disks, to check durability.
     DiskTrials = "disk-trials",
-    /// Such a majority did not reach agreement in time, so the check was inconclusive.
+    /// A majority that was restarted from copies of its disks did not reach agreement in time, so the durability check
+    /// was inconclusive.
     DiskTrialsUndecided = "disk-trials-undecided",
 }
 
@@ -136,12 +137,12 @@ impl Coverage {
         }
     }
 
-    /// Counts one occurrence.
+    /// Counts one occurrence of a situation.
     pub fn met(&self, what: Situation) {
         self.record(what, 1);
     }
 
-    /// Counts several occurrences.
+    /// Counts `times` occurrences of a situation.
     pub fn record(&self, what: Situation, times: u64) {
         let mut counts = self.0.lock();
         if let Some(count) = &mut counts[what as usize] {
@@ -216,7 +217,7 @@ impl labworld::Counts for Coverage {
     }
 }
 
-/// Writes `met leaders=7 terms-without-leader=2 ...`.
+/// Formats the counts as `met leaders=7 terms-without-leader=2 ...`.
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("met")?;

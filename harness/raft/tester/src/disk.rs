@@ -25,9 +25,10 @@ pub fn copy(disk: &Persister) -> Disk {
     (disk.read_raft_state(), disk.read_snapshot())
 }
 
-/// Starts server `me` of `servers` on a new node, from a copy of a disk. Returns `None` if it fails to start.
+/// Starts server `me` of a cluster of `servers` on a new node, from a copy of a disk. Returns `None` if it fails to
+/// start.
 ///
-/// The caller must register its service on the network.
+/// The caller must register the server's RPC service on the network.
 pub fn start(
     system: System,
     network: &Network,
@@ -67,13 +68,14 @@ pub fn view_of(system: System, me: ServerId, servers: usize, disk: Disk) -> Opti
     view
 }
 
-/// Longer than the election timeout of any server that passes 3A.
+/// An upper bound on the election timeout of any server that passes 3A.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Enough time for an election, even among servers that handle messages only every few milliseconds.
+/// The time allowed for an election. It is enough even for servers that handle messages only every few milliseconds.
 const ELECTION: Duration = Duration::from_millis(40);
 
-/// Makes a server's election timer expire, and waits for the election. For use in a separate simulation.
+/// Advances a server's clock until its election timer expires, and waits for the election. Call this only in a separate
+/// simulation.
 pub fn campaign(node: &Node, network: &Network) {
     const REACTION: Duration = Duration::from_micros(50);
     // Some servers read their disk in a separate task.
@@ -86,17 +88,17 @@ pub fn campaign(node: &Node, network: &Network) {
     time::sleep(ELECTION);
 }
 
-/// The commands that a restarted server has applied.
+/// The commands that a restarted server has applied, with their terms, by log index.
 pub(crate) type Commands = BTreeMap<LogIndex, (Term, Vec<u8>)>;
 
 /// The outcome of restarting servers from copies of their disks.
 #[non_exhaustive]
 pub struct Takeover {
-    /// The server that committed the probe.
+    /// The leader that committed the probe command.
     pub leader: ServerId,
-    /// The term in which it committed the probe.
+    /// The term in which the probe command was committed.
     pub term: Term,
-    /// Everything that it has applied.
+    /// The commands that the leader has applied since it restarted.
     pub applied: Commands,
 }
 
@@ -113,7 +115,8 @@ pub fn agree(
     take_over(system, disks, servers, probe).map(|takeover| takeover.applied)
 }
 
-/// Starts some servers of a cluster of `servers` from copies of their disks, and waits for a leader to commit `probe`.
+/// Starts a server from each of `disks`, and waits for a leader to commit the command `probe`. `servers` is the size of
+/// the whole cluster.
 ///
 /// The first server listed starts the first election. Returns `None` if the servers do not agree in time. Must run in a
 /// separate simulation.

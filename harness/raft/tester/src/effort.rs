@@ -21,10 +21,10 @@ use crate::checker::Measures;
 /// The number of echo RPCs in one measurement.
 const ECHOES: u32 = 500;
 
-/// The number of measurements. The fastest is used, since it suffered the least interference.
+/// How many times the echo RPCs are timed. The fastest measurement is used, since it suffered the least interference.
 const MEASUREMENTS: usize = 3;
 
-/// A request whose reply has the same bytes.
+/// A request whose reply repeats the request's bytes.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Echo(pub Vec<u8>);
 
@@ -36,7 +36,8 @@ impl Rpc for Echo {
 /// Estimates the CPU time that the reference solution would need on this machine for a run of this length and load.
 /// Returns `None` if the system cannot measure CPU time.
 ///
-/// The coefficients are fitted to the graded tests. In each of them, the reference needs 0.4 to 1.3 times the estimate.
+/// The coefficients are fitted to the graded tests. In every graded test, the reference solution needs 0.4 to 1.3 times
+/// the estimate.
 pub fn of_the_reference(servers: usize, length: Duration, measures: &Measures) -> Option<Duration> {
     static ECHO: OnceLock<Option<Duration>> = OnceLock::new();
     let all = (*ECHO.get_or_init(|| (0..MEASUREMENTS).map(|_| echoes()).min().flatten()))?;

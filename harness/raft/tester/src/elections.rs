@@ -13,7 +13,8 @@ use raftapi::{EntryId, ServerId, Term};
 use crate::report::Failure;
 use crate::text::at;
 
-/// If a server reported a term for this long before a crash, the term must survive the crash.
+/// The time after which a reported term is assumed to be saved. If a server reported a term at least this long before a
+/// crash, it must remember that term after restarting.
 ///
 /// A correct server saves a new term before sending any message that depends on it, but may report the term before the
 /// save completes. Saves take far less time than this.
@@ -27,7 +28,8 @@ pub struct Elections {
     /// The first time that any server was seen in each term.
     began: BTreeMap<Term, Duration>,
     resigned: Vec<(ServerId, Term, Duration)>,
-    /// For each term, the first server whose `start()` returned it, with the entry and the time.
+    /// For each term, the first call to `start()` that returned an entry in it before its leader was known: the server,
+    /// the entry and the time.
     took: BTreeMap<Term, (ServerId, EntryId, Duration)>,
 }
 
@@ -38,7 +40,7 @@ struct Terms {
     /// Each term in which this incarnation was observed, with the time of the first observation. Empty until the
     /// incarnation is first observed.
     seen: Vec<(Term, Duration)>,
-    /// The term that this incarnation led when it was last observed.
+    /// The term that this incarnation led when it was last observed, or `None` if it was not the leader then.
     leads: Option<Term>,
     /// The newest term that this incarnation must remember, and when an earlier incarnation reported it.
     saved: (Term, Duration),
@@ -50,7 +52,7 @@ impl Elections {
         Elections { servers: vec![Terms::default(); servers], ..Elections::default() }
     }
 
-    /// Records that a server started, with this incarnation.
+    /// Records that a new incarnation of a server has started.
     pub fn started(&mut self, server: ServerId, incarnation: u32) {
         let terms = &mut self.servers[server.0];
         terms.incarnation = incarnation;
@@ -136,12 +138,12 @@ impl Elections {
         Ok(is_new_leader)
     }
 
-    /// Returns when this term was first seen to have a leader.
+    /// Returns the time at which a leader was first observed in this term, or `None` if none has been.
     pub fn led_since(&self, term: Term) -> Option<Duration> {
         self.leaders.of(term).map(|leader| leader.since)
     }
 
-    /// Returns the last term before this one that this server was seen to lead.
+    /// Returns the latest term before `term` in which this server was observed to be leader.
     pub fn led_before(&self, server: ServerId, term: Term) -> Option<Term> {
         let mut earlier = self.leaders.all().rev().filter(|(led, _)| *led < term);
         earlier.find(|(_, leader)| leader.server == server).map(|(led, _)| led)

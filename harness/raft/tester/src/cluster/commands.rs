@@ -15,7 +15,7 @@ use crate::requirements::PROMPT_START;
 use crate::text::{at, command as show, span};
 use crate::topic;
 
-/// `start()` and `get_state()` must return within this time, whatever the network does.
+/// The time within which `start()` and `get_state()` must return, whatever the network does.
 pub const PROMPT: Duration = Duration::from_millis(500);
 
 impl Cluster {
@@ -39,7 +39,8 @@ impl Cluster {
         self.measures().count_direct_call();
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
-        // Once `kill` has been called, a server may refuse a command that it has appended.
+        // Once `kill` has been called, a server may refuse a command that it has already appended. Treat such a refusal
+        // like a call that was interrupted by a crash.
         let is_running = self.is_running(server);
         let Some(answer) = answer.ok().filter(|answer| answer.is_ok() || is_running) else {
             self.checker().tell(|history, _| {
@@ -68,8 +69,8 @@ impl Cluster {
         if let Ok(id) = answer {
             tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));
             self.shared.recorder.command(server, id, command);
-            // Use only the observed term. The server may have stepped down since `start` returned, even within that
-            // term.
+            // Use the observed term, but ignore the observed role. The server may have stepped down since `start`
+            // returned, even without a change of term.
             let shown = self.observe_state(server).map(|(term, _)| (term, true));
             self.checker().tell(|history, now| {
                 history.elections.took((server, id), shown, now)?;
@@ -100,7 +101,7 @@ impl Cluster {
         Bytes::from(n.to_string().into_bytes())
     }
 
-    /// Returns a new, unique command of the given size.
+    /// Returns a new, unique command, padded to at least `bytes` bytes.
     pub fn command_of(&self, bytes: usize) -> Bytes {
         let mut command = self.command().to_vec();
         command.push(b' ');

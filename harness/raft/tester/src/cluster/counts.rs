@@ -1,4 +1,4 @@
-//! Statistics on messages, snapshots and saved state, with which tests check efficiency.
+//! Statistics on messages, snapshots and saved state, which tests use to check efficiency.
 
 use labrpc::{NetEvent, NetEventKind, Stats};
 use labrt::time::Duration;
@@ -38,8 +38,8 @@ impl Cluster {
         self.servers().map(served).sum()
     }
 
-    /// Returns the times at which this server has sent requests as leader since `from`. Any request that is not a vote
-    /// request counts.
+    /// Returns the times, from `from` onwards, at which this server sent requests as leader. Every request other than a
+    /// vote request is assumed to be a leader's.
     pub(crate) fn calls_since(&self, server: ServerId, from: Duration) -> Vec<Duration> {
         let requests = self.shared.requests.lock();
         let first = requests.partition_point(|request| request.at < from);
@@ -61,14 +61,14 @@ impl Cluster {
         requests.iter().filter(|request| (request.from, request.to) == (from, to)).count() as u64
     }
 
-    /// Returns how many bytes of requests one server has sent another so far.
+    /// Returns the total size in bytes of the requests that `from` has sent to `to` so far.
     pub fn bytes_sent(&self, from: ServerId, to: ServerId) -> u64 {
         let requests = self.shared.requests.lock();
         let on_link = requests.iter().filter(|request| (request.from, request.to) == (from, to));
         on_link.map(|request| request.bytes).sum()
     }
 
-    /// Returns how many snapshots one server has sent another since this time.
+    /// Returns the number of snapshots that `from` has sent to `to` since the given time.
     pub fn snapshots_sent(&self, from: ServerId, to: ServerId, since: Duration) -> u64 {
         let is_snapshot = |request: &&Request| {
             (request.from, request.to) == (from, to)
@@ -78,8 +78,8 @@ impl Cluster {
         self.shared.requests.lock().iter().filter(is_snapshot).count() as u64
     }
 
-    /// Returns the size of the largest Raft state on any disk, in bytes and without its snapshot, and the
-    /// server that has it.
+    /// Returns the size in bytes of the largest saved Raft state, and the server that has it. Snapshots do not count
+    /// towards the size.
     pub fn largest_state(&self) -> (usize, ServerId) {
         let disks = self.persisters();
         let size = |server: ServerId| (disks[server.0].raft_state_size(), server);

@@ -26,7 +26,7 @@ pub type BootService = dyn Fn(Env) -> Arc<dyn KvServer> + Send + Sync;
 pub enum Boot {
     /// A Raft server, on top of which the tester runs its own service ([`ServiceKind::Tester`]).
     Raft(Arc<BootRaft>),
-    /// A service under test: [`ServiceKind::Kv`].
+    /// A service under test, which creates its own Raft server ([`ServiceKind::Kv`]).
     Service(Arc<BootService>),
 }
 
@@ -47,7 +47,7 @@ impl Boot {
 
 /// One instance of a server, from the time it starts until it crashes. Each restart creates a new incarnation.
 pub struct Incarnation {
-    /// The node on which it runs.
+    /// The node on which this incarnation runs.
     pub node: Node,
     pub(crate) raft: Arc<dyn RaftServer>,
     /// The service under test, if one runs on top of this Raft.
@@ -70,7 +70,7 @@ impl Running for Incarnation {
     }
 }
 
-/// The cluster in its role as its group's program and monitor.
+/// Implements `Program` and `Monitor` for a cluster, so that its group can start servers and report faults to it.
 pub(super) struct Owner(pub(super) WeakCluster);
 
 impl Owner {
@@ -135,8 +135,8 @@ impl Monitor for Owner {
         let cluster = self.cluster();
         cluster.checker().tell(|history, now| {
             history.applied.crashed(server);
-            // If the test can suspend servers, one may have reported a term long ago and still have had no chance to
-            // save it.
+            // After a crash, a server must remember any term that it reported well before the crash. Skip this rule if
+            // the test can pause servers, because a paused server may have had no chance to save the term.
             if !cluster.relaxes_deadlines() {
                 history.elections.crashed(server, now);
             }
@@ -186,12 +186,13 @@ impl Cluster {
         self.group().running(server)
     }
 
-    /// Like [`running`](Self::running), but returns `None` during a pause, when a call would block.
+    /// Like [`running`](Self::running), but also returns `None` if the server is paused, because a call to it would
+    /// block.
     pub(super) fn awake(&self, server: ServerId) -> Option<Arc<Incarnation>> {
         self.running(server).filter(|_| !self.is_paused(server))
     }
 
-    /// Returns the times at which the last running server went down, through any kind of crash.
+    /// Returns the times at which a crash of any kind left the cluster with no running server.
     pub(crate) fn outages(&self) -> Vec<Duration> {
         self.shared.outages.lock().clone()
     }

@@ -56,7 +56,7 @@ pub struct Setup {
     pub servers: usize,
     /// The initial network conditions.
     pub conditions: Conditions,
-    /// The service on each server's Raft.
+    /// The service that runs on top of each Raft server.
     pub service: ServiceKind,
 }
 
@@ -65,7 +65,7 @@ pub struct Setup {
 pub enum ServiceKind {
     /// The tester's own service, which checks everything that is applied.
     Tester {
-        /// `true` if it takes snapshots.
+        /// `true` if the service takes snapshots.
         snapshots: bool,
     },
     /// A service under test, such as the key/value service of Lab 4.
@@ -114,7 +114,8 @@ struct Shared {
     choices: Arc<Choices>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
-    /// Held while a server's state is being queried. Each lock contains that server's last result.
+    /// One lock per server, held while the tester queries that server. It contains the server's last `get_state`
+    /// result.
     looking: Vec<Mutex<(Term, bool)>>,
     stalls: Arc<Stalls>,
     /// The node on which the tester's own tasks run.
@@ -126,7 +127,7 @@ struct Shared {
     hooks: OnceLock<Box<dyn Hooks>>,
     /// The snapshot that each server last started from.
     first_snapshots: parking_lot::Mutex<BTreeMap<ServerId, Bytes>>,
-    /// The times at which the last running server crashed.
+    /// The times at which a crash left the cluster with no running server.
     outages: parking_lot::Mutex<Vec<Duration>>,
     following: parking_lot::Mutex<Following>,
 }
@@ -236,7 +237,7 @@ impl Cluster {
         });
     }
 
-    /// Returns the group of this cluster's servers.
+    /// Returns the group that consists of this cluster's servers.
     #[inline]
     pub fn group(&self) -> &Group {
         &self.shared.group
@@ -249,7 +250,7 @@ impl Cluster {
         self.set_conditions(conditions);
     }
 
-    /// Keeps this server's service from receiving anything from its apply channel.
+    /// Stops this server's service from receiving from its apply channel, until the returned guard is dropped.
     pub fn stall_service(&self, server: ServerId) -> Stall {
         let name = self.name_of(server);
         let happens = self.choices().fault(Verb::Stall, || format!("the service of {name}"));
@@ -289,7 +290,7 @@ impl Cluster {
         assert!(self.shared.hooks.set(hooks).is_ok(), "hooks can only be set once");
     }
 
-    /// Returns `true` if deadlines are relaxed because the test may stall servers.
+    /// Returns `true` if deadlines are relaxed because the test may pause servers or their disks.
     pub fn relaxes_deadlines(&self) -> bool {
         self.hooks().is_some_and(Hooks::relaxes_deadlines)
     }
@@ -338,12 +339,12 @@ impl Cluster {
         &self.shared.choices
     }
 
-    /// Returns the counters of the run.
+    /// Returns the run's measurements.
     pub fn measures(&self) -> &Arc<Measures> {
         &self.shared.measures
     }
 
-    /// Returns the recorder of this run.
+    /// Returns the run's recorder.
     pub fn recorder(&self) -> &dyn Recorder {
         &*self.shared.recorder
     }
@@ -387,7 +388,8 @@ impl Cluster {
         if !sim::active() || self.len() == 1 {
             return;
         }
-        // Servers that never elected a leader may have sent nothing, regardless of their design.
+        // If no leader was ever elected, the servers may have sent nothing at all. Their design is then not the reason
+        // for any skipped check.
         if self.checker().ask(|history| history.elections.leaders().is_empty()) {
             return;
         }

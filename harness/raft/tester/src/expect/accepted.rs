@@ -10,7 +10,8 @@ use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::text::{at, seconds};
 
-/// The number of refusals after which a leader can no longer be excused as newly elected.
+/// The number of commands that a leader must refuse before the tester blames it. A few refusals are tolerated because
+/// it may only just have been elected.
 const REFUSALS: usize = 10;
 
 impl Cluster {

@@ -20,10 +20,10 @@ pub const AGREEMENT: Duration = Duration::from_secs(10);
 /// The time allowed for an accepted command to be applied.
 pub const COMMIT: Duration = Duration::from_secs(2);
 
-/// A generous round trip on a reliable network.
+/// A generous estimate of the round-trip time on a reliable network.
 const ROUND_TRIP: Duration = Duration::from_millis(10);
 
-/// An average round trip on a network that loses and delays messages.
+/// The average round-trip time on a network that loses and delays messages.
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(500);
 
 /// The time allowed for a majority to agree on a command after its faults end. It covers twice the time that a call
@@ -37,7 +37,7 @@ impl Cluster {
         self.expect_agreement_on(&self.command(), servers, AGREEMENT)
     }
 
-    /// Like [`expect_agreement_of`](Self::expect_agreement_of), with this command and deadline.
+    /// Like [`expect_agreement_of`](Self::expect_agreement_of), but with the given command and deadline.
     pub fn expect_agreement_on(
         &self,
         command: &Bytes,
@@ -59,13 +59,13 @@ impl Cluster {
         self.try_to_agree(command, servers, true, deadline)
     }
 
-    /// Submits a new command to the first server that accepts it, and checks that `servers` servers apply it within 2
-    /// s, without retries. Returns the command's index.
+    /// Submits a new command to the first server that accepts it, and checks that `servers` servers apply it within
+    /// 2 s. The command is not resubmitted. Returns the command's index.
     pub fn expect_prompt_agreement_of(&self, servers: usize) -> LogIndex {
         self.expect_prompt_agreement_on(&self.command(), servers)
     }
 
-    /// Like [`expect_prompt_agreement_of`](Self::expect_prompt_agreement_of), with this command.
+    /// Like [`expect_prompt_agreement_of`](Self::expect_prompt_agreement_of), but with the given command.
     pub fn expect_prompt_agreement_on(&self, command: &Bytes, servers: usize) -> LogIndex {
         let _checking = self.recorder().check(&format!("prompt agreement on {}", show(command)));
         self.agree(command, servers, false, AGREEMENT)
@@ -140,8 +140,8 @@ impl Cluster {
     ///
     /// Picks a random majority, brings it up, and connects it by a reliable network. The other servers stay down,
     /// disconnected or on the lossy network. The majority must elect a leader and agree on a command within
-    /// [`PROGRESS`], plus the time for [`repairs`](Self::repairs) because the leader may be one of the other servers.
-    /// If faults simply ended at random, a stuck majority could go unnoticed.
+    /// [`PROGRESS`], plus the time for log [`repairs`](Self::repairs) because the leader may be one of the other
+    /// servers. If the faults simply ended for all servers, a majority that is stuck could go unnoticed.
     ///
     /// Afterwards the previous network conditions are restored, and the majority stays up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {
@@ -155,8 +155,8 @@ impl Cluster {
         self.agree(&self.command(), majority.len(), true, PROGRESS + self.repairs());
     }
 
-    /// Returns how long it may take to repair a follower's log: a round trip for each entry of the longest log, since a
-    /// leader may step back over a follower's extra entries one at a time (5.3).
+    /// Returns how long it may take to repair a follower's log. This allows one round trip per entry of the longest
+    /// log, since a leader may back up over a follower's extra entries one at a time (Raft 5.3).
     pub fn repairs(&self) -> Duration {
         let longest = self.checker().ask(|history| history.applied.longest_log());
         let round_trip = if self.world().is_reliable() { ROUND_TRIP } else { SLOW_ROUND_TRIP };
