@@ -44,7 +44,7 @@ pub(crate) struct Receipt {
 pub(crate) struct Counter {
     server: ServerId,
     count: usize,
-    /// `true` if the server started with a snapshot on its disk, and has restored none so far.
+    /// `true` if the server started with a snapshot on its disk, and has not called `restore` yet.
     lacks_snapshot: bool,
     has_restored: bool,
     ledger: Arc<Mutex<Ledger>>,
@@ -52,21 +52,23 @@ pub(crate) struct Counter {
 
 /// The record of what every server has executed, shared by all counters.
 pub(crate) struct Ledger {
-    /// Indexed by operation id.
+    /// What has happened to each operation, indexed by operation id.
     records: Vec<Record>,
-    /// The operations in the order in which the fastest server executed them.
+    /// The operations in the order in which they were first executed. Every server must follow this order.
     order: Vec<Increment>,
-    /// The counter of each server.
+    /// The current value of each server's counter.
     counts: Vec<usize>,
-    /// The highest counter that each server has reached, in any incarnation.
+    /// The highest value that each server's counter has reached, in any incarnation.
     peaks: Vec<usize>,
-    /// The server on which a call first succeeded.
+    /// The server that handled the first successful `submit` call, or `None` if no call has succeeded yet.
     first_to_succeed: Option<ServerId>,
-    /// `false` if the two errors of `submit` count as one, like `ErrWrongLeader` in Go.
+    /// Whether `submit` must distinguish `NotLeader` from `Unknown`. If `false`, either error is accepted, because the
+    /// Go lab has only `ErrWrongLeader`.
     tells_errors_apart: bool,
     /// Filler that is appended to every snapshot to make it larger.
     padding: String,
-    /// Set once the cluster exists. The ledger has to be created first, because servers need it to start.
+    /// The cluster that runs the counters, or `None` until it has started. The ledger has to be created first, because
+    /// the servers need it to start.
     pub(crate) cluster: Option<WeakCluster>,
 }
 
@@ -75,14 +77,14 @@ pub(crate) struct Ledger {
 pub(crate) struct Record {
     /// How the timeline highlights the operation if it is involved in a failure.
     mark: Option<Mark>,
-    /// The server to which it was submitted.
+    /// The server to which the operation was submitted.
     pub(crate) server: ServerId,
     pub(crate) submitted: Duration,
-    /// When that server executed it.
+    /// When `server` first executed the operation, or `None` if it has not done so.
     pub(crate) executed_here: Option<Duration>,
-    /// What `submit` returned, and when.
+    /// What `submit` returned and when, or `None` if it has not returned.
     pub(crate) returned: Option<Return>,
-    /// The counter's value after the operation, once any server has executed it.
+    /// The counter's value after the operation, or `None` if no server has executed it yet.
     pub(crate) count: Option<usize>,
 }
 
@@ -288,7 +290,8 @@ impl Ledger {
             .raise()
     }
 
-    /// Marks the operation that a failure is about, and one that it contradicts.
+    /// Marks operations for highlighting in the timeline: `culprit` caused the failure, and `against`, if given, is an
+    /// operation that it contradicts.
     pub(crate) fn mark(&mut self, culprit: Increment, against: Option<Increment>) {
         self.records[culprit.0].mark = Some(Mark::Culprit);
         if let Some(against) = against {
@@ -296,7 +299,7 @@ impl Ledger {
         }
     }
 
-    /// Adds the calls of `submit` to the timeline, in a row for each server.
+    /// Adds the `submit` calls to the timeline, with one row per server.
     pub(crate) fn draw(&self, run: &mut Run) {
         for (id, record) in self.records.iter().enumerate() {
             let answer = record.returned.map(|returned| match returned.result {
@@ -350,7 +353,7 @@ impl Ledger {
         }
     }
 
-    /// Checks that Raft could have committed an operation that `server` is the first to execute.
+    /// Checks that Raft could have committed `op` by now. Called when `server` is the first to execute it.
     fn expect_committed(&self, op: Increment, server: ServerId) {
         if let Some(cluster) = self.cluster.as_ref().and_then(WeakCluster::upgrade) {
             let executed = || format!("{server} executed operation {}", op.0);

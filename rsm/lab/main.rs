@@ -1,13 +1,13 @@
 //! The graded tests of parts 4C and 4D, one module for each.
 //!
-//! - `servers.rs` starts a cluster, whose Rafts are checked as in Lab 3.
-//! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks what it executes.
+//! - `servers.rs` starts a cluster, whose Raft instances are checked as in Lab 3.
+//! - `counters.rs` replicates a counter with `rsm`, and `ledger.rs` checks the operations that each server executes.
 //! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
 //! - `premises.rs` lists the coverage conditions: what must happen for a pass to count. `ledger.rs`
 //!   and `evidence.rs` detect most of them.
 //! - `generated.rs` chooses the settings and faults for generated runs. `scenes.rs` and
-//!   `visitors.rs` inject the Lab 4 faults.
-//! - `slow_restore.rs` stalls an apply loop.
+//!   `visitors.rs` reuse the fault scenes of Lab 4's generated runs for 4C and 4D respectively.
+//! - `slow_restore.rs` stalls a server's apply loop when it receives a snapshot.
 
 #![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
 

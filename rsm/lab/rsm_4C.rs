@@ -11,11 +11,11 @@
 //! - `expect_agreement` increments, then waits until every connected server's counter has caught up.
 //! - `strand` calls `submit` on a disconnected leader, which cannot commit the entries.
 //!
-//! `Counters::play` adds an ending that the test's body does not show. It ends all faults, then disconnects one
-//! minority after another. The remaining servers must execute an operation each time. The disconnected ones get a call
-//! too, so an old leader may return with an entry that will be overwritten. Finally, all counters must agree.
+//! `Counters::play` runs a final phase after the test's body. It ends all faults, then disconnects one minority after
+//! another. The remaining servers must execute an operation each time. The disconnected servers get a `submit` call
+//! too, so an old leader may rejoin with an entry that will be overwritten. Finally, all counters must agree.
 //!
-//! `as_in_go` marks a test that comes from MIT's Go lab and requires no more than the original. For example, it accepts
+//! `as_in_go` marks a test that comes from MIT's Go lab and is no stricter than the original. For example, it accepts
 //! either error from `submit`.
 
 use std::sync::Arc;
@@ -44,10 +44,11 @@ use crate::{generated, scenes, slow_restore};
 
 const THREE: Shape = Shape::of(3);
 
-/// Enough increments for a log of more than twice the limit, however small its entries are.
+/// The number of increments used to force snapshots. It is enough to grow a log to more than twice its size limit,
+/// however small the entries are.
 const MANY: usize = 600;
 
-/// The number of calls with which each of two leaders uses the same indexes.
+/// The number of calls submitted to each of two rival leaders, so that their entries compete for the same log indexes.
 const CALLS: usize = 4;
 
 #[track_caller]
@@ -55,7 +56,7 @@ const fn lab_4c(title: &'static str) -> Test {
     lab("4C", title, &["raft", "rsm"])
 }
 
-/// Every server executes each operation, and a follower accepts none (Raft 5.3, 8).
+/// Every server executes each operation, and a follower does not accept operations (Raft 5.3, 8).
 #[test]
 fn basic() {
     lab_4c("one operation at a time").worth(2, &[SUBMIT_SUCCEEDS]).run(|world| {
@@ -69,7 +70,8 @@ fn basic() {
         // A follower has no entry to wait for, so a call on it must not block.
         let follower = counters.after(counters.expect_one_leader(), 1);
         counters.expect_call_returns(&counters.submit(follower), PATIENCE, "on a follower");
-        // The usual ending, but without calls on disconnected servers: a first version need not handle lost entries.
+        // Run the usual final phase, but submit nothing to disconnected servers. A first version of the solution does
+        // not have to handle lost entries yet.
         counters.end(|_| {});
     });
 }
@@ -114,8 +116,8 @@ fn leader_failure() {
     });
 }
 
-/// An isolated leader executes nothing. Once it learns of the new one, its callers return, although
-/// nothing is applied at most of their indexes (Raft 5.3, 8).
+/// An isolated leader executes nothing. Once it learns of the new leader, its waiting calls return, even though no
+/// entry is applied at most of their indexes (Raft 5.3, 8).
 #[test]
 fn leader_partition() {
     let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
@@ -123,7 +125,7 @@ fn leader_partition() {
         Counters::play(world, THREE.as_in_go(), |counters| {
             counters.expect_agreement();
 
-            // Cut the leader off and give it 100 calls. It does not know yet, so it accepts them.
+            // Cut the leader off and give it 100 calls. It does not know yet that it is isolated, so it accepts them.
             let old_leader = counters.expect_one_leader();
             let leading = counters.look(old_leader);
             counters.disconnect(old_leader);
@@ -191,7 +193,7 @@ fn increment_and_restart(counters: &Counters) {
     counters.expect_agreement();
 }
 
-/// `kill` stops the Raft of a server on which calls are waiting.
+/// `kill` stops the server's Raft, even while `submit` calls are waiting.
 #[test]
 fn shutdown() {
     lab_4c("kill while calls are waiting").worth(1, &[CALL_IS_STRANDED]).run(|world| {
@@ -201,8 +203,8 @@ fn shutdown() {
 
 /// Kills all servers while calls are waiting, checks that their Rafts stop, and restarts them.
 ///
-/// The calls need not return. In the Go lab, a killed Raft closes its apply channel, and a solution may rely on that to
-/// end them. Here, Raft is not required to close it.
+/// The waiting calls do not have to return. In the Go lab, a killed Raft closes its apply channel, and a solution may
+/// rely on that to end the calls. In this lab, Raft is not required to close the channel.
 fn shut_down_and_restart(counters: &Counters) {
     kill_while_calls_wait(counters);
     restart_after_kill(counters);
@@ -212,7 +214,7 @@ fn shut_down_and_restart(counters: &Counters) {
 fn restart_after_kill(counters: &Counters) {
     counters.expect_rafts_to_stop();
     restart_all(counters);
-    // If shrinking omitted a crash, that server is still killed, and the rest of the run would prove nothing.
+    // If shrinking removed one of the crashes, that server stays killed, and the rest of the run would prove nothing.
     counters.world().rely_on_all_faults();
 }
 
@@ -277,7 +279,8 @@ fn kill_ends_waiting_calls() {
     });
 }
 
-/// A log that has grown far beyond its limit becomes short again, and stays so if servers often restart (Raft 7).
+/// A log that has grown far beyond its limit is compacted again, and stays short even if the servers restart often
+/// (Raft 7).
 #[test]
 fn snapshots_resume_after_a_burst() {
     lab_4c("a burst of operations").worth(1, &[CALL_IS_STRANDED, RESTORED_AT_START]).run(|world| {
@@ -293,7 +296,7 @@ fn snapshots_resume_after_a_burst() {
             expect_short_logs_after_many_calls(counters);
 
             // Now all servers restart each time the log grows by about half its limit. They must still take snapshots
-            // before it gets too long, and then restart from them.
+            // before the log gets too long, and must be able to restart from those snapshots.
             counters.expect_new_snapshots(Incarnations::Short);
             restart_all(counters);
         });
@@ -321,15 +324,15 @@ fn expect_short_logs_after_many_calls(counters: &Counters) {
     }
 }
 
-/// A server that has missed many operations gets their effect from a snapshot, and so do the calls
-/// that still wait on it (Raft 7).
+/// An old leader that has missed many operations catches up from a snapshot, and the calls that are still waiting on it
+/// return (Raft 7).
 #[test]
 fn an_old_leader_catches_up_by_a_snapshot() {
     lab_4c("a snapshot from Raft").worth(2, &[RESTORED_FROM_RAFT]).run(|world| {
         Counters::play(world, THREE.snapshots(), |counters| {
             let old_leader = counters.expect_settled_leader();
             // The leader can send but not receive, so the others may commit its entries without its knowledge. Some of
-            // its tasks are also paused for 4 s, so their callers sleep through what follows.
+            // its tasks are also paused for 4 s, so some `submit` calls are suspended during the next steps.
             let deaf = counters.deafen(old_leader);
             let until = Instant::now() + Duration::from_millis(5);
             generated::hold_up_tasks(world, move |rng| {
@@ -347,8 +350,8 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             for _ in 0..MANY {
                 counters.increment();
             }
-            // A Raft may keep entries in memory even though its snapshot covers them. After a restart, it can only send
-            // the snapshot.
+            // Restart the other servers, so that they have to send a snapshot. Until it restarts, a Raft may keep
+            // entries in memory that its snapshot covers, and could send those instead.
             for server in counters.all_but(&[old_leader]) {
                 counters.start_again(server);
             }
@@ -374,7 +377,7 @@ fn fall_behind_repeatedly(counters: &Counters) {
     let slow_follower = counters.after(counters.expect_one_leader(), 1);
     let _held = slow_restore::hold_up_at_a_snapshot(counters, slow_follower);
     for _ in 0..3 {
-        // The follower misses more than a full log of large operations, then returns for two small ones.
+        // The follower misses enough large operations to exceed the log limit, then reconnects for two small ones.
         counters.disconnect(slow_follower);
         counters.offer(8, LIMIT / 3);
         counters.connect(slow_follower);
@@ -406,7 +409,7 @@ fn a_server_restores_before_it_applies() {
     });
 }
 
-/// A call gets its output even if its entry is applied before it begins to wait (Raft 8).
+/// A `submit` call gets its output even if its entry is applied before the call starts waiting (Raft 8).
 #[test]
 fn an_entry_may_be_applied_before_submit_waits() {
     let lab = lab_4c("tasks that are held up").worth(2, &[SUBMIT_SUCCEEDS]).virtual_time_only();
@@ -419,7 +422,7 @@ fn an_entry_may_be_applied_before_submit_waits() {
                 if rng.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
             });
 
-            // The leader keeps leading, so each call must still get its output.
+            // The leader does not change, so each call must still get its output.
             for _ in 0..50 {
                 counters.increment();
             }
@@ -427,7 +430,7 @@ fn an_entry_may_be_applied_before_submit_waits() {
     });
 }
 
-/// A call whose entry a new leader replaces does not get the output of the replacement (Raft 5.3, 8).
+/// If a new leader overwrites a call's entry, the call does not get the output of the new entry (Raft 5.3, 8).
 #[test]
 fn a_call_gets_no_other_operations_output() {
     let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
@@ -438,20 +441,20 @@ fn a_call_gets_no_other_operations_output() {
                 // Cut the leader off, and let the other two elect a new one.
                 let old_leader = counters.expect_one_leader();
                 counters.disconnect(old_leader);
-                // A leader with check-quorum steps down when it is isolated. So that it gets calls too, the last round
-                // submits some before the new leader is elected.
+                // A leader that implements check-quorum steps down when it is isolated, and would reject the calls
+                // below. The last round therefore also submits calls earlier, before the new leader is elected.
                 let mut submits =
                     if round == 4 { counters.strand(old_leader, CALLS) } else { Vec::new() };
                 let new_leader = counters.expect_one_leader();
 
-                // Both leaders get calls for the same indexes. The servers have just started, so any ids that they take
-                // from a counter collide as well.
+                // Both leaders get calls for the same indexes. The servers have just started, so if a solution numbers
+                // its calls sequentially, those numbers collide as well.
                 submits.extend(counters.submit_many(new_leader, CALLS));
                 submits.extend(counters.strand(old_leader, CALLS));
                 world.sleep(Duration::from_millis(4));
 
-                // Reconnect the old leader while its calls are still fresh. It applies the new leader's entries at
-                // their indexes. Every call must return, and none with another operation's output.
+                // Reconnect the old leader soon after its calls began. It applies the new leader's entries at the
+                // indexes of those calls. Every call must return, and none may return another operation's output.
                 counters.connect(old_leader);
                 submits.push(counters.submit(new_leader));
                 let when = "on a connected server";
@@ -478,23 +481,24 @@ fn replace_by_older_entries(counters: &Counters) -> Vec<Submit> {
     counters.disconnect(old_leader);
     let mut submits = counters.strand(old_leader, CALLS);
 
-    // The second leader is cut off as soon as it is elected. The first returns, and can win with its longer log.
+    // The second leader is cut off as soon as it is elected. The first reconnects, and can be re-elected because its
+    // log is longer.
     let new_leader = counters.expect_one_leader();
     counters.disconnect(new_leader);
     counters.connect(old_leader);
-    // Give it time to learn that its first term is over, then submit an operation to whichever server leads.
+    // Give the first leader time to learn that its term is over, then submit an operation to whichever server leads.
     counters.sleep(Duration::from_millis(300));
     counters.offer(1, 0);
 
-    // The second leader, still isolated, accepts calls for the same indexes. When it returns, the older entries
-    // overwrite them.
+    // The second leader, still isolated, accepts calls for the same indexes. When it reconnects, the first leader's
+    // older entries overwrite the entries of those calls.
     submits.extend(counters.strand(new_leader, CALLS));
     counters.connect(new_leader);
     counters.offer(1, 0);
     submits
 }
 
-/// All servers execute the same operations, and every call ends with its own output or a truthful error, whatever
+/// All servers execute the same operations, and every call returns its own output or an accurate error, whatever
 /// happens to servers and messages (Raft 5, 7, 8).
 ///
 /// The seed chooses three to five servers, a log limit or none, and a network that is reliable, lossy, or prone to
@@ -528,10 +532,10 @@ fn depose_quietly(counters: &Counters) {
     }
 }
 
-/// The same holds if leaders are short-lived, servers return from far behind and then lead, and tasks are paused while
-/// Raft keeps running (Raft 5.4, 7, 8).
+/// All servers execute the same operations and every call returns, even if leaders are short-lived, servers that were
+/// far behind become leaders, and tasks are paused while Raft keeps running (Raft 5.4, 7, 8).
 ///
-/// The seed chooses a cluster and a few scenes, each of which creates one such situation and submits operations to the
+/// The seed chooses a cluster and a few *scenes*. Each scene creates one such situation and submits operations to the
 /// servers involved. In most runs, the solution's tasks are also paused for up to 5 s at a time. Once the faults end,
 /// every call must return and all counters must agree. If the log has a limit, every server must then take a new
 /// snapshot. See `scenes.rs`.
@@ -567,7 +571,8 @@ impl Workload for Callers {
                 let submit = counters.submit(server);
                 submit.ends_by(Instant::now() + Duration::from_millis(100));
                 let returned = counters.record(&submit).returned;
-                // A server that keeps the call waiting may be an isolated leader, so stay with it.
+                // Switch servers only after an error or a crash. A server that keeps the call waiting may be an
+                // isolated leader, and should get further calls.
                 if returned.is_some_and(|returned| returned.result.is_err())
                     || !counters.is_up(server)
                 {

@@ -1,5 +1,5 @@
-//! Adapts the scenes of Lab 4's generated runs to the replicated counter of 4C, and pauses the solution's tasks for
-//! seconds at a time while they play.
+//! Runs the scenes (scripted fault situations) of Lab 4's generated runs against the replicated counter of 4C. While
+//! the scenes run, the solution's tasks are also paused for seconds at a time.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,7 @@ use crate::counters::{Counters, PATIENCE, Submit};
 use crate::generated::hold_up_tasks;
 use crate::servers::Shape;
 
-/// The longest pause of a task: long enough for a few leaders to come and go.
+/// The maximum time for which a task is paused. It is long enough for a few leader changes.
 const LONGEST_STOP: Duration = Duration::from_secs(5);
 
 /// Executes one generated run.
@@ -69,7 +69,7 @@ impl Load for Calls {
         }
     }
 
-    /// Submits to every server, since some may be about to learn that they no longer lead.
+    /// Submits an operation to every server, since some may be about to learn that they are no longer the leader.
     fn release(&mut self) {
         self.open.extend(self.counters.servers().map(|server| self.counters.submit(server)));
     }

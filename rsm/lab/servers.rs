@@ -28,8 +28,8 @@ pub(crate) const fn lab(
     title: &'static str,
     solution: &'static [&'static str],
 ) -> Test {
-    // Allow for one two-minute operation, as the Go tests do, and for a thousand operations that each wait for a
-    // heartbeat.
+    // The time limit leaves room for one operation that takes two minutes, as the Go tests do, and for a thousand
+    // operations that each wait for a heartbeat.
     let test = Test::new(part, title).time_limit(Duration::from_mins(10));
     test.solution(solution).guarded().kit(&labrunner::RAFT)
 }
@@ -40,14 +40,14 @@ pub(crate) struct Shape {
     pub(crate) servers: usize,
     pub(crate) max_raft_state: Option<usize>,
     pub(crate) conditions: &'static Conditions,
-    /// `true` in a test that is named after one of MIT's Go tests, and so must require no more than the original.
+    /// `true` if the test is named after one of MIT's Go tests, and so must be no stricter than the original.
     pub(crate) as_in_go: bool,
-    /// The number of bytes that are added to each snapshot of a counter.
+    /// The number of filler bytes appended to each snapshot of the 4C counter.
     pub(crate) padding: usize,
 }
 
 impl Shape {
-    /// Returns the shape of `servers` servers without snapshots, on a reliable network.
+    /// Returns the configuration for a cluster of the given size, with no snapshots and a reliable network.
     pub(crate) const fn of(servers: usize) -> Shape {
         Shape { servers, max_raft_state: None, conditions: &RELIABLE, as_in_go: false, padding: 0 }
     }
@@ -67,7 +67,7 @@ impl Shape {
 
 labtester::adapt_raft!(OurRaft, Raft);
 
-/// A server of either part, as the tester sees it.
+/// The tester's handle to a 4C or 4D server.
 pub(crate) struct Server {
     raft: Raft,
     service: Box<dyn Fn() -> Service + Send + Sync>,
@@ -125,7 +125,8 @@ pub(crate) fn start(
     }));
     world.tolerate_flaws();
     let cluster = KvCluster::of(&labrunner::start_cluster(world, "", &setup, boot));
-    // A leader without a majority cannot take snapshots, so the log limit applies only when idle.
+    // A leader without a majority cannot commit entries, so it cannot compact its log. The log size limit is therefore
+    // checked only when the cluster is idle.
     cluster.allow_long_logs();
     if as_in_go {
         cluster.use_limits_of_go();

@@ -23,7 +23,8 @@ use crate::evidence;
 use crate::premises::RESTART_FROM_SNAPSHOT;
 use crate::servers::{self, LIMIT, Server, Shape};
 
-/// The longest pause of a client in a generated campaign. Half of its pauses are zero, so operations come in bursts.
+/// The longest time that a client pauses between operations in a generated run. Half of the pauses have zero length, so
+/// operations come in bursts.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 
 /// A cluster running the service, together with its clients' history. It dereferences to the cluster.
@@ -55,7 +56,7 @@ impl Service {
         evidence::witness(&service, history.operations(), &starts);
 
         servers::restart_all(&service);
-        // The oldest key is the most likely to be only in a snapshot.
+        // Read back the oldest key, because it is the most likely to survive only in a snapshot.
         let first_put = history.operations().iter().find(|operation| operation.op.put.is_some());
         service.expect_any_majority_to_serve(first_put.map_or("", |put| &put.op.key));
     }
@@ -90,11 +91,13 @@ impl Service {
         Service { cluster, clients, starts }
     }
 
-    /// Disconnects one minority after another. Each time, two clients put at the same version, and one reads `old_key`,
-    /// which the scenario wrote. The linearizability check covers the results.
+    /// Checks that any majority can serve clients, by disconnecting one minority after another. Each time, two clients
+    /// put at the same version, and one reads `old_key`, which the scenario wrote. The results are validated by the
+    /// linearizability check.
     fn expect_any_majority_to_serve(&self, old_key: &str) {
         const KEY: &str = "the last key";
-        // Every test runs this ending, and not all of them require the clerk to use `Maybe` precisely.
+        // Every test ends with this check, including tests that let the clerk return `Maybe` for a put that it sent
+        // only once.
         self.clients.accept_any_maybe();
         let [winner, loser] = [(); 2].map(|()| self.client().with(Client::unshrinkable));
         self.expect_no_indispensable_server(|present, value| {
@@ -108,13 +111,13 @@ impl Service {
         });
     }
 
-    /// Writes twice the log limit in data, to keys that no client writes afterwards. This ensures that the servers take
-    /// snapshots and depend on them, however few operations the scenario completes.
+    /// Writes data totalling twice the log size limit, to keys that no client writes afterwards. This ensures that the
+    /// servers take snapshots and depend on them, however few operations the scenario completes.
     pub(crate) fn fill_logs(&self) {
         let client = self.client();
         for key in ["cold", "ballast"] {
             let _ = client.put(key, &".".repeat(LIMIT), Version::ABSENT);
-            // Replace it with a short value, to keep later snapshots small.
+            // Replace the long value with a short one, to keep later snapshots small.
             let _ = client.put(key, key, Version(1));
         }
     }
@@ -141,8 +144,8 @@ impl Service {
         client
     }
 
-    /// Writes keys that no client writes afterwards, and returns them. Their values are unusual strings, and in some
-    /// runs they make the state many times larger than the log limit.
+    /// Writes keys that no client writes afterwards, and returns a `Load` that lists them. Their values are unusual
+    /// strings, and in some runs they make the state many times larger than the log limit.
     pub(crate) fn stock(&self) -> Load {
         let mut values = ODD_STRINGS.map(str::to_owned).to_vec();
         let rng = &mut self.rng("stock");
@@ -157,7 +160,7 @@ impl Service {
         Load { keys, ..Load::on_keys(0) }
     }
 
-    /// Returns the workload in which half of the clients run `load`, and the rest race for its first key.
+    /// Returns a workload in which half of the clients run `load`, and the rest contend for its first key.
     pub(crate) fn contending_clients(&self, load: Load) -> ContendingClients {
         ContendingClients { service: self.clone(), load }
     }
@@ -180,7 +183,7 @@ impl Workload for ContendingClients {
         mut rng: Rng,
     ) -> Begun<()> {
         let mut load = self.load.clone();
-        // With many keys, clients would hardly ever meet.
+        // Clients spread over many keys would rarely conflict, so every second client uses only the first key.
         if number % 2 == 1 {
             load.keys.truncate(1);
         }

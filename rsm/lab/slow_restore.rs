@@ -10,8 +10,8 @@ use labworld::choices::ScenarioFault;
 use labworld::token::{Hold, Token};
 use raft::ApplyMsg;
 
-/// Stalls a server's apply loop at its next snapshot from Raft, until the returned guard is dropped. This sets the
-/// cluster's hooks.
+/// Stalls a server's apply loop when Raft next delivers a snapshot, until the returned guard is dropped. Returns `None`
+/// if shrinking has removed this fault. Either way, this sets the cluster's hooks.
 pub(crate) fn hold_up_at_a_snapshot(cluster: &Cluster, server: ServerId) -> Option<Hold> {
     let token = Token::default();
     cluster.set_hooks(Box::new(SlowRestore { server, token: token.clone() }));

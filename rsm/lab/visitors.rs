@@ -1,4 +1,4 @@
-//! Adapts the scenes of Lab 4's generated runs to the versioned key/value service of 4D.
+//! Runs the scenes (scripted fault situations) of Lab 4's generated runs against the versioned key/value service of 4D.
 
 use std::time::Duration;
 
@@ -41,7 +41,8 @@ impl Visitor {
 }
 
 impl Visitors {
-    /// Creates all clerks. There must be no faults yet, since their constructors may wait for servers.
+    /// Creates the pool of clients. Call this before injecting any faults, because a clerk's constructor may wait for
+    /// the servers.
     pub(crate) fn new(service: &Service, load: kvcheck::Load) -> Visitors {
         let visitor = |_| Visitor { client: service.client(), task: None };
         let all = (0..CLIENTS).map(visitor).collect();
@@ -116,13 +117,14 @@ impl Load for Visitors {
     }
 
     fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
-        // Skip partial clusters: the ending of every 4D test already checks that a majority can serve clients.
+        // Check progress only when all servers are included. Every 4D test already ends by checking that a majority can
+        // serve clients.
         if servers.len() < self.service.len() {
             return;
         }
         self.release();
         self.service.settle();
-        // Waiting operations must end without the help of new ones.
+        // Pending operations must finish even though no new ones are submitted.
         self.all.iter_mut().filter_map(|visitor| visitor.task.take()).for_each(Begun::wait);
         let client = &self.all[self.last].client;
         self.load.read_all(client);
