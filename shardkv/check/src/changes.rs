@@ -33,9 +33,9 @@ impl Sharded {
 
     /// Calls a controller's `query`, and checks that the result is linearizable.
     ///
-    /// Configuration numbers only increase, so three checks suffice: the result was proposed, no
-    /// other result has the same number, and it is no older than any result returned before this
-    /// call.
+    /// Configuration numbers only increase, so three checks suffice: the configuration was proposed, no different
+    /// configuration has been returned with the same number, and it is at least as new as every configuration returned
+    /// before this call began.
     pub fn query_of(&self, operator: &Operator) -> Config {
         let known = self.journal.lock().published.last().map(|latest| latest.config.num);
         let began = sim::elapsed();
@@ -52,7 +52,8 @@ impl Sharded {
             explain::two_configs(&journal, earlier, &config)
         } else {
             if earlier.is_none() {
-                // Concurrent queries may return in any order, so this is not always the newest.
+                // Concurrent queries may return in any order, so this configuration is not always the newest. Insert it
+                // in sorted position.
                 let position = journal
                     .published
                     .partition_point(|published| published.config.num < config.num);
@@ -66,8 +67,8 @@ impl Sharded {
         failure.raise()
     }
 
-    /// Checks that a configuration with this number has been published, and returns the current
-    /// one. `when` gives the reason for the failure report, such as "its controller has returned".
+    /// Checks that configuration `num` has been published, and returns the current configuration. `when` tells the
+    /// failure report why it should have been published by now, such as "its controller has returned".
     pub fn expect_published(&self, num: ConfigNum, when: &str) -> Config {
         let config = self.query();
         if config.num < num {
@@ -136,7 +137,7 @@ impl Sharded {
         self.resend(requests.sample(&mut rng, most));
     }
 
-    /// Replays all the requests that controllers have sent to groups for one change.
+    /// Replays all the requests that controllers have sent to groups for the change to configuration `num`.
     pub fn resend_change(&self, num: ConfigNum) {
         self.resend(self.wire.old_requests().iter().filter(|request| request.num == num));
     }

@@ -1,7 +1,7 @@
-//! Tracks the *active* controller, which gets the tester's next change.
+//! Tracks the *active* controller: the one that the tester will ask to make the next configuration change.
 //!
-//! A solution may use a lease or an epoch, so that a controller retires permanently once it sees a
-//! newer one. A controller therefore stays active only until another one runs.
+//! A solution may use a lease or an epoch, so that a controller retires permanently once it sees a newer controller.
+//! The tester therefore treats a controller as active only until another one runs.
 
 use labrt::sync;
 use parking_lot::Mutex;
@@ -20,10 +20,10 @@ pub(crate) struct Controllers {
 
 #[derive(Default)]
 struct Charge {
-    /// The active controller: the last one started, unless it has been killed or another has run
-    /// since.
+    /// The active controller, which is the last one started. `None` if no controller has been started, or if the last
+    /// one has been killed or another has run since.
     holder: Option<Operator>,
-    /// `true` if controllers call `recover` when they start.
+    /// `true` if the tester calls `recover` on each controller that it starts.
     with_recovery: bool,
 }
 
@@ -36,8 +36,8 @@ impl Sharded {
         self
     }
 
-    /// Returns the active controller, starting one if necessary. The controller has just queried
-    /// the configuration.
+    /// Returns the active controller, starting one if necessary. Calls its `query` first, so that it has seen the
+    /// current configuration.
     pub fn controller(&self) -> Operator {
         let holder = self.controllers.charge.lock().holder.clone();
         let Some(holder) = holder else { return self.start_controller().0 };
@@ -82,12 +82,12 @@ impl Sharded {
         self.controllers.charge.lock().holder = Some(operator.clone());
     }
 
-    /// Notes that `controller` is about to run, so that no other controller stays active.
+    /// Deactivates the active controller, unless it is `controller`. Called when `controller` is about to run.
     pub(crate) fn make_way_for(&self, controller: &str) {
         self.controllers.charge.lock().holder.take_if(|holder| holder.client.name() != controller);
     }
 
-    /// Notes that `controller` is about to be killed, so that it does not stay active.
+    /// Deactivates `controller` if it is the active one. Called when it is about to be killed.
     pub(crate) fn dismiss(&self, controller: &str) {
         self.controllers.charge.lock().holder.take_if(|holder| holder.client.name() == controller);
     }

@@ -20,7 +20,7 @@ use crate::service::{Sharded, wait_until};
 pub struct OldClerk {
     /// The clerk.
     pub clerk: KvClient,
-    /// The configuration that was current at its last operation.
+    /// The configuration that was current during the clerk's last operation.
     pub config: Config,
 }
 
@@ -48,7 +48,8 @@ impl Request {
     /// leader is allowed to leave the call unanswered, but if it replies, the clerk must move on to
     /// another server.
     pub fn expect_end_or_silence(&self) {
-        /// More replies than a clerk gets by asking each server of a group twice.
+        /// The number of replies at which a clerk that has not finished counts as stuck. It is more than a clerk gets
+        /// by asking each server of a group twice.
         const REPLIES: usize = 8;
         let (began, client) = (sim::elapsed(), self.task.client().name());
         if wait_until(PATIENCE, || self.has_ended()) {
@@ -93,7 +94,7 @@ impl Sharded {
     /// Creates a clerk on a new node. Its constructor may use the service, so the first
     /// configuration must already be stored, and its groups should be up.
     pub fn new_clerk(&self) -> KvClient {
-        // Each put uses the version from earlier operations, so shrinking must not leave any out.
+        // Each put uses a version learned from earlier operations, so shrinking must not remove any operation.
         let client = self.world.client().unshrinkable();
         let clerk = self.construct(&client, "Clerk::new", self.solution.clerk);
         self.history.wrap(client, clerk)
@@ -153,8 +154,8 @@ impl Sharded {
         }
     }
 
-    /// Begins a write on a new clerk. The reply to its first attempt is lost, and the clerk is
-    /// paused before it can notice, until [`Request::resume`]. The shard must be served.
+    /// Begins a write on a new clerk, and stalls it. The reply to the first attempt is lost, and the clerk is paused
+    /// before it can notice, until [`Request::resume`] is called. The shard must be available.
     pub fn begin_stalled_write(&self, shard: Shard) -> Request {
         let OldClerk { clerk, config } = self.old_clerk(shard);
         let owner = config.owner(shard);
@@ -165,8 +166,8 @@ impl Sharded {
             self.wire.pause_after_next_request(clerk.client().node());
         }
         let write = self.begin(&clerk, move |service, clerk| {
-            // The scenario's task enters this node to spawn the write. Let it leave first, or it
-            // would be paused along with the node.
+            // The scenario's task enters this node to spawn the write. Sleep until that task has left the node, or it
+            // would be paused along with the clerk.
             time::sleep(Duration::from_millis(1));
             service.write(clerk, shard);
         });
@@ -175,7 +176,7 @@ impl Sharded {
         write
     }
 
-    /// Writes a new value to a key of this shard, and reads the key.
+    /// Writes a new value to the shard's most frequently written key, and then reads that key.
     pub fn write(&self, clerk: &KvClient, shard: Shard) {
         let key = &self.keys.of(shard).hot;
         let value = format!("{}@{}", clerk.client().name(), sim::elapsed().as_micros());
@@ -216,8 +217,8 @@ impl Sharded {
         self.put_at(clerk, key, value, version);
     }
 
-    /// Like [`put`](Self::put), but also reads the key if the put did not reveal its new version,
-    /// which the next put needs.
+    /// Like [`put`](Self::put), but also reads the key if its new version is still unknown after the put. The next put
+    /// needs that version.
     pub(crate) fn overwrite(&self, clerk: &KvClient, key: &str, value: &str) {
         let version = self.journal.lock().version_of(key);
         self.put_at(clerk, key, value, version);
@@ -261,8 +262,8 @@ impl Sharded {
                     service.keys.of(shard);
                 service.put(clerk, tracer, tracer_value);
                 service.put(clerk, hot, "first");
-                // Write twice, because a move that wrongly recreates the key would also give it
-                // version 1.
+                // Write the key twice, so that it reaches version 2. At version 1, a move that wrongly recreates the
+                // key would go unnoticed.
                 for value in ["first", cold_value] {
                     service.overwrite(clerk, cold, value);
                 }
@@ -270,8 +271,8 @@ impl Sharded {
         });
     }
 
-    /// Checks that a new clerk can read and write every shard, and that no data is lost. A clerk
-    /// with a cached configuration would not notice if a shard had stayed with its old owner.
+    /// Checks that a new clerk can read and write every shard, and that no data is lost. The clerk has to be new,
+    /// because one with a cached configuration would not notice if a shard had stayed with its old owner.
     pub fn verify(&self) {
         let clerk = self.new_clerk();
         self.begin(&clerk, |service, clerk| service.use_shards(clerk, Shard::all())).expect_end();
@@ -303,8 +304,8 @@ impl Sharded {
         });
     }
 
-    /// Reads the keys that [`verify`](Self::verify) skips: the tracers, and those created during
-    /// the run.
+    /// Reads the keys that [`verify`](Self::verify) skips: each shard's `tracer` key, and the keys created during the
+    /// run.
     pub(crate) fn read_the_rest(&self) {
         self.run(|service, clerk| {
             let created = service.keys.created.lock().clone();

@@ -1,5 +1,5 @@
-//! Creates a period in which many messages are delayed past a timeout, an election, or a whole
-//! configuration change.
+//! Creates a period in which many messages are delayed for so long that they arrive after a timeout, an election, or a
+//! whole configuration change.
 //!
 //! The tester's deadlines do not allow for such delays, so a scenario must not expect progress
 //! until the period is over.
@@ -28,13 +28,13 @@ const LATE: Conditions = Conditions {
 /// The probability that the caller of a late request waits for the reply.
 const AWAITED: f64 = 0.7;
 
-/// Messages that are delivered early arrive at random times within this interval.
+/// The window over which late messages arrive, at random times, when the tester cuts their delay short.
 const SPREAD: Duration = Duration::from_millis(5);
 
 impl Sharded {
-    /// Delays messages for a few seconds, and tries to change the leader of `group` meanwhile. The
-    /// network must be reliable, and is reliable again afterwards. Only clerks' messages may still
-    /// be in flight.
+    /// Delays messages for a few seconds, and meanwhile tries to change the leader of `group`. The network must be
+    /// reliable beforehand, and is reliable again afterwards. When this returns, the only late messages still in flight
+    /// are those to or from clerks.
     pub(crate) fn delay_messages(&self, group: GroupId, rng: &mut Rng) {
         let cluster = self.group(group);
         await_late_requests(self.world.network(), AWAITED);
@@ -48,15 +48,16 @@ impl Sharded {
 
         self.world.sleep(Duration::from_millis(rng.random_range(0..1000)));
         self.world.set_conditions(Conditions::reliable());
-        // Wait first, because a delayed message cannot be delivered faster than a normal one.
+        // Wait before delivering the remaining late messages, because even a late message cannot arrive sooner than a
+        // normal one would have.
         self.world.sleep(SPREAD);
         let is_clerk = |name: &str| self.journal.lock().awaited.contains_key(name);
         self.let_arrive(1.0, rng, |message| !is_clerk(message.from) && !is_clerk(message.to));
         self.world.sleep(2 * SPREAD);
     }
 
-    /// Delivers each chosen late message early with probability `share`, and returns how many were
-    /// delivered.
+    /// Cuts short the delay of each late message that matches `is_chosen`, with probability `share`. Returns the number
+    /// of messages that will arrive early.
     fn let_arrive(
         &self,
         share: f64,

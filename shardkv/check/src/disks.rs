@@ -14,33 +14,34 @@ use crate::explain;
 use crate::keys::random_text;
 use crate::service::Sharded;
 
-/// When forcing a snapshot, this many writes add up to the Raft state limit.
+/// The number of writes that it takes to fill the Raft state limit when forcing a snapshot. This determines the size of
+/// each value.
 const WRITES_PER_LIMIT: usize = 2;
 
-/// The most data to write when forcing one snapshot, as a multiple of the limit. Part 4D allows the
-/// log to reach eight times the limit.
+/// The maximum amount of data to write when forcing one snapshot, as a multiple of the Raft state limit. Part 4D allows
+/// the log to reach eight times the limit.
 const MOST_LIMITS: usize = 10;
 
 /// How long to wait for idle servers to take a snapshot. A solution may check its log size only
 /// periodically, and part 4D allows a second for that.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// How many times to check the snapshots, a second apart, before failing. A controller may delete
-/// shards in a background task.
+/// How many times to check that a moved shard is gone from its old owner's snapshots, a second apart, before failing.
+/// The retries allow for a controller that deletes shards in a background task.
 const ATTEMPTS: usize = 3;
 
-/// The number of attempts if only some servers still have the keys, since those may be lagging
-/// followers.
+/// The number of checks to make instead of `ATTEMPTS` if only some of a group's servers still have the shard. It is
+/// higher because those servers may be lagging followers.
 const ATTEMPTS_FOR_SOME: usize = 8;
 
-/// Long enough for most reconnected followers to catch up.
+/// How long to wait after reconnecting followers. This is enough for most of them to catch up.
 const TO_CATCH_UP: Duration = Duration::from_millis(300);
 
 impl Sharded {
-    /// Writes to a group until each of its connected servers has saved a new snapshot, and returns
-    /// whether they have. The group must be up, and no shard may be moving.
+    /// Writes to a group until each of its connected servers has saved a new snapshot, and returns `true` if they all
+    /// did. The group must be up, and no shard may be moving.
     ///
-    /// Returns `false` without trying if the group owns no shard, or takes no snapshots.
+    /// Returns `false` without trying if the group owns no shard, or if snapshots are disabled.
     pub fn force_snapshot(&self, group: GroupId) -> bool {
         let Some(limit) = self.setting.max_raft_state else { return false };
         let Some(shard) = self.journal.lock().current().shards_of(group).next() else {
@@ -110,8 +111,8 @@ impl Sharded {
         });
     }
 
-    /// Checks that no group of the configuration keeps a shard that it has given away. All changes
-    /// must be complete.
+    /// Checks that no group in the current configuration keeps a shard that it has given away. All changes must be
+    /// complete.
     ///
     /// The check searches new snapshots for known marker values. If the snapshot encoding
     /// transforms those values, the check finds nothing and passes, so it never fails a correct
@@ -158,7 +159,7 @@ impl Sharded {
         }
     }
 
-    /// Returns the names of the servers of a group whose snapshots contain a shard's tracer.
+    /// Returns the names of the group's servers whose snapshots contain the value of the shard's `tracer` key.
     fn keepers(&self, group: GroupId, shard: Shard) -> Vec<String> {
         let (tracer, cluster) = (&self.keys.of(shard).tracer_value, self.group(group));
         let keeps = |server: &ServerId| {
@@ -169,7 +170,7 @@ impl Sharded {
 
     /// Makes a group take new snapshots, and returns the size of the smallest one, in bytes.
     pub fn snapshot_size(&self, group: GroupId) -> usize {
-        // Force two, because the first snapshot may have been started before this call.
+        // Force two snapshots, because the first may have been started before this call.
         for _ in 0..2 {
             if !self.force_snapshot(group) {
                 self.world.fail(explain::no_snapshot(group, MOST_LIMITS));
@@ -179,7 +180,7 @@ impl Sharded {
         disks.iter().map(|disk| disk.snapshot_size()).min().expect("a group has servers")
     }
 
-    /// Writes a value of this length to a new key of every shard.
+    /// Writes a random value of `length` bytes to a new key in every shard.
     pub fn add_large_values(&self, length: usize) {
         let mut rng = self.world.rng("large values");
         self.run(move |service, clerk| {

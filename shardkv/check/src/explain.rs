@@ -1,8 +1,8 @@
 //! Builds Lab 5's failure reports.
 //!
-//! A report states only what the journal shows: the key, its shard, the shard's last move, and the
-//! groups that replied. It quotes events from the timeline tracks in `picture.rs`. A failure's
-//! `about` selects the track of a shard or of the controllers.
+//! A report states only what the journal shows: the key, its shard, the shard's last move, and the groups that replied.
+//! It also quotes events from the timeline tracks that `picture.rs` draws. `Failure::about` selects the track to quote:
+//! either a shard's track or the controllers' track.
 
 mod answers;
 mod configs;

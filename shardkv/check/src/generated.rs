@@ -1,5 +1,5 @@
-//! Runs generated from a seed: configuration changes are interrupted at arbitrary points, in
-//! combination with all the other faults.
+//! Generates Lab 5 runs from a seed. Each run interrupts configuration changes at arbitrary points, and combines those
+//! interruptions with all the other faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,49 +33,53 @@ const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 /// outages are left to a scripted test.
 const OUTAGE: Duration = Duration::from_secs(3);
 
-/// The longest pause of a task between two lock acquisitions. It is long enough for a shard to
-/// move, but too short for a call to time out.
+/// The maximum time for which a task is paused between two lock acquisitions. It is long enough for a shard to move,
+/// but too short for a call to time out.
 const LONGEST_PAUSE: Duration = Duration::from_millis(40);
 
-/// A node's pauses add up to at most a tenth of each such period, so that a solution does not miss
-/// deadlines just because it locks often.
+/// The period over which pauses are budgeted. A node's tasks are paused for at most a tenth of each period, so that a
+/// solution does not miss deadlines just because it locks often.
 const PAUSE_PERIOD: Duration = Duration::from_secs(5);
 
-// The probability of each hazard in a change. One hazard can mask another, so each is left out of
-// many changes.
+// The following constants give the probability that a configuration change includes each hazard. One hazard can mask
+// another, so each is left out of many changes.
 
-/// The moving shard has [`MANY_KEYS`]. This is rare, because each key takes a write.
+/// The probability that a moving shard gets [`MANY_KEYS`] extra keys. It is low because each key takes a write.
 const LARGE_SHARD: f64 = 0.08;
-/// A write to the moving shard loses its reply, and is retried only after the move.
+/// The probability that a write to a moving shard loses its reply, and is retried only after the move.
 const STALLED_WRITE: f64 = 0.8;
-/// On a reliable network, many messages are delayed, starting a few calls before the interruption.
+/// The probability that many messages are delayed, starting a few calls before the controller is interrupted. This
+/// applies only on a reliable network.
 const LATE_MESSAGES: f64 = 0.4;
-/// If messages are not delayed: the controller calls an isolated leader, which cannot commit and is
-/// replaced.
+/// The probability that the controller calls an isolated leader, which cannot commit and is replaced. This applies only
+/// to changes without delayed messages.
 const DOOMED_LEADER: f64 = 0.4;
-/// The call at which a controller is paused loses its reply.
+/// The probability that a paused controller loses the reply to its last call.
 const LOST_REPLY: f64 = 0.3;
-/// More shards are assigned to random groups, so that a group may both send and receive shards.
+/// The probability that a proposal also assigns a few shards to random groups, so that a group may both send and
+/// receive shards.
 const ANY_OWNERS: f64 = 0.3;
-/// A group that joins takes the place of another.
+/// The probability that a joining group replaces an existing one.
 const REPLACEMENT: f64 = 0.4;
-/// In 5C, the controller is interrupted within its first three calls, which decide who wins a number.
+/// The probability that a controller in 5C is interrupted within its first three calls. Those calls decide which
+/// proposal wins a configuration number.
 const EARLY_INTERRUPTION: f64 = 0.4;
-/// The fault hits the shard's old owner rather than its new one.
+/// The probability that the faults target the moving shard's old owner rather than its new owner.
 const SOURCE_IS_HIT: f64 = 0.6;
-/// Clerks use the shards that are not moving while the change is paused.
+/// The probability that a clerk uses the shards that are not moving while the change is paused.
 const OTHERS_ARE_USED: f64 = 0.3;
-/// A follower of the group that was hit misses the end of the change, and then leads.
+/// The probability that a follower in the targeted group misses the end of the change, and then becomes the leader.
 const FOLLOWER_AWAY: f64 = 0.25;
-/// In 5B, if no follower is away: that whole group is down when the next controller takes over.
+/// The probability that the whole targeted group is down when the next controller takes over. This applies only in 5B,
+/// to changes in which no follower is disconnected.
 const GROUP_AWAY: f64 = 0.15;
 
 /// What happens to an interrupted controller in each part of the lab.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// It continues (5A).
+    /// The controller is resumed (5A).
     Resumed,
-    /// It is killed, and another one takes over (5B).
+    /// The controller is killed, and another one takes over (5B).
     Killed,
     /// Usually another controller takes over, and the old one resumes some changes later (5C).
     Superseded,
@@ -125,7 +129,8 @@ fn pause_tasks(service: &Sharded) {
     let mut spent = BTreeMap::<_, Duration>::new();
     let length = move || {
         let node = Node::current().name();
-        // A writer's put is timed to race with a freeze, and a pause would make it miss.
+        // Never pause clerks: a writer's put is timed to race with a shard being frozen, and a pause would spoil that
+        // timing.
         if journal.lock().awaited.contains_key(&*node) {
             return None;
         }
@@ -145,7 +150,7 @@ struct Scenario {
     fate: Fate,
     /// Idle clerks, which last saw various earlier configurations.
     old_clerks: Vec<OldClerk>,
-    /// Controllers that are paused in changes which others have completed.
+    /// The calls of controllers that are still paused, although other controllers have taken over from them.
     superseded: Vec<Job>,
 }
 
@@ -170,7 +175,8 @@ impl Scenario {
             .random_bool(STALLED_WRITE)
             .then(|| self.service.begin_stalled_write(step.shard));
 
-        // About three calls for each shard, and some to read, record, publish and find leaders.
+        // Estimate how many calls the change takes: about three per shard, plus a few to read the configuration, record
+        // the change, publish it and find leaders.
         let calls = 3 * moves.len() + 7;
         let is_early = self.fate == Fate::Superseded && self.rng.random_bool(EARLY_INTERRUPTION);
         let call = self.rng.random_range(1..=if is_early { 3 } else { calls });
@@ -201,8 +207,8 @@ impl Scenario {
         }
     }
 
-    /// Runs a change until the controller has sent `call` calls. Meanwhile, `victim` may change
-    /// leaders, and messages may be delayed.
+    /// Runs a change until the controller has sent `call` RPCs. Meanwhile, the group `victim` may change leaders, and
+    /// messages may be delayed.
     fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
         let Scenario { service, rng, .. } = self;
         service.lose_replies_in_pauses(rng.random_bool(LOST_REPLY));
@@ -231,7 +237,7 @@ impl Scenario {
             }
         }
         if self.rng.random_bool(0.8) {
-            // Favor early pauses, because the first reads determine what `recover` does.
+            // Favour early pauses, because the first reads determine what `recover` does.
             let most = [1, 2, 12][self.rng.random_range(0..3)];
             let call = Some(self.rng.random_range(1..=most));
             let sleeper = self.service.begin_recovery(&self.service.new_controller(), call);
@@ -240,7 +246,7 @@ impl Scenario {
         }
     }
 
-    /// Returns a next configuration that moves at least one shard, and starts the groups in it.
+    /// Returns a random successor of `old` that moves at least one shard, and starts any group that joins.
     fn propose(&mut self, old: &Config) -> Config {
         loop {
             let group = *GROUPS.choose(&mut self.rng).expect("there are groups");
@@ -286,7 +292,7 @@ impl Scenario {
         if returning.is_empty() { foreign().sample(&mut self.rng, count) } else { returning }
     }
 
-    /// Injects at most one fault, which [`Sharded::heal`] ends.
+    /// Injects a random fault, or sometimes none. Call [`Sharded::heal`] to end it.
     fn strike(&mut self, group: GroupId) {
         let service = &self.service;
         match self.rng.random_range(0..8) {
@@ -313,7 +319,8 @@ impl Scenario {
             }
             Fate::Superseded if self.rng.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
-                // If the change is published, the rival is not used, and its number is out of date.
+                // A rival proposal is needed only if the change has not been published. Otherwise, pass the published
+                // configuration as a placeholder, since it will not be proposed.
                 let is_open = self.service.query().num == old.num;
                 let rival = if is_open { self.propose(old) } else { change.new.clone() };
                 self.superseded.push(change.supersede(&rival));

@@ -10,10 +10,12 @@ use crate::operator::Job;
 use crate::premises::RECOVERED;
 use crate::service::Sharded;
 
-/// More calls than any controller needs to move two shards on a reliable network.
+/// The last call after which `at_every_call` pauses a controller. This is more calls than any controller needs to move
+/// two shards on a reliable network.
 const MOST_CALLS: usize = 60;
 
-/// Longer than a controller that gives up is likely to wait for a group.
+/// How long a group stays down during a recovery. If a controller wrongly gives up on a group, it is likely to do so
+/// within this time.
 const OUTAGE: Duration = Duration::from_secs(35);
 
 /// A configuration change whose controller was paused partway through, unless it finished before
@@ -21,19 +23,19 @@ const OUTAGE: Duration = Duration::from_secs(35);
 #[must_use = "the change must be ended"]
 pub struct Interrupted {
     service: Sharded,
-    /// The paused controller; `None` once it has been taken.
+    /// The paused controller's call, or `None` once a method that ends the change has taken it.
     job: Option<Job>,
     was_paused: bool,
     /// The target configuration of the change.
     pub new: Config,
-    /// The moves of the change.
+    /// The shard moves that the change requires.
     pub moves: Vec<Move>,
     /// Operations that may have to wait until the change is complete.
     waiting: Vec<Request>,
 }
 
 impl Interrupted {
-    /// Begins a change, and waits until its controller has sent this many calls.
+    /// Begins a change, and waits until its controller is paused after RPC number `call`, or has returned.
     pub fn at_call(service: &Sharded, new: &Config, call: usize) -> Interrupted {
         Interrupted::at_call_after(service, new, call, |_| {})
     }
@@ -63,7 +65,7 @@ impl Interrupted {
         }
     }
 
-    /// Returns `false` if the controller returned before it had sent that many calls.
+    /// Returns `true` if the controller reached its pause point, and `false` if it returned first.
     pub fn was_paused(&self) -> bool {
         self.was_paused
     }
@@ -102,8 +104,8 @@ impl Interrupted {
         self.waiting.push(request);
     }
 
-    /// Resumes the controller, and checks that its change is published. If another controller has
-    /// run meanwhile, the old one may leave the change to a successor.
+    /// Resumes the controller, and checks that its change is published. If another controller has run meanwhile, the
+    /// resumed one is allowed to leave the change unfinished, so a new controller takes over.
     pub fn resume(mut self) {
         let job = self.take_job();
         let is_in_charge = self.service.is_in_charge(job.controller());
@@ -143,8 +145,8 @@ impl Interrupted {
         self.expect_waiting_served();
     }
 
-    /// Lets a new controller take over, and returns the old one, which is still paused. If the
-    /// change was not recorded, the new controller proposes `rival` for its number.
+    /// Lets a new controller take over, and returns the old controller's call, which is still paused. If the old
+    /// controller had not recorded its change, the new one proposes `rival`, which has the same configuration number.
     pub fn supersede(mut self, rival: &Config) -> Job {
         let job = self.take_job();
         self.service.take_over(rival, job.has_called_a_group());
@@ -172,12 +174,11 @@ impl Sharded {
         self.wire.lose_replies_in_pauses(are_lost);
     }
 
-    /// Starts a new controller, and checks that it gets some configuration published under the
-    /// number of `proposal`.
+    /// Starts a new controller, and checks that a configuration with the same number as `proposal` is then published.
+    /// That configuration need not be `proposal` itself.
     ///
-    /// `has_begun` says whether its predecessor had called a group for that number. If so,
-    /// `recover` alone must complete the change. Otherwise, the new controller proposes `proposal`
-    /// if necessary.
+    /// `has_begun` says whether the previous controller had called a group for that change. If so, `recover` alone must
+    /// complete the change. Otherwise, the new controller proposes `proposal` if necessary.
     pub fn take_over(&self, proposal: &Config, has_begun: bool) {
         self.take_over_despite(None, Duration::ZERO, proposal, has_begun);
     }
@@ -218,14 +219,14 @@ impl Sharded {
     }
 }
 
-/// What else happens while a controller is paused.
+/// The additional fault that `at_every_call` injects while a controller is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Meanwhile {
-    /// Nothing.
+    /// No additional fault is injected.
     Nothing,
-    /// The leader of the old owner crashes, and another is elected.
+    /// The leader of the shards' old owner crashes, and a new leader is elected.
     NewLeader,
-    /// The requests of the previous change in the same direction arrive again.
+    /// The tester replays the requests of the previous change that moved the shards in the same direction.
     OldRequests,
 }
 
@@ -237,7 +238,7 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
     service.join(groups[1]);
     let shards: Vec<Shard> = service.query().shards_of(groups[0]).take(2).collect();
 
-    // A clerk for each shard that remembers it at the group to which it moves next.
+    // One clerk per shard, whose outdated configuration assigns the shard to the group that it will move to next.
     let mut ahead: Vec<OldClerk> = Vec::new();
     for call in 1..=MOST_CALLS {
         let owner = service.query().owner(shards[0]);
@@ -258,7 +259,7 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
             change.challenge(step, challengers.iter_mut().filter_map(Vec::pop).collect());
         }
         service.heal(owner);
-        // Part 5A checks this at every call.
+        // Part 5A checks the other shards at every call, so the later parts check them only at every fourth call.
         if !service.has_recovery() || call % 4 == 0 {
             change.expect_others_served();
         }

@@ -15,27 +15,30 @@ use crate::wire::OldRequest;
 
 #[derive(Default)]
 pub(crate) struct Journal {
-    /// Every configuration that a controller was given, in order.
+    /// Every configuration that was passed to a controller, in chronological order.
     pub(crate) proposals: Vec<Proposal>,
-    /// The configurations that `query` has returned, by number.
+    /// The configurations that `query` has returned, sorted by number.
     pub(crate) published: Vec<Published>,
-    /// What the tester has done to groups, in order. Shrinking may have left some of it out.
+    /// The restarts and leader faults that the tester has injected into groups, in order. A fault is listed even if
+    /// shrinking has removed it.
     pub(crate) events: Vec<Event>,
-    /// What has happened to controllers, in order.
+    /// The events that have affected controllers, such as pauses and kills, in order.
     pub(crate) notes: Vec<Note>,
     /// Controllers' gets and puts to the store, in order. Empty unless the run is recorded.
     pub(crate) store_calls: Vec<Note>,
     /// The requests that the tester has replayed, in order.
     pub(crate) resent: Vec<OldRequest>,
-    /// The calls of `change_config_to` and `recover`, in order.
+    /// The calls to `change_config_to` and `recover`, in the order in which they began.
     pub(crate) turns: Vec<Turn>,
-    /// The messages of each client and controller, in order.
+    /// The messages to and from each clerk and controller, in order, keyed by node name.
     pub(crate) contacts: BTreeMap<String, Vec<Contact>>,
-    /// For each key, the operations that showed its highest version so far, in order.
+    /// For each key, the operations that observed its version, in order. An operation is left out if a higher version
+    /// was already known.
     pub(crate) sightings: BTreeMap<String, Vec<Sighting>>,
-    /// The operation that each client is waiting for.
+    /// The operation that each clerk began most recently, keyed by node name. The entry remains after the operation
+    /// returns.
     pub(crate) awaited: BTreeMap<String, Awaited>,
-    /// For each client and key, the group that answered its latest operation.
+    /// For each client and key, the group that answered the client's latest operation on that key.
     pub(crate) answerers: BTreeMap<(String, String), GroupId>,
     /// The groups that have restarted with a snapshot on every disk.
     pub(crate) restored: BTreeSet<GroupId>,
@@ -49,7 +52,7 @@ pub(crate) struct Proposal {
 
 pub(crate) struct Published {
     pub(crate) config: Config,
-    /// When `query` first returned it.
+    /// When `query` first returned this configuration.
     pub(crate) seen: Duration,
 }
 
@@ -67,20 +70,20 @@ pub(crate) struct Note {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EventKind {
-    /// All servers of a group started again from their disks.
+    /// All servers of a group restarted from their disks.
     Restarted,
     /// A group's leader crashed, or was cut off from its followers.
     LeaderLost,
 }
 
-/// One call of `change_config_to` or `recover`.
+/// One call to a controller's `change_config_to` or `recover` method.
 pub(crate) struct Turn {
     pub(crate) controller: String,
     pub(crate) what: String,
-    /// The configuration number that the call concerns.
+    /// The number of the configuration that the call proposes or, for `recover`, the highest number proposed before it.
     pub(crate) num: ConfigNum,
     pub(crate) from: Duration,
-    /// When it returned, or its controller was killed.
+    /// When the call returned or its controller was killed, or `None` while the call is running.
     pub(crate) to: Option<Duration>,
     pub(crate) was_killed: bool,
 }
@@ -89,7 +92,7 @@ pub(crate) struct Turn {
 pub(crate) struct Contact {
     pub(crate) at: Duration,
     pub(crate) kind: MessageKind,
-    /// `None` for the configuration store.
+    /// The group that the client is talking to, or `None` for the configuration store.
     pub(crate) group: Option<GroupId>,
     pub(crate) server: Option<ServerId>,
     pub(crate) bytes: usize,
@@ -103,7 +106,7 @@ pub(crate) struct Visit {
     pub(crate) to: Duration,
 }
 
-/// An operation that showed that a key had reached a version.
+/// A get or a successful put, together with the key version that it observed or created.
 #[derive(Clone)]
 pub(crate) struct Sighting {
     pub(crate) version: Version,
@@ -117,12 +120,12 @@ pub(crate) struct Awaited {
     pub(crate) since: Duration,
 }
 
-/// A move of a shard, with its times.
+/// A shard move, with the times at which its configuration was proposed and published.
 pub(crate) struct Journey {
     pub(crate) step: Move,
     pub(crate) num: ConfigNum,
     pub(crate) proposed: Duration,
-    /// `None` while `query` has not returned its configuration.
+    /// When `query` first returned the move's configuration, or `None` if it has not done so yet.
     pub(crate) published: Option<Duration>,
 }
 
@@ -134,12 +137,12 @@ impl Journal {
         self.notes.push(Note { at: sim::elapsed(), controller: controller.to_owned(), text });
     }
 
-    /// Returns the last call that a controller had begun by time `at`.
+    /// Returns the last `change_config_to` or `recover` call that a controller had begun by time `at`.
     pub(crate) fn turn_of(&self, controller: &str, at: Duration) -> Option<&Turn> {
         self.turns.iter().rfind(|turn| turn.controller == controller && turn.from <= at)
     }
 
-    /// Returns the moves of all proposals for a number.
+    /// Returns the shard moves of every proposal for configuration `num`.
     pub(crate) fn proposed_moves(&self, num: ConfigNum) -> Vec<Move> {
         let Some(old) = self.published.iter().rfind(|old| old.config.num < num) else {
             return Vec::new();
@@ -161,9 +164,9 @@ impl Journal {
         self.proposals.iter().filter(move |proposal| proposal.config.num == num)
     }
 
-    /// Returns the groups that may have served a shard since the given time: its owner in the
-    /// latest configuration known then, and its owner in every later proposal that is not known to
-    /// have lost.
+    /// Returns the groups that may have served a shard since the given time. These are its owner in the latest
+    /// configuration known at that time, and its owner in every later proposal, except for proposals known to have lost
+    /// to a rival.
     pub(crate) fn owners_since(&self, shard: Shard, since: Duration) -> BTreeSet<GroupId> {
         let known = self.published.iter().rfind(|published| published.seen <= since);
         let oldest = known.map_or(ConfigNum::FIRST, |known| known.config.num);
@@ -205,7 +208,7 @@ impl Journal {
     }
 
     pub(crate) fn add_contact(&mut self, client: &str, contact: Contact) {
-        // Not `entry`, which would copy the name for every message.
+        // Avoid the `entry` API, which would copy the name for every message.
         match self.contacts.get_mut(client) {
             Some(contacts) => contacts.push(contact),
             None => drop(self.contacts.insert(client.to_owned(), vec![contact])),
@@ -226,7 +229,7 @@ impl Journal {
         replies.find_map(|reply| reply.group)
     }
 
-    /// Returns the latest operation that has shown the highest known version of a key.
+    /// Returns the latest operation that observed the highest known version of a key.
     pub(crate) fn latest_sighting(&self, key: &str) -> Option<&Sighting> {
         self.sightings.get(key)?.last()
     }

@@ -16,17 +16,18 @@ pub(crate) struct Keys {
 }
 
 pub(crate) struct ShardKeys {
-    /// Written throughout a run.
+    /// A key that is written throughout a run.
     pub(crate) hot: String,
-    /// Written at the start, and then only read: it survives only if moves carry it along.
+    /// A key that is written at the start and then only read, so it survives only if every move transfers it.
     pub(crate) cold: String,
-    /// Longer than any reply that carries no value.
+    /// The random value of the `cold` key. It is longer than any reply without a value, so a reply's size shows whether
+    /// it could contain this value.
     pub(crate) cold_value: String,
-    /// Written at the start, and not read until the end. If a server still has this value, it has
+    /// A key that is written at the start and not read until the end. If a server still has this key's value, it has
     /// kept the shard itself, and not just a cached reply.
     pub(crate) tracer: String,
     pub(crate) tracer_value: String,
-    /// Absent, unless a test needs a large value.
+    /// A key that does not exist, unless a test uses it to store a large value.
     pub(crate) spare: String,
 }
 
@@ -53,7 +54,7 @@ impl Keys {
     }
 }
 
-/// Returns letters and digits that do not compress well.
+/// Returns a random alphanumeric string, which does not compress well.
 pub(crate) fn random_text(rng: &mut Rng, length: usize) -> String {
     rng.sample_iter(Alphanumeric).take(length).map(char::from).collect()
 }

@@ -14,7 +14,8 @@
 //!
 //! In reading order:
 //!
-//! - [`Solution`] creates the student's servers, controllers and clerks.
+//! - [`Solution`] creates the student's servers, controllers and clerks, so this crate does not depend on the student's
+//!   crates and is not recompiled when they change.
 //! - [`Sharded`] is the service under test. `service.rs` manages its groups, and `changes.rs` its
 //!   configurations. `clerks.rs` and `writers.rs` run its clients, with keys from `keys.rs`.
 //! - `rules.rs` checks which group serves a key, and `disks.rs` checks that moved data is deleted.
@@ -25,7 +26,6 @@
 //!   compete. [`generated`] builds whole runs from a seed, using `delays.rs` to delay messages.
 //! - `journal.rs` records events. `explain.rs` turns them into failure reports, and `picture.rs`
 //!   into timeline tracks.
-//! - This crate does not depend on the student's crates, so editing them does not recompile it.
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 

@@ -24,16 +24,18 @@ use crate::store::WatchedStore;
 /// shards takes about forty calls, a fifth of which fail on an unreliable network.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Longer than any test.
+/// How long a controller is kept from being dropped. This is longer than any test.
 const LIFETIME: Duration = Duration::from_hours(24);
 
-/// Long enough for a request to be executed on a reliable network.
+/// How long to wait after pausing a controller. This is enough for its last request to be executed on a reliable
+/// network.
 const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
 
-/// Long enough for most changes to complete if their groups are up.
+/// How long a controller gets to return if shrinking removes its kill. This is enough for most changes to complete if
+/// their groups are up.
 const TO_FINISH: Duration = Duration::from_secs(3);
 
-/// A controller under test, which runs one method at a time. Clones are handles to the same one.
+/// A handle to a controller under test, which runs one method at a time. Clones refer to the same controller.
 #[derive(Clone)]
 pub struct Operator {
     pub(crate) client: Client,
@@ -47,12 +49,12 @@ pub struct Job {
     client: Client,
     /// The index of this call in the journal's `turns`.
     turn: usize,
-    /// The configuration number that the call concerns.
+    /// The number of the configuration that the call proposes or, for `recover`, the highest number proposed before it.
     num: ConfigNum,
 }
 
 impl Operator {
-    /// Returns the controller's node and links.
+    /// Returns the client that the controller runs on, which gives access to its node and network links.
     pub fn client(&self) -> &Client {
         &self.client
     }
@@ -85,7 +87,7 @@ impl Sharded {
         Operator { client, controller }
     }
 
-    /// Calls a constructor on a client's node, with a new clerk of the store.
+    /// Calls a constructor on a client's node, passing it a new clerk for the configuration store.
     pub(crate) fn construct<T: Send + 'static>(
         &self,
         client: &Client,
@@ -118,7 +120,7 @@ impl Sharded {
         })
     }
 
-    /// Begins a call of `recover`; otherwise like [`begin_change`](Self::begin_change).
+    /// Like [`begin_change`](Self::begin_change), but begins a `recover` call.
     pub fn begin_recovery(&self, operator: &Operator, pause_at: Option<usize>) -> Job {
         let num = self.journal.lock().proposals.iter().map(|proposal| proposal.config.num).max();
 
@@ -184,7 +186,7 @@ impl Sharded {
 }
 
 impl Job {
-    /// Returns the name of its controller's node.
+    /// Returns the name of the controller's node.
     pub fn controller(&self) -> &str {
         self.client.name()
     }
@@ -213,9 +215,9 @@ impl Job {
         });
     }
 
-    /// Waits until the controller is paused, and its last request has had time to take effect.
-    /// Returns `false` if the method has returned before that call. If shrinking leaves out the
-    /// pause, this waits until the method returns.
+    /// Waits until the controller is paused, and its last request has had time to take effect. Returns `false` if the
+    /// method returned before reaching the pause point. If shrinking removes the pause, this waits until the method
+    /// returns.
     pub fn await_pause(&self) -> bool {
         let is_paused = || self.service.wire.has_paused(self.controller());
         self.expect(|| is_paused() || self.has_returned());
@@ -239,7 +241,7 @@ impl Job {
         self.client.disconnect();
     }
 
-    /// Ends a [`disconnect`](Self::disconnect).
+    /// Reconnects the controller after a [`disconnect`](Self::disconnect).
     pub fn reconnect(&self) {
         self.service.make_way_for(self.controller());
         self.client.connect();

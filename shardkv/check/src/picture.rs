@@ -22,18 +22,17 @@ pub(crate) const PUBLISHED: &str = "published";
 struct Step {
     at: Micros,
     group: String,
-    /// The shard that the request names. If it names none, all shards that its change moves to or
-    /// from the group.
+    /// The shard that the request names or, if it names none, all shards that the change moves to or from the group.
     shards: Vec<Shard>,
-    /// For each shard with a key in the request, one such key.
+    /// The keys that appear in the request, with one example per shard.
     keys: BTreeMap<Shard, String>,
-    /// The method name in lowercase, if the request names its shard and the group has acknowledged
+    /// The RPC method's name in lowercase, or `None` unless the request names its shard and the group has acknowledged
     /// it.
     acknowledged: Option<String>,
     text: String,
 }
 
-/// Adds all tracks. `resender` is the client that replays old requests.
+/// Adds all Lab 5 tracks to the timeline. `resender` is the client that replays old requests.
 pub(crate) fn draw(journal: &Journal, resender: &str, run: &mut Run) {
     for published in &journal.published {
         run.track(PUBLISHED).begin(micros(published.seen), published.config.num.to_string());
@@ -76,8 +75,8 @@ fn draw_controllers(journal: &Journal, run: &mut Run) {
     }
 }
 
-/// Marks the controllers' store calls and faults. A fault is also marked on each shard that the
-/// controller was to move.
+/// Adds markers for the controllers' store calls and faults. A fault is also marked on the track of each shard that the
+/// controller was supposed to move.
 fn mark_controllers(journal: &Journal, run: &mut Run) {
     for note in journal.store_calls.iter().chain(&journal.notes) {
         run.track(PUBLISHED).mark(micros(note.at), &note.text);
@@ -139,8 +138,7 @@ fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
     let mut resent = journal.resent.iter().filter(|old| old.group.to_string() == group.name);
     let mut steps = Vec::new();
     for call in &run.calls {
-        // A replayed request is only bytes, so take its contents from the controller's original
-        // call.
+        // A replayed request is sent as raw bytes, so take its decoded contents from the controller's original call.
         let original = if run.peers[call.from] == resender {
             resent.next().and_then(|old| {
                 let own = run
@@ -175,8 +173,8 @@ fn read_step(
     let content = |leg: &Leg| leg.content.map(|place| run.contents[place].as_str());
     let request = content(&original.request).unwrap_or_default();
     let reply = call.reply.as_ref().and_then(content);
-    // An empty reply also counts as a rejection if the caller then sends the same request to
-    // another server.
+    // Skip calls that a non-leader rejected. An empty reply also counts as a rejection if the caller then sends the
+    // same request to another server.
     let asks_another = |other: &Call| {
         (other.from, other.request.content) == (call.from, call.request.content)
             && other.to != call.to
@@ -218,7 +216,8 @@ fn read_step(
     let lacking = lacking
         .map(|key| format!("; it has other keys of the shard, but not {key:?}"))
         .unwrap_or_default();
-    // Warn that the request may concern other shards, unless the text shows their numbers.
+    // Warn that the request may concern other shards, unless it names one shard or the displayed text contains the
+    // number of every shard involved.
     let shown = clip(&short(request));
     let is_shown = |shard: &Shard| {
         shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(shard.0))
@@ -248,7 +247,8 @@ fn lacking<'a>(
         .sightings
         .iter()
         .filter(|(key, seen)| Shard::of(key) == shard && seen.iter().any(exists));
-    // Recording escapes or truncates other keys, so a text search would miss them.
+    // Consider only short keys without special characters. The recording escapes or truncates the others, so a text
+    // search would miss them.
     let is_plain = |key: &&str| {
         key.len() <= 64
             && key.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"\\".contains(&byte))

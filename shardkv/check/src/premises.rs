@@ -30,11 +30,11 @@ pub const RESTARTED: Premise =
 pub const RESTORED: Premise =
     Premise::that("a group serves a key after all its servers have restarted from snapshots");
 
-/// A clerk has read a value that it had not seen before, from a different group than the one it was
-/// written to, as in [`Sharded::verify`].
+/// A clerk has read a value for the first time, and got it from a different group than the one that it was written to.
+/// This happens in [`Sharded::verify`] after a shard has moved.
 pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
 
-/// Two operations of one clerk on one key have been answered by different groups.
+/// Different groups have answered two operations by the same clerk on the same key.
 pub const FOLLOWED: Premise = Premise::new("a clerk follows a key to its new owner", FOLLOW);
 
 /// A put has been sent to two groups.
@@ -44,7 +44,7 @@ pub const RESENT: Premise =
 /// A put has overlapped a change that moves its shard.
 pub const RACED: Premise = Premise::new("a clerk writes to a shard that is moving", CALL_GROUPS);
 
-/// An operation has ended while a group of the configuration was shut down.
+/// An operation has finished while one of the groups in the current configuration was shut down.
 pub const SERVED_IN_OUTAGE: Premise = Premise::new(
     "a key is served while another group is down",
     "that an operation needs no group but the owner of its shard",
@@ -67,7 +67,7 @@ pub const REPEATED: Premise =
 /// A controller has called a group that was shut down, and has returned after its restart.
 pub const WAITED: Premise = Premise::new("a change waits for a group that is down", CALL_GROUPS);
 
-/// A change that was not published before a call of `recover` has been published afterwards.
+/// A `recover` call has completed a change that another controller had begun but not published.
 pub const RECOVERED: Premise =
     Premise::that("recover() completes the change of another controller");
 
@@ -77,7 +77,7 @@ pub const RIVALS: Premise = Premise::new(
     "that the controller which records its proposal first carries it out",
 );
 
-/// A controller that was paused has returned after its number was published.
+/// A paused controller has resumed and returned after a configuration with its number had already been published.
 pub const SUPERSEDED: Premise = Premise::new(
     "a controller continues after its change has been published",
     "that recover() completes a change whose controller is paused",

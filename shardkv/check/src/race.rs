@@ -18,14 +18,14 @@ use crate::service::{Sharded, wait_until};
 /// it may be waiting for that rival.
 const TURN: Duration = Duration::from_secs(15);
 
-/// The call to the store before which [`Sharded::race`] holds a controller.
+/// The point at which [`Sharded::race`] holds a controller. It is always just before a call to the store.
 #[derive(Debug, Clone, Copy)]
 pub enum Before {
-    /// Its first put.
+    /// Before the controller's first put.
     Put,
-    /// The call that follows this many calls, or its first put if that comes earlier.
+    /// After the controller has made this many store calls, or before its first put if that comes earlier.
     Call(usize),
-    /// Its first put after it has called a group.
+    /// Before the first put that the controller makes after calling a group.
     Publishing,
 }
 
@@ -72,9 +72,9 @@ impl Sharded {
     /// At least two groups must own shards.
     pub fn race(&self, before: Before) {
         let config = self.start_controller().1;
-        // The two largest groups swap a shard each, and each controller proposes to move one of
-        // them back. An old clerk then asks exactly the group to which the loser must not have
-        // moved its shard.
+        // The two largest groups swap one shard each, and each controller then proposes to move one of those shards
+        // back. The clerks created before the swap still expect the shards at their original groups, so they will
+        // notice if the losing controller moves its shard anyway.
         let mut groups: Vec<GroupId> = config.groups.keys().copied().collect();
         groups.sort_by_key(|group| Reverse(config.shards_of(*group).count()));
         let shards = [0, 1]

@@ -39,9 +39,9 @@ impl Sharded {
         };
         let previous = journal.answerers.insert((visit.client.clone(), key.to_owned()), answerer);
 
-        // The value itself must come from the owner. A cold key's value is random, so no encoding
-        // can halve its size. Only check a clerk's first read, since later ones may just ask
-        // whether the value has changed.
+        // Use the reply's size to check that the value itself came from the owner. A cold key's value is random, so no
+        // encoding can halve its size. Check only a clerk's first read, since later reads may just ask whether the
+        // value has changed.
         if let Some(Versioned { value, .. }) = read
             && *key == self.keys.of(shard).cold
             && previous.is_none()

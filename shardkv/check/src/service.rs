@@ -43,16 +43,16 @@ pub(crate) const STORE: &str = "store";
 pub struct Setting {
     /// `true` if the network is [`UNRELIABLE`].
     pub loses_messages: bool,
-    /// The configuration store.
+    /// The service that stores the configurations.
     pub store: Store,
-    /// `true` if half of the controllers' puts end with `Maybe`, whether or not they took effect.
+    /// `true` if half of the controllers' puts to the store return `Maybe`, whether or not they took effect.
     pub doubtful_puts: bool,
     /// The size limit for each server's Raft state in bytes, or `None` to disable snapshots.
     pub max_raft_state: Option<usize>,
 }
 
 impl Setting {
-    /// A reliable network, the single store, and a snapshot after every few dozen operations.
+    /// A reliable network, the single-server store, and a snapshot after every few dozen operations.
     pub const RELIABLE: Setting = Setting {
         loses_messages: false,
         store: Store::Single,
@@ -60,14 +60,14 @@ impl Setting {
         max_raft_state: Some(1000),
     };
 
-    /// Like [`RELIABLE`](Self::RELIABLE), on the network [`UNRELIABLE`].
+    /// Like [`RELIABLE`](Self::RELIABLE), but on the [`UNRELIABLE`] network.
     pub const UNRELIABLE: Setting = Setting { loses_messages: true, ..Setting::RELIABLE };
 }
 
 /// The service that stores the configurations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Store {
-    /// The server of Lab 2, which never crashes.
+    /// A single key/value server from Lab 2, which never crashes.
     Single,
     /// Three replicated key/value servers from part 4D.
     Replicated,
@@ -92,12 +92,12 @@ pub struct Sharded {
     pub(crate) keys: Arc<Keys>,
     pub(crate) controllers: Arc<Controllers>,
     pub(crate) holds: Arc<Holds>,
-    /// The tester's own clerk; `None` before its first operation.
+    /// The clerk that the tester uses for its routine reads and writes, or `None` until it is first needed.
     pub(crate) own_clerk: Arc<Mutex<Option<KvClient>>>,
     /// The node that replays old controller requests.
     pub(crate) echo: Client,
     groups: Arc<Mutex<Groups>>,
-    /// `None` for the single store.
+    /// The servers of the configuration store, or `None` if the run uses the single-server store.
     replicated_store: Option<Cluster>,
 }
 
@@ -116,8 +116,7 @@ impl Running for SingleStore {
 }
 
 impl Sharded {
-    /// Starts the store and the first group, stores the first configuration, and writes some keys
-    /// of every shard.
+    /// Starts the store and the first group, stores the first configuration, and writes a few keys in every shard.
     pub fn start(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
         let service = Sharded::without_keys(world, solution, setting);
         service.fill();
@@ -153,7 +152,8 @@ impl Sharded {
 
     /// Starts only the configuration store, which is empty.
     pub fn without_groups(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
-        // Whether an operation can finish depends on its shard, so suspend the world's deadlines.
+        // Whether an operation can finish depends on the state of its shard, which the world does not know. Suspend the
+        // world's client deadlines; the methods of `Sharded` enforce their own.
         world.disturb();
         world.tolerate_flaws();
         if setting.loses_messages {
@@ -168,7 +168,7 @@ impl Sharded {
                 None
             }
             Store::Replicated => {
-                // Configurations are large, so the store gets a separate limit.
+                // Configurations are large, so the store gets its own Raft state limit.
                 let limit = setting.max_raft_state.map(|_| 4000);
                 let boot = move |env| (solution.replicated_store)(env, limit);
                 Some(start_cluster(world, STORE, solution, limit, Arc::new(boot)))
@@ -223,7 +223,7 @@ impl Sharded {
         (0..SERVERS).map(|server| format!("{group}.S{server}")).collect()
     }
 
-    /// Starts a group for the first time, or again if it is stopped. Does nothing if it is up.
+    /// Starts a new group, or restarts a stopped one. Does nothing if the group is already up.
     pub fn start_group(&self, group: GroupId) {
         if self.groups.lock().started.contains_key(&group) {
             if !self.is_up(group) {
@@ -260,7 +260,7 @@ impl Sharded {
         }
     }
 
-    /// Starts all servers of a group again from their disks, after crashing those that are up.
+    /// Restarts all servers of a group from their disks. Servers that are still running are crashed first.
     pub fn restart(&self, group: GroupId) {
         self.groups.lock().stopped.remove(&group);
         self.note(EventKind::Restarted, group);
@@ -271,7 +271,7 @@ impl Sharded {
         restart_all(&cluster);
     }
 
-    /// Crashes the leader of a group, and returns it. It stays down.
+    /// Crashes a group's leader without restarting it, and returns its ID.
     pub fn crash_leader(&self, group: GroupId) -> ServerId {
         let leader = self.leader_of(group);
         self.note(EventKind::LeaderLost, group);
@@ -279,8 +279,8 @@ impl Sharded {
         leader
     }
 
-    /// Cuts the leader of a group off from its followers until [`heal`](Self::heal), and returns
-    /// it. Clients still reach it.
+    /// Cuts a group's leader off from its followers until [`heal`](Self::heal) is called, and returns its ID. Clients
+    /// can still reach it.
     pub fn isolate_leader(&self, group: GroupId) -> ServerId {
         let leader = self.leader_of(group);
         self.note(EventKind::LeaderLost, group);
@@ -292,8 +292,8 @@ impl Sharded {
     pub fn disconnect_follower(&self, group: GroupId) {
         let cluster = self.group(group);
         self.leader_of(group);
-        // Avoid a deposed leader: calls that are blocked there may stay blocked until it learns of
-        // its successor.
+        // Pick a server that knows it is not the leader. If a deposed leader were disconnected, the calls blocked there
+        // could stay blocked until it learns of its successor.
         let follows = |server: &ServerId| cluster.look(*server).is_some_and(|(_, leads)| !leads);
         if let Some(follower) = cluster.servers().find(follows) {
             cluster.disconnect(follower);
@@ -323,14 +323,14 @@ impl Sharded {
         }
     }
 
-    /// Waits up to 3 s for a group to have a leader other than `old`. Does not fail if it has none.
+    /// Waits up to 3 s for a group to have a leader other than `old`. A timeout does not fail the run.
     pub fn await_other_leader(&self, group: GroupId, old: ServerId) {
         let cluster = self.group(group);
         let has_other = || cluster.leader_now().is_some_and(|(_, leader)| leader != old);
         wait_until(Duration::from_secs(3), has_other);
     }
 
-    /// Restarts all servers of the store, if it is the replicated one.
+    /// Restarts all servers of the replicated store. Does nothing if the run uses the single-server store.
     pub fn restart_store(&self) {
         if let Some(store) = &self.replicated_store {
             restart_all(store);
@@ -346,7 +346,7 @@ impl Sharded {
             .map(|(_, leader, _)| leader)
     }
 
-    /// Returns the leader of a group, as soon as there is one.
+    /// Waits until a group has a leader, and returns it.
     pub(crate) fn leader_of(&self, group: GroupId) -> ServerId {
         let cluster = self.group(group);
         wait_until(Duration::from_secs(5), || cluster.leader_now().is_some());
@@ -369,8 +369,8 @@ impl Sharded {
     }
 }
 
-/// Adds the late message counts to the run's measurements. The groups share one network, so none of
-/// them does this itself.
+/// Adds the late message counts to the run's measurements. The groups share one network, so their clusters do not
+/// report these counts themselves.
 fn count_late_messages(world: &World) {
     let stats = world.network().stats();
     world.measures().count("late-requests", stats.late_requests);

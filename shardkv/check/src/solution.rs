@@ -12,31 +12,32 @@ use shardapi::{Config, GroupId};
 /// will run.
 #[derive(Debug, Clone, Copy)]
 pub struct Solution {
-    /// The Raft that the groups use. The timeline starts instances of it to decode their disks.
+    /// The Raft implementation that the groups use. The timeline also starts instances of it to decode the servers'
+    /// disks.
     pub raft: System,
     /// Starts one server of a group. The last argument is the size limit for its Raft state.
     pub server: fn(Env, GroupId, Option<usize>) -> Arc<dyn KvServer>,
-    /// Creates a controller from a clerk of the configuration store.
+    /// Creates a controller, given a clerk for the configuration store.
     pub controller: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn Controller>,
-    /// Creates a clerk and its private controller from a clerk of the configuration store.
+    /// Creates a clerk for the sharded service and its private controller, given a clerk for the configuration store.
     pub clerk: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn KvClerk>,
-    /// Starts the server of Lab 2.
+    /// Starts a Lab 2 server, to act as the single-server configuration store.
     pub single_store: fn() -> Service,
-    /// Creates a clerk of Lab 2.
+    /// Creates a Lab 2 clerk for the single-server store.
     pub single_store_clerk: fn(ClientEnd) -> Arc<dyn KvClerk>,
-    /// Starts a server of part 4D.
+    /// Starts one part 4D server of the replicated store. The last argument is the size limit for its Raft state.
     pub replicated_store: fn(Env, Option<usize>) -> Arc<dyn KvServer>,
-    /// Creates a clerk of part 4D.
+    /// Creates a part 4D clerk for the replicated store.
     pub replicated_store_clerk: fn(Vec<ClientEnd>) -> Arc<dyn KvClerk>,
 }
 
-/// A controller. The methods are those of the lab's `Controller`.
+/// The tester's interface to the student's controller. It has the same methods as the lab's `Controller`.
 pub trait Controller: Send + Sync {
     /// Stores the first configuration.
     fn init_config(&self, first: &Config);
     /// Returns the current configuration.
     fn query(&self) -> Config;
-    /// Moves shards, and publishes a configuration.
+    /// Moves shards to their owners in `new`, and publishes that configuration.
     fn change_config_to(&self, new: &Config);
     /// Completes a change that another controller has begun.
     fn recover(&self);

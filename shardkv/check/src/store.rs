@@ -1,5 +1,5 @@
-//! Wraps a controller's clerk for the configuration store, so that the tester can record its calls,
-//! hold them, and hide their results.
+//! Wraps a controller's clerk for the configuration store, so that the tester can record its calls, block them, and
+//! replace the result of a put with `Maybe`.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use crate::picture::clip;
 use crate::race::Holds;
 use crate::service::Sharded;
 
-/// A clerk that records its calls. It can be set to return `Maybe` often, which any clerk may do
-/// after resending a put.
+/// A store clerk that records its calls. It can also be configured to return `Maybe` for half of its puts. Controllers
+/// must cope with that, because any clerk may return `Maybe` after resending a put.
 pub(crate) struct WatchedStore {
     store: Arc<dyn KvClerk>,
     controller: String,

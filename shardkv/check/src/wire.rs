@@ -17,8 +17,8 @@ use shardapi::{ConfigNum, GroupId};
 
 use crate::journal::{Contact, Journal};
 
-/// How many identical requests in a row count as steps of a change. A controller that sends more is
-/// just waiting for a group.
+/// The maximum number of consecutive identical requests that count as progress in a configuration change. A controller
+/// that sends more is just waiting for a group, so its retries stop waking the background writers.
 const ATTEMPTS: usize = 6;
 
 pub(crate) struct Wire {
@@ -29,27 +29,27 @@ pub(crate) struct Wire {
     clerks_to_pause: Mutex<BTreeMap<String, Node>>,
     /// `true` if replies to paused controllers are lost.
     loses_replies: AtomicBool,
-    /// Every request that controllers have sent to groups so far, without retries.
+    /// Every request that controllers have sent to groups so far, excluding retries.
     old_requests: Mutex<Vec<OldRequest>>,
-    /// Notified whenever a controller calls a group, unless it has exceeded [`ATTEMPTS`].
+    /// Notified whenever a controller calls a group, unless it has sent the same request more than [`ATTEMPTS`] times
+    /// in a row.
     step: Condvar,
-    /// Protects no data, but the condition variable needs a mutex.
+    /// The mutex that the `step` condition variable requires. It protects no data.
     step_lock: labrt::sync::Mutex<()>,
 }
 
 /// A controller's state during one `change_config_to` or `recover` call.
 struct Watched {
     node: Node,
-    /// The number of the change that is under way.
+    /// The number of the configuration that the controller is working on.
     num: ConfigNum,
     calls: usize,
-    /// Its last request to a group. `attempts` counts how many times in a row it has sent that
-    /// request.
+    /// The controller's last request to a group. `attempts` counts how many times in a row it has sent that request.
     last_request: Vec<u8>,
     attempts: usize,
-    /// The call after which to pause it, counting from 1.
+    /// The RPC after which to pause the controller, counting from 1, or `None` if it is not to be paused.
     pause_at: Option<usize>,
-    /// `true` if shrinking has left out that pause.
+    /// `true` if shrinking has removed the pause at `pause_at`.
     is_spared: bool,
 }
 
@@ -67,12 +67,12 @@ impl Watched {
 /// A request that a controller has sent to a group.
 #[derive(Clone)]
 pub(crate) struct OldRequest {
-    /// The number of the change that was under way.
+    /// The number of the configuration that the controller was working on.
     pub(crate) num: ConfigNum,
     pub(crate) group: GroupId,
     pub(crate) method: &'static str,
     pub(crate) bytes: Arc<[u8]>,
-    /// The controller that sent it first.
+    /// The name of the controller that first sent the request.
     pub(crate) by: String,
     pub(crate) at: Duration,
 }

@@ -32,8 +32,8 @@ pub struct Writers {
 }
 
 impl Sharded {
-    /// Starts this many writers. They divide the shards among them; if there are more writers than
-    /// shards, some share a key.
+    /// Starts `count` background writers, and divides the shards among them. If there are more writers than shards,
+    /// some writers share a key.
     pub fn start_writers(&self, count: usize) -> Writers {
         let is_stopped = Arc::new(AtomicBool::new(false));
         let mut tasks = Vec::new();

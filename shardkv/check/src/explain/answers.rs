@@ -89,7 +89,7 @@ fn ending(journal: &Journal, visit: &Visit) -> String {
     }
 }
 
-/// Adds the shard and its move to the report of a history that is not linearizable.
+/// Extends the report of a linearizability violation with the key's shard and that shard's last move.
 pub(crate) fn violation(
     journal: &Journal,
     failure: Failure,
@@ -108,8 +108,8 @@ pub(crate) fn violation(
 }
 
 fn visit_of(operation: &Operation) -> Visit {
-    // This can run inside a solution's call to the store, where the guard rejects `sim::elapsed`
-    // when it is passed as a function argument. Hence the `match`.
+    // Use a `match` instead of passing `sim::elapsed` by name to a combinator. This code can run inside a solution's
+    // call to the store, where `labrt::guard` would attribute such an indirect call to the solution and reject it.
     let to = match &operation.returned {
         Some(returned) => returned.at.time,
         None => sim::elapsed(),
@@ -145,7 +145,8 @@ pub(crate) fn not_served_by_owner(
         .about(&Shard::of(key).to_string())
 }
 
-/// Reports a get whose value of `length` bytes did not fit into the owner's `longest` reply.
+/// Reports a get whose value cannot have come from the shard's owner. The value has `length` bytes, but the owner's
+/// longest reply had only `longest` bytes.
 pub(crate) fn value_from_elsewhere(
     journal: &Journal,
     key: &str,
@@ -186,8 +187,8 @@ pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) 
         .about(client).about(&shard.to_string())
 }
 
-/// Reports a key that a group still has after its shard has moved away. `some` names the servers
-/// that have it, unless all do.
+/// Reports a key that a group still has after its shard has moved away. `some` lists the servers that have the key, or
+/// is `None` if all of them do.
 pub(crate) fn not_deleted(
     journal: &Journal,
     group: GroupId,

@@ -1,5 +1,5 @@
-//! Failure reports for clerks and controllers that do not return. The servers that they keep
-//! calling indicate the cause.
+//! Failure reports for clerks and controllers that do not return. Where possible, a report infers the likely cause from
+//! the servers that the stuck clerk or controller has called recently.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,7 +28,7 @@ const BLOCKED: &str = "what the last call waits for: a handler that never return
 const WHICH_SERVERS: &str =
     "which servers the clerk tries: its last calls did not go to the owner's leader";
 
-/// Reports the operation that a client is waiting for. `leader_of` returns the latest leader of a group.
+/// Reports a clerk operation that did not finish within `limit`. `leader_of` returns a group's latest known leader.
 pub(crate) fn stuck_clerk(
     journal: &Journal,
     client: &str,
