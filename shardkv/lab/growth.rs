@@ -1,5 +1,5 @@
-//! Workloads for measuring how the cost of a run grows with its groups. Not graded; time them with
-//! `cargo test -p shardkv-lab growth::groups_30 -- --ignored`.
+//! Benchmarks that measure how the cost of a run grows with the number of groups. They are not graded. To time one, run
+//! a command such as `cargo test -p shardkv-lab growth::groups_30 -- --ignored`.
 
 use std::time::Duration;
 
@@ -10,10 +10,11 @@ use shardcheck::{Setting, Sharded};
 use crate::lab;
 use crate::solution::SOLUTION;
 
-/// The length of every run.
+/// The virtual time over which each benchmark spreads its joins and leaves.
 const LENGTH: Duration = Duration::from_mins(1);
 
-/// Starts the groups, which then join and leave in turn at even intervals, under load.
+/// Runs a service with `count` groups. All but the first join and then leave, one at a time and at even intervals,
+/// while clients write.
 fn run(world: &World, count: u32) {
     let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
     let groups: Vec<GroupId> = (2..=count).map(|id| GroupId(id.into())).collect();

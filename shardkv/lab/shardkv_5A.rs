@@ -1,8 +1,8 @@
-//! Part 5A: groups, a controller that moves shards, and a clerk that follows them.
+//! Part 5A: replica groups, a controller that moves shards between them, and a clerk that finds each shard's owner.
 //!
 //! `worth(2, &[MOVED])` gives a test's points and its coverage conditions: situations that the
 //! tester must observe for a pass to count, so that a service cannot pass by avoiding what the test
-//! is about. `shardcheck::premises` describes the shared ones.
+//! is about. `shardcheck::premises` describes the conditions that several tests share.
 //!
 //! Most tests of this lab use the same three steps:
 //!
@@ -32,7 +32,7 @@ use shardcheck::{Setting, Sharded, Store};
 use crate::solution::SOLUTION;
 use crate::{G1, G2, G3, RELIABLE, UNRELIABLE, lab, start, start_as_mit};
 
-/// Returns `count` groups after the first.
+/// Returns the IDs of `count` groups, starting at G2.
 fn further_groups(count: u64) -> impl Iterator<Item = GroupId> {
     (2..2 + count).map(GroupId)
 }
@@ -85,7 +85,7 @@ fn join_basic() {
     });
 }
 
-/// Gets of absent keys and puts at wrong versions have the results of Lab 2, before and after a move.
+/// Gets of absent keys and puts with wrong versions return the same results as in Lab 2, before and after a move.
 #[test]
 fn results_are_those_of_one_server() {
     lab("5A", "wrong versions and absent keys").worth(1, &[MOVED, REFUSED]).run(|world| {
@@ -132,8 +132,8 @@ fn delete_basic() {
             world.witness(KEYS_IN_SNAPSHOTS);
         }
 
-        // If G1 still has the moved shards, their values count twice. Allow two values' worth of
-        // space for what the groups store besides their keys.
+        // If G1 still has the moved shards, their values are counted twice. Allow the size of two values for whatever
+        // else the groups store.
         if kept + received > before + 2 * VALUE {
             let failure = Failure::budget("snapshots are too large after a move")
                 .about("shard 0")
@@ -262,7 +262,7 @@ fn groups_restart_from_snapshots() {
     });
 }
 
-/// The shards of the groups that are up are served quickly, although others are down.
+/// Groups that are up serve their shards quickly, even while other groups are down.
 #[test]
 fn progress_shutdown() {
     lab("5A", "progress while groups are down").worth(2, &[MOVED, SERVED_IN_OUTAGE]).run(|world| {
@@ -319,7 +319,7 @@ fn expect_quick_reads(
     }
 }
 
-/// A group serves the shards that it keeps, while it gives others away or takes them over.
+/// A group continues to serve the shards that it keeps while it sends or receives other shards.
 #[test]
 fn progress_join() {
     lab("5A", "progress during a change").worth(2, &[MOVED, SERVED_IN_CHANGE]).run(|world| {
@@ -374,7 +374,7 @@ fn concurrent_clerks(world: &World, network: Conditions, clerks: usize) {
     }
     service.verify();
     for group in further_groups(8) {
-        // Let writers that the last change blocked get back to work.
+        // Give the writers that were blocked by the last change time to resume.
         world.sleep(Duration::from_millis(200));
         service.leave(group);
     }
@@ -412,7 +412,7 @@ fn many_concurrent_clerk_unreliable() {
     test.run(|world| concurrent_clerks(world, UNRELIABLE, SHARDS + 2));
 }
 
-/// A clerk with an old configuration finds a shard, whether its old owner refuses or is gone.
+/// A clerk with an outdated configuration finds a shard's new owner, whether the old owner rejects it or is shut down.
 #[test]
 fn old_clerks_follow_their_shards() {
     lab("5A", "clerks with old configurations").worth(2, &[FOLLOWED]).run(|world| {
@@ -439,7 +439,8 @@ fn old_clerks_follow_their_shards() {
     });
 }
 
-/// If the old owner has executed a put and its reply is lost, the new owner's `WrongVersion` means `Maybe`.
+/// A put returns `Maybe` if the old owner executed it, the reply was lost, and the new owner then rejects the retry
+/// with `WrongVersion`.
 #[test]
 fn a_put_is_resent_to_the_new_owner() {
     lab("5A", "a put's reply is lost before a move").worth(2, &[RESENT]).run(|world| {
@@ -467,8 +468,8 @@ fn a_put_is_resent_to_the_new_owner() {
     });
 }
 
-/// A leader that has been replaced answers no get from its own state, since the shard may be gone.
-/// A clerk that it turns away finds the new one.
+/// A deposed leader does not answer gets from its local state, since the shard may have moved. A clerk that it rejects
+/// finds the new leader.
 #[test]
 fn a_replaced_leader_answers_nothing_stale() {
     let test = lab("5A", "a shard moves behind a leader's back");
@@ -517,8 +518,8 @@ fn a_replaced_leader_answers_nothing_stale() {
     });
 }
 
-/// Wherever the controller is in a change, at most one group serves a moving shard, and the other
-/// shards are served. It can repeat its last call, although old requests have arrived meanwhile.
+/// Wherever the controller is paused during a change, at most one group serves a moving shard, and the other shards
+/// stay available. The controller can then retry its last call, even if old requests have arrived in the meantime.
 #[test]
 fn paused_at_every_call() {
     lab("5A", "the controller pauses at every call").worth(3, &[MOVED, PAUSED]).run(|world| {
@@ -536,7 +537,8 @@ fn paused_at_every_call() {
     });
 }
 
-/// A new leader of the old owner knows how far a move has got, and so does a follower that has missed its end.
+/// If the old owner's leader crashes during a move, the new leader knows how far the move has progressed. So does a
+/// follower that missed the end of the move.
 #[test]
 fn new_leader_at_every_call() {
     lab("5A", "a leader crashes at every call").worth(2, &[PAUSED, NEW_LEADER]).run(|world| {
@@ -554,8 +556,8 @@ fn new_leader_at_every_call() {
     });
 }
 
-/// Old freezes, installs and deletes change nothing, after shards have moved away and back, and
-/// after their groups have restarted from snapshots.
+/// Replayed freeze, install and delete requests have no effect, even after shards have moved away and back, or after
+/// their groups have restarted from snapshots.
 #[test]
 fn old_requests_change_nothing() {
     lab("5A", "old requests arrive late").worth(4, &[REPEATED, RESTORED]).run(|world| {

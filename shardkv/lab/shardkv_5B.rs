@@ -16,11 +16,11 @@ use shardcheck::{Job, Sharded};
 use crate::solution::SOLUTION;
 use crate::{G1, G2, RELIABLE, lab, start, start_as_mit};
 
-/// Makes G2 join and then leave, and ends the test with `finish`. G1 is down for the first `outage`
-/// of each change.
+/// Makes G2 join and then leave, and ends the test with `finish`. At the start of each change, G1 is down for the
+/// duration `outage`.
 ///
-/// `has_ended` is called at the end of each outage. It returns a description of any sign that the
-/// change has ended, which fails the test.
+/// `has_ended` is called at the end of each outage. If the change has ended prematurely, it returns a description of
+/// the evidence, and the test fails.
 fn changes_wait(
     world: &World,
     service: &Sharded,
@@ -94,14 +94,15 @@ fn join_leave() {
     });
 }
 
-/// A change, or its recovery, is neither given up nor published while a group is down, however long that takes.
+/// While a group is down, a change is neither abandoned nor published, however long the outage lasts. The same holds
+/// for a change that is being recovered.
 #[test]
 fn a_change_outlasts_a_long_outage() {
     lab("5B", "a group is down for a long time").worth(2, &[MOVED, WAITED]).run(|world| {
         let service = start(world).with_recovery();
 
-        // First `recover`, and then `change_config_to`, must wait for a group. After 20 s without
-        // G1, the change must have neither returned nor become visible to `query`.
+        // Both `recover` and `change_config_to` must wait for a group that is down, and are tested in that order. After
+        // 20 s without G1, `change_config_to` must not have returned, and its change must not be visible to `query`.
         recovery_waits(world, &service);
         changes_wait(world, &service, Duration::from_secs(20), |change, new| {
             let is_published = service.query().num == new.num;
@@ -125,8 +126,8 @@ pub(crate) fn begin_stuck_join(world: &World, service: &Sharded) -> (Job, Config
 /// Interrupts a join or a leave of `group`, and checks that a new controller completes it.
 /// Afterwards, the group has left and is shut down.
 ///
-/// `dispose` receives the old controller's call before the new controller starts, and its result is
-/// returned.
+/// Before the new controller starts, `dispose` is given the old controller's running call, for example to kill it. This
+/// function returns whatever `dispose` returns.
 pub(crate) fn takeover<T>(
     world: &World,
     service: &Sharded,
@@ -221,7 +222,8 @@ fn expect_recovery_to_free_space(world: &World, service: &Sharded, shards: &[Sha
     }
 }
 
-/// A controller may die after any of its calls, and so may its successor.
+/// A new controller recovers a change whose controller was killed after any of its RPCs, even if the first successor is
+/// killed too.
 #[test]
 fn killed_at_every_call() {
     lab("5B", "the controller dies at every call").worth(6, &[PAUSED, RECOVERED]).run(|world| {
@@ -256,7 +258,7 @@ fn killed_at_every_call() {
     });
 }
 
-/// `recover` changes nothing if no change is under way, even if the groups of the last one are gone.
+/// `recover` has no effect if no change is in progress, even if a group involved in the last change has been shut down.
 #[test]
 fn nothing_to_recover() {
     lab("5B", "recovery without a change").worth(1, &[MOVED, RECOVERED]).run(|world| {

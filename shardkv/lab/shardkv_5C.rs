@@ -87,7 +87,7 @@ fn acquire_lock_concurrent_unreliable() {
     test.run(|world| concurrent_as_mit(world, UNRELIABLE));
 }
 
-/// Concurrent controllers lose no write, while requests are lost or late, and the store is replicated.
+/// Concurrent controllers do not lose any write, even with lost or late requests and a replicated store.
 #[test]
 fn concurrent_controllers_and_clerks() {
     let test = lab("5C", "concurrent controllers and clerks");
@@ -103,9 +103,10 @@ fn concurrent_controllers_and_clerks() {
     });
 }
 
-/// Of two proposals for a number exactly one is carried out, even if puts in the store end with
-/// `Maybe`. A proposal without a rival is carried out, although another controller starts meanwhile,
-/// and one that comes too late has no effect.
+/// Exactly one of two proposals with the same number is carried out, even if puts to the store return `Maybe`.
+///
+/// A proposal without a rival is carried out even if another controller starts in the meantime. A proposal whose number
+/// is already taken has no effect.
 #[test]
 fn one_proposal_wins() {
     lab("5C", "two proposals for one number").worth(4, &[MOVED, RIVALS]).run(|world| {
@@ -170,7 +171,8 @@ fn one_proposal_wins() {
     });
 }
 
-/// A controller that was cut off in a join returns, after another one has completed the join.
+/// A controller that is cut off during a join returns once it is reconnected, after another controller has completed
+/// the join.
 #[test]
 fn partition_controller_join() {
     lab("5C", "a controller is cut off in a join").worth(1, &[MOVED, RECOVERED]).run(|world| {
@@ -240,14 +242,14 @@ fn partition_recovery_unreliable_no_clerk() {
     test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 2, 0));
 }
 
-/// A superseded controller undoes no write.
+/// A superseded controller does not undo any write.
 #[test]
 fn partition_recovery_reliable_clerks() {
     let test = lab("5C", "superseded controllers and clerks").worth(1, &[MOVED, RACED, RECOVERED]);
     test.run(|world| partition_recovery_as_mit(world, RELIABLE, 3, 6));
 }
 
-/// A superseded controller undoes no write, while messages are lost.
+/// A superseded controller does not undo any write, even when messages are lost.
 #[test]
 fn partition_recovery_unreliable_clerks() {
     let test = lab("5C", "superseded controllers and clerks, unreliable");
@@ -255,7 +257,7 @@ fn partition_recovery_unreliable_clerks() {
     test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 2, 6));
 }
 
-/// A superseded controller returns, although a group of its change has been shut down.
+/// A superseded controller returns even if a group involved in its change has been shut down.
 #[test]
 fn a_superseded_controller_returns() {
     lab("5C", "superseded controllers return").worth(1, &[MOVED, RECOVERED]).run(|world| {
@@ -268,8 +270,8 @@ fn a_superseded_controller_returns() {
     });
 }
 
-/// A controller may sleep after any of its calls, and wake up when its change is long over, or
-/// another has taken its number.
+/// A controller does no harm if it is paused after any of its RPCs, and resumes long after its change has been
+/// completed or another proposal has taken its number.
 #[test]
 fn superseded_at_every_call() {
     let test = lab("5C", "the controller is superseded at every call");
@@ -286,9 +288,9 @@ fn superseded_at_every_call() {
             let rival = Config { num: change.new.num, ..service.with_moved(&shards, groups[0]) };
             let sleeper = change.supersede(&rival);
 
-            // Make up to two more changes, which move the shards back and then forward again. If
-            // the shards never moved, leave them in place, so that only the loss of its number
-            // stops the old controller from moving them.
+            // Make up to two more changes, which move the shards back and then forward again. If the rival won, the
+            // shards never moved, so leave them in place. Then the only thing that stops the old controller from moving
+            // them is that its configuration number has been taken.
             let changes = if service.query() == rival { 1 } else { rng.random_range(0..=2) };
             for &group in &groups[..changes] {
                 service.change_to(&service.with_moved(&shards, group));
@@ -304,8 +306,8 @@ fn superseded_at_every_call() {
         // Do this for a move of two shards, pausing the controller one RPC later each time.
         at_every_call(&service, Meanwhile::Nothing, &mut supersede);
 
-        // Repeat the early pauses. These calls decide who wins a number, and each put among them
-        // may or may not return `Maybe`.
+        // Repeat the early pauses, because the first calls decide which proposal wins a configuration number, and each
+        // put among them may or may not return `Maybe`.
         for call in [2, 3, 4].repeat(2) {
             let other = if service.query().owner(Shard(0)) == G1 { G2 } else { G1 };
             supersede(Interrupted::at_call(
