@@ -1,8 +1,9 @@
 //! Checks that a server does not start an election just after replying to its leader (Raft 5.2; Figure 2, "Followers").
 //!
-//! The check does not decode messages. A reply counts only if both servers are in the same term when it is sent, and
-//! the caller is that term's leader, both then and when it made the call. This is plain data, like
-//! [`crate::elections`].
+//! The check does not decode messages. It treats a reply as a reply to the leader only if both servers are in the same
+//! term when the reply is sent, and the caller was that term's leader from the call until the reply.
+//!
+//! Like [`crate::elections`], this module only processes the observations that callers pass to it.
 
 use labrecord::raft::hints;
 use labrt::time::Duration;
@@ -12,7 +13,8 @@ use raftapi::{ServerId, Term};
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// How long a server that has decided to start an election may keep replying to its leader while it waits for its lock.
+/// The grace period for starting an election after handling a request. A server may decide to start an election, and
+/// then keep replying to its leader for this long while its election task waits for the lock.
 const DECIDED: Duration = Duration::from_millis(20);
 
 /// How long an observation of a server's term is cached before the server is observed again.
@@ -27,11 +29,11 @@ pub struct Following {
 #[derive(Debug, Clone, Default)]
 struct Server {
     leadership: Option<Leadership>,
-    /// When the server last received or finished handling a request, even one whose caller has given up.
+    /// When the server last received or finished handling any request, including one whose caller had given up.
     last_request_at: Option<Duration>,
-    /// Its last reply that is known to have gone to the leader of its own term.
+    /// The server's most recent reply that is known to have gone to the leader of its current term at the time.
     last_answer: Option<Answer>,
-    /// The newest term in which it asked for votes.
+    /// The newest term in which the server requested votes.
     campaigned_in: Option<Term>,
 }
 
@@ -39,7 +41,7 @@ struct Server {
 #[derive(Debug, Clone, Copy)]
 struct Leadership {
     term: Term,
-    /// The first call that it is known to have made as leader.
+    /// The number of the first call that the server is known to have made as leader of `term`.
     first_call: u64,
     last_seen_at: Duration,
 }
@@ -53,18 +55,19 @@ struct Answer {
 }
 
 impl Following {
-    /// Creates the record for a cluster of `servers`, before any call.
+    /// Creates an empty tracker for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Following {
         Following { servers: vec![Server::default(); servers] }
     }
 
-    /// Allows a server to start an election immediately, because it has restarted or its clock has jumped.
+    /// Forgets a server's last reply to its leader, which allows it to start an election immediately. Call this when
+    /// the server has restarted or its clock has jumped.
     pub(crate) fn forget_answer(&mut self, server: ServerId) {
         self.servers[server.0].last_answer = None;
     }
 
-    /// Records that a server sends AppendEntries. `state` returns a server's term and whether it leads, or
-    /// `None` if it cannot be observed.
+    /// Records that `server` sends AppendEntries. The `state` callback returns a server's term and whether it is
+    /// leader, or `None` if the server cannot be observed.
     pub fn on_append_sent(
         &mut self,
         server: ServerId,
@@ -89,7 +92,7 @@ impl Following {
         self.servers[server.0].last_request_at = Some(now);
     }
 
-    /// Records that a server replies to the AppendEntries from `leader` that has the number `call`.
+    /// Records that `server` replies to an AppendEntries request from `leader`. `call` is the request's call number.
     pub fn on_append_answered(
         &mut self,
         server: ServerId,
@@ -112,8 +115,8 @@ impl Following {
         if follower.last_answer.is_some_and(is_recent) {
             return;
         }
-        // A leader stays leader until its term ends. If the caller still leads this term, it also did when it made the
-        // call.
+        // The caller was leader of this term before it made the call, and a leader stays leader until its term ends.
+        // If it still leads the term now, it was therefore leader throughout the call.
         if state(server) == Some((term, false)) && state(leader) == Some((term, true)) {
             follower.last_answer = Some(Answer { term, leader, at: now });
         }
@@ -129,8 +132,8 @@ impl Following {
     ) -> Result<(), Failure> {
         let candidate = &mut self.servers[server.0];
         let Some(term) = term else {
-            // A later request could be a retry in this same election, so it would not show when the server decided to
-            // start it. Forget its earlier replies.
+            // Without the term, we cannot tell whether a later request starts a new election or is a retry in this one.
+            // Forget the server's last reply, so that a retry is not mistaken for a premature election.
             candidate.last_answer = None;
             return Ok(());
         };
@@ -139,16 +142,17 @@ impl Following {
             return Ok(());
         }
         let Some(answer) = candidate.last_answer else { return Ok(()) };
-        // It may have decided before it handled its last request, and been waiting for the lock since.
+        // The server may have decided to start the election before it handled its most recent request, and then had to
+        // wait for the lock.
         if candidate.last_request_at.is_some_and(|at| now < at + DECIDED) {
             return Ok(());
         }
-        // Its term has moved on since it replied to that leader. A pre-vote keeps the term, and an election increments
-        // it by one.
+        // Ignore the reply if the server has since moved to another term for some other reason. Starting this election
+        // explains at most one term: a pre-vote leaves the term unchanged, and a real election increments it.
         if term != answer.term && term.0.checked_sub(1) != Some(answer.term.0) {
             return Ok(());
         }
-        // Its election timeout may have passed.
+        // The reply was long enough ago that the server's election timeout may have expired.
         if now >= answer.at + SHORTEST_TIMEOUT {
             return Ok(());
         }
@@ -186,13 +190,13 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// Returns the state of a server: S0 leads T4, and S1 is in T4 as well.
+    /// Returns a server's term and whether it is leader, in a cluster where all servers are in T4 and S0 is the leader.
     #[expect(clippy::unnecessary_wraps, reason = "not every look succeeds")]
     fn in_t4(server: ServerId) -> Option<(Term, bool)> {
         Some((Term(4), server == S0))
     }
 
-    /// Creates a record in which S1 has replied to the leader of T4 at 1 s and at 1.1 s.
+    /// Creates a tracker in which S1 has replied to the leader of T4 at 1 s and at 1.1 s.
     fn followed() -> Following {
         let mut following = Following::new(2);
         for (call, when) in [(7, 1000), (8, 1100)] {
@@ -217,10 +221,10 @@ mod tests {
             (|following| following.forget_answer(S1), 1150),
             (|_| {}, 1200),
             (|_| {}, 1101),
-            // It has already requested votes.
+            // S1 has already requested votes once, so the later request may be a retry.
             (|following| following.on_vote_requested(S1, Some(Term(5)), ms(1101)).unwrap(), 1121),
             (|following| following.on_vote_requested(S1, None, ms(1101)).unwrap(), 1121),
-            // It handles a second copy of a request.
+            // S1 has just handled a duplicate request.
             (|following| following.on_request_handled(S1, ms(1140)), 1141),
         ];
         for (event, when) in allowed {

@@ -1,8 +1,9 @@
 //! Observes servers as they send and receive messages, without affecting the run.
 //!
 //! A server can be observed when it receives or replies to a request, and when it sends a request or receives the
-//! reply. To keep runs fast, only a sample of these events is used. A violation that depends on `view` is only
-//! [noted](crate::notes). A failed run is recorded in full, so its timeline may reveal an earlier violation.
+//! reply. To keep runs fast, views are checked at only a sample of these events. A violation that is visible only
+//! through `view` produces a [warning](crate::notes) instead of a failure. A failed run is recorded in full, so its
+//! timeline may reveal an earlier violation that the sampling missed.
 
 use std::sync::atomic::Ordering;
 
@@ -34,8 +35,10 @@ pub struct Observation {
     pub view: Option<RaftView>,
 }
 
-/// The number of events to skip after an observation. One more is skipped for each entry in the observed log, because
-/// longer logs cost more to observe. This keeps observations to one percent of a run's cost.
+/// The base number of network events to skip between two view checks.
+///
+/// One more event is skipped for each entry in the observed log, because longer logs cost more to observe. This keeps
+/// observations to one percent of a run's cost.
 const EVENTS_PER_LOOK: u64 = 64;
 
 /// The state that has been inferred from the servers' messages.
@@ -46,8 +49,9 @@ struct Inspector {
     pause: u64,
 }
 
-/// Returns a network observer that checks the promises implied by messages: a server does not change its vote, and it
-/// follows its leader. The observer returns each message's purpose.
+/// Returns a network observer that checks the promises implied by a server's messages: it must not change a vote that
+/// it has announced, or start an election just after replying to its leader. The observer returns each message's
+/// purpose.
 pub(crate) fn observer(
     cluster: &Cluster,
 ) -> impl Fn(&NetEvent<'_>) -> Purpose + Send + Sync + use<> {
@@ -80,7 +84,8 @@ pub(crate) fn observer(
             return purpose;
         }
         let checked = check_election_timer(&mut cluster.following(), &cluster, event, purpose);
-        // If responses are separate RPCs, they cannot be distinguished from vote requests.
+        // Some implementations send responses as separate RPCs. These cannot be distinguished from vote requests, so
+        // the failure could be a false alarm.
         if let Err(failure) = checked
             && !cluster.answers_are_calls()
         {
@@ -147,7 +152,8 @@ fn check_election_timer(
         (NetEventKind::ReplySent, Purpose::Append) => {
             following.on_append_answered(to, from, event.call, state, event.at);
         }
-        // Vote requests count too, because some designs respond to them with a separate request.
+        // Record every kind of request as handled. This includes vote requests, because some designs respond to them
+        // with a separate request.
         (
             NetEventKind::RequestDelivered | NetEventKind::ReplySent | NetEventKind::ReplyDiscarded,
             _,
@@ -158,7 +164,7 @@ fn check_election_timer(
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
             let is_held_up = was_paused || cluster.relaxes_deadlines();
-            // With leadership transfer, the leader may have told it to start an election.
+            // If leadership transfer is enabled, the leader may have told the server to start an election.
             let is_exempt = is_held_up || cluster.allows(Extension::Transfer);
             let state = state(from).filter(|_| !is_exempt);
             return following.on_vote_requested(from, state.map(|(term, _)| term), event.at);
@@ -182,7 +188,7 @@ fn check_votes(
     }
     let incarnation = observed.as_ref().map(|observed| observed.incarnation);
     let seen = observed.and_then(|Observation { incarnation, state, view }| {
-        // Ignores a view that contradicts `get_state`.
+        // Ignore a view that contradicts `get_state`.
         let view =
             view.filter(|view| (view.current_term, view.role == RoleView::Leader) == state)?;
         Some(Seen { server: who, incarnation, view, when: event.at })

@@ -1,4 +1,4 @@
-//! How leaders are elected and step down (Raft 5.2, Figures 2 and 4).
+//! Checks how leaders are elected and how they step down (Raft 5.2, Figures 2 and 4).
 //!
 //! An occasional unnecessary election is not an error, so these checks either aggregate over many elections or look
 //! for behaviour that a correct server never shows.
@@ -24,33 +24,35 @@ use crate::purpose::Purpose;
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The limit on the average time from an election to the new leader's first request. This is zero for a leader that
-/// sends heartbeats immediately, and half to one interval for a leader that waits for the next tick.
+/// The limit on the average delay between winning an election and sending the first request. The delay is zero for a
+/// leader that sends heartbeats immediately, and between half and one heartbeat interval for a leader that waits for
+/// its next timer tick.
 const HEARD_WITHIN: Duration = Duration::from_millis(40);
 
-/// The cap on one leader's contribution to that average. A leader may be deposed before it makes any call, and a single
-/// such leader must not dominate the average.
+/// The longest delay that a single leader can contribute to the average that `HEARD_WITHIN` limits. A leader may be
+/// deposed before it makes any call, and one such leader must not dominate the average.
 const SILENT: Duration = Duration::from_millis(300);
 
 /// The period after an election in which the new leader's calls are counted.
 const FIRST_CALLS: Duration = Duration::from_millis(40);
 
-/// The number of calls that a new leader may make to each follower within [`FIRST_CALLS`]. One is enough.
+/// The number of calls that a new leader may make to each follower within [`FIRST_CALLS`]. It needs only one.
 const MAX_FIRST_CALLS: usize = 3;
 
 /// How long an old leader may take to learn of a newer term. This covers the longest that a call over a dead link can
 /// hang, plus time for another call.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Once a server has decided to start an election, it does so within this time, whatever it receives in between.
+/// The grace period between deciding to start an election and requesting votes. A server may still reply to its leader
+/// during this time.
 const DECIDED: Duration = Duration::from_millis(10);
 
-/// How long an election may take, as at the start of a test.
+/// The timeout for electing a new leader. It is the same as for the first election in a test.
 const ELECTED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Cluster {
-    /// Checks that new leaders contacted a follower immediately, on average, and that none sent repeated calls to all
-    /// followers right after its election. Short-lived leaders are ignored.
+    /// Checks that new leaders, on average, contacted a follower immediately, and that no leader flooded its followers
+    /// with calls right after its election. Leaders elected within the last 300 ms are ignored.
     pub fn expect_prompt_leaders(&self) {
         if !self.purposes().knows(Purpose::Append) {
             return self
@@ -62,7 +64,7 @@ impl Cluster {
             if since + SILENT > sim::elapsed() {
                 continue;
             }
-            // The tester observes a new leader a moment after its election.
+            // The tester notices a new leader slightly after its election, so include calls from just before `since`.
             let calls = self.calls_since(leader, since.saturating_sub(Duration::from_millis(1)));
             let wait =
                 calls.first().map_or(SILENT, |first| first.saturating_sub(since).min(SILENT));
@@ -144,8 +146,8 @@ impl Cluster {
         }
     }
 
-    /// Checks that `old` steps down within 10 s, which allows for calls made while it was disconnected to hang for 7 s.
-    /// `old` must be able to call servers that are in a newer term.
+    /// Checks that the old leader `old` steps down within 10 s. The limit is this long because calls that it made while
+    /// disconnected can hang for 7 s. `old` must be able to call servers that are in a newer term.
     pub fn expect_to_step_down(&self, old: ServerId) {
         if !self.all_faults_applied() {
             return; // without the faults, it may be the current leader
@@ -168,8 +170,8 @@ impl Cluster {
         }
     }
 
-    /// Waits up to 5 s for a connected server to become leader in a term after `than`. Also returns if `old` leaves the
-    /// older term in which it was leader, since it may then start elections itself.
+    /// Waits up to 5 s for a connected server to become leader in a term after `than`. Returns early if the old leader
+    /// `old` steps down or changes its term, since it may then start elections itself.
     pub fn expect_newer_leader(&self, than: Term, old: ServerId) {
         if !self.all_faults_applied() {
             return; // without the faults, `old` may be the current leader, or hear from others
@@ -196,9 +198,11 @@ impl Cluster {
         }
     }
 
-    /// Checks that a candidate does not count votes from other terms. The candidate first reaches half of the servers,
-    /// each in a different term, and then the other half, whose votes arrive several terms late. Servers are left
-    /// disconnected, so this must be the last step of the scenario.
+    /// Checks that a candidate does not count votes from earlier terms.
+    ///
+    /// The candidate is first allowed to reach half of the other servers, one at a time and each in a different term.
+    /// It then reaches the other half, whose votes arrive several terms late. Servers are left disconnected, so this
+    /// must be the last step of the scenario.
     pub fn expect_votes_to_expire(&self, candidate: ServerId) {
         const TERMS_LATER: DelayRange = DelayRange::millis(6000, 6000);
         let others: Vec<ServerId> =
@@ -239,9 +243,10 @@ impl Cluster {
 
     /// Checks, for `length`, that `follower` does not start an election soon after replying to `leader`.
     ///
-    /// A request may arrive just after the follower has decided to start an election, or may be waiting for its lock.
-    /// The check therefore counts only replies, and allows an election immediately after one. It still catches a
-    /// follower that ignores its leader, which will have replied several times before it starts an election.
+    /// A request may arrive just after the follower has decided to start an election, or its handler may still be
+    /// waiting for the lock. The check therefore counts only requests that the follower has replied to, and allows an
+    /// election immediately after a reply. It still catches a follower that ignores its leader, because that follower
+    /// replies several times before it starts an election.
     pub fn expect_to_follow(&self, follower: ServerId, leader: ServerId, length: Duration) {
         if self.answers_are_calls() {
             self.not_checked(
@@ -297,7 +302,7 @@ struct Watch {
     /// The times at which the follower replied to its leader.
     answered_at: Vec<Duration>,
     has_campaigned: bool,
-    /// Its first election, if it started that too soon after a reply.
+    /// The follower's first election, if it began too soon after a reply to the leader.
     early_campaign: Option<EarlyCampaign>,
 }
 
@@ -313,7 +318,7 @@ impl Watch {
         if std::mem::replace(&mut self.has_campaigned, true) {
             return;
         }
-        // It may have decided to start the election before its most recent replies.
+        // Ignore replies within the `DECIDED` grace period: the follower may have decided on the election before them.
         let forbids = |at: &&Duration| campaigns_too_soon(now.saturating_sub(**at), DECIDED);
         if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
             self.early_campaign = Some(EarlyCampaign { answered_at, campaigned_at: now });

@@ -1,8 +1,8 @@
 //! Records the contents of servers' logs, and checks Log Matching (Raft 5.3), Leader Completeness (5.4) and State
 //! Machine Safety (5.4.3).
 //!
-//! This is plain data, like [`crate::elections`]. Logs are read through `Raft::view`, so these checks do not apply to a
-//! Raft that does not implement it.
+//! Like [`crate::elections`], this module only processes the observations that callers pass to it. Logs are read
+//! through `Raft::view`, so these checks do not apply to a Raft that does not implement that method.
 
 use std::collections::BTreeSet;
 
@@ -15,16 +15,16 @@ use crate::report::Failure;
 use crate::text::at;
 use crate::views::Seen;
 
-/// An entry's term, the first server in whose view it appeared, and the time of that view.
+/// The first sighting of an entry: its term, the server in whose view it appeared, and the time of that view.
 type First = (Term, ServerId, Duration);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Logs {
-    /// For each entry, the term of the preceding entry.
+    /// For each entry seen in any log, the first sighting of the entry that precedes it.
     before: HashMap<EntryId, First>,
-    /// The term of each entry that some view has shown as committed.
+    /// For each index, the first sighting of a committed entry at that index.
     committed: HashMap<LogIndex, First>,
-    /// Leaders that have been checked for completeness, with their terms.
+    /// The leaders that have already been checked for Leader Completeness, with their terms.
     led: BTreeSet<(Term, ServerId)>,
 }
 
@@ -48,7 +48,7 @@ impl Logs {
         self.is_complete(seen, began)
     }
 
-    /// Checks that this log is identical to any other up to the last entry that they share.
+    /// Checks Log Matching: if this log shares an entry with another log, the two are identical up to that entry.
     fn matches_others(&mut self, seen: &Seen, known: LogIndex) -> Result<(), Failure> {
         let (server, view, now) = (seen.server, &seen.view, at(seen.when));
         let mut previous =
@@ -129,9 +129,10 @@ impl Logs {
 
     /// Checks that a new leader has every entry that was committed before its term began.
     ///
-    /// Here, a term begins when any server is first seen in it. Votes are requested after that, by which time a
-    /// majority has stored everything that was committed earlier. Later commits are excluded, because a server that
-    /// learns late that it won an old term need not have what a newer leader has committed in the meantime.
+    /// A term is considered to begin when any server is first seen in it. Votes are requested only after that point, so
+    /// a majority had already stored every entry that was committed earlier. Entries committed later are not checked,
+    /// because a server may learn late that it won an old term, and need not have the entries that a newer leader has
+    /// committed in the meantime.
     fn is_complete(&mut self, seen: &Seen, began: Option<Duration>) -> Result<(), Failure> {
         let (server, view, now) = (seen.server, &seen.view, at(seen.when));
         let current = view.current_term;

@@ -1,7 +1,9 @@
 //! Checks that a majority takes part in each election and each commit (Raft 5.2, 5.3).
 //!
-//! The checks do not decode messages, so they work for any design: a server that has received nothing cannot have voted
-//! or stored an entry. This is plain data, like [`crate::elections`].
+//! The checks do not decode messages, so they work for any design. They rely only on the fact that a server that has
+//! received no message cannot have voted or stored an entry.
+//!
+//! Like [`crate::elections`], this module only processes the observations that callers pass to it.
 
 use labrecord::raft::hints;
 use labrt::collections::HashMap;
@@ -11,11 +13,12 @@ use raftapi::{EntryId, ServerId, Term};
 use crate::report::Failure;
 use crate::text::{at, list};
 
-/// Which servers have received messages, and when.
+/// Tracks which servers have received messages, from whom, and when.
 #[derive(Debug, Default)]
 pub(crate) struct Majorities {
     servers: Vec<Server>,
-    /// Entries returned by `start` that no server has applied yet, each with the accepting server and the call time.
+    /// The entries that `start` has returned but no server has applied yet. Each maps to the server that accepted it
+    /// and the time at which `start` was called.
     unapplied: HashMap<EntryId, (ServerId, Duration)>,
 }
 
@@ -31,7 +34,7 @@ impl Majorities {
         Majorities { servers: vec![Server::default(); servers], ..Majorities::default() }
     }
 
-    /// Stops all checks, because the tester no longer knows which servers vote.
+    /// Disables all further checks. Call this when the tester no longer knows which servers are voters.
     pub(crate) fn give_up(&mut self) {
         *self = Majorities::default();
     }
@@ -64,7 +67,7 @@ impl Majorities {
             .hint(hints::COUNTED_VOTES))
     }
 
-    /// Records that a call of `start` has returned this entry.
+    /// Records that a call to `start` has returned this entry.
     pub(crate) fn on_accepted(&mut self, id: EntryId, leader: ServerId, called_at: Duration) {
         self.unapplied.insert(id, (leader, called_at));
     }
@@ -86,7 +89,8 @@ impl Majorities {
             )))
     }
 
-    /// If the leader and the servers that took part are not a majority, lists those servers for the report.
+    /// Returns `None` if the leader and the servers that took part form a majority. Otherwise, returns a description of
+    /// the servers that took part, for the report.
     fn too_few(&self, leader: ServerId, took_part: impl Fn(&Server) -> bool) -> Option<String> {
         let all = (0..self.servers.len()).map(ServerId);
         let others = all.filter(|server| *server != leader && took_part(&self.servers[server.0]));

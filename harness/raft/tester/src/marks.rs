@@ -1,11 +1,11 @@
 //! Commands that can be recognized inside messages and saved state, whatever format a solution uses.
 //!
-//! Marks only guide a scenario, for example in choosing a message to delay or a crash to try. No verdict depends on
-//! them, so a solution that compresses its commands is not penalized.
+//! Each such command contains a number, its *mark*. Marks only guide a scenario, for example in choosing a message to
+//! delay or a crash to try. No verdict depends on them, so a solution that compresses its commands is not penalized.
 
 use labgob::Bytes;
 
-/// Returns the command with this mark, such as `<17>`.
+/// Returns the command that carries `mark`. For example, the command for mark 17 is `<17>`.
 pub fn command(mark: usize) -> Bytes {
     Bytes::from(format!("<{mark}>").into_bytes())
 }

@@ -10,7 +10,7 @@ use raftapi::harness::Disk as _;
 use crate::checker::History;
 use crate::cluster::Cluster;
 
-/// A server has become leader. Every test also checks that a majority has received a message from it.
+/// A server has become leader. Every test also checks that a new leader's messages have reached a majority.
 pub const LEADER_ELECTED: Premise = Premise::that("a leader is elected");
 
 /// Two different servers have been leader.
@@ -19,11 +19,11 @@ pub const LEADER_REPLACED: Premise = Premise::that("a leader is replaced by anot
 /// A server has applied a command.
 pub const COMMAND_APPLIED: Premise = Premise::that("a command is committed and applied");
 
-/// Commands that two different servers accepted have been applied.
+/// Commands accepted by at least two different leaders have been applied.
 pub const TWO_LEADERS_COMMIT: Premise =
     Premise::that("commands are committed under two different leaders");
 
-/// An entry that `start` returned was lost, and another was applied at its index.
+/// An entry that `start` returned was lost, and a different entry was applied at its index.
 pub const ENTRY_REPLACED: Premise =
     Premise::that("an entry of an old leader is replaced by that of a newer one");
 
@@ -34,7 +34,8 @@ pub const RESTARTED_SERVER_APPLIES: Premise =
 /// A server has saved a snapshot.
 pub const SNAPSHOT_SAVED: Premise = Premise::that("a server saves a snapshot");
 
-/// A server's saved Raft state is smaller than the commands that it has applied.
+/// A server has discarded log entries. This is detected when its saved Raft state is smaller than the total size of the
+/// commands that it has applied.
 pub const ENTRIES_DISCARDED: Premise = Premise::new(
     "a server discards the entries that its snapshot includes",
     "what snapshot() drops from the log, and that the shorter log is saved (Raft 7)",
@@ -48,7 +49,7 @@ pub const SNAPSHOT_INSTALLED: Premise =
 pub const MESSAGE_LOST: Premise =
     Premise::new("the network loses a message", "that the servers send messages");
 
-/// A reply has arrived after the network held it back.
+/// A reply that the network had delayed has arrived.
 pub const REPLY_LATE: Premise = Premise::new(
     "a reply arrives late",
     "that the servers send requests, and wait for the replies",

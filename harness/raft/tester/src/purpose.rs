@@ -14,12 +14,15 @@ use crate::nemesis::server;
 /// What servers use an RPC method for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// Requests a vote or a pre-vote, because it was first called before any server was leader. If a design uses a
-    /// single method for all messages, that method has this purpose, and no method has any other.
+    /// The method requests a vote or a pre-vote. This is inferred if it was first called before any server was leader.
+    ///
+    /// If a design uses a single method for all messages, that method is classified as `Vote`, and the other purposes
+    /// never occur.
     Vote,
-    /// Carries heartbeats, and usually entries, because it was the first method that a leader called.
+    /// The method carries heartbeats, and usually entries. This is inferred for the first new method that a leader
+    /// calls.
     Append,
-    /// Carries a snapshot, because a leader first called it while it had one.
+    /// The method carries a snapshot. This is inferred if its first caller was a leader that had a snapshot.
     Snapshot,
     /// Any other method, including one whose first call has not been classified yet.
     Other,
@@ -37,7 +40,7 @@ impl Purpose {
     }
 }
 
-/// The methods that servers have called so far. This is plain data.
+/// The RPC methods that servers have called so far, and the purposes inferred for them.
 #[derive(Debug, Default)]
 pub(crate) struct Purposes {
     known: Vec<(&'static str, Purpose)>,
@@ -55,8 +58,8 @@ pub(crate) struct FirstCall {
     when: Duration,
 }
 
-/// If a server's state is read later than this after a call, the server may have been leader during the call and
-/// stepped down since.
+/// How soon after a call the sender must be observed to conclude that it was not leader. After a longer delay, it may
+/// have been leader during the call and stepped down since.
 const FRESH: Duration = Duration::from_millis(1);
 
 impl Purposes {
@@ -73,8 +76,8 @@ impl Purposes {
         self.known.iter().any(|(_, known)| *known == purpose)
     }
 
-    /// Removes and returns this server's pending calls. Read the server's state afterwards, then pass them to
-    /// [`decide`](Self::decide).
+    /// Removes and returns the unclassified calls made by `sender`. The caller should then read that server's state,
+    /// and pass each call to [`decide`](Self::decide).
     pub(crate) fn take_pending(&mut self, sender: ServerId) -> Vec<FirstCall> {
         // Fast path: this runs on every query of a server, but only a run's first calls are ever pending.
         if self.pending.is_empty() {
@@ -90,7 +93,7 @@ impl Purposes {
     }
 
     /// Classifies a method from its first call, and returns the purpose. Returns `None` if the purpose is already
-    /// known, or if this call is inconclusive and a later one must decide.
+    /// known, or if this call is inconclusive, in which case a later call will be used.
     fn decide(&mut self, call: FirstCall, now: Duration) -> Option<Purpose> {
         let is_unsure = !self.leaders.contains(&call.sender) && now > call.when + FRESH;
         if is_unsure || self.of(call.method).is_some() {
@@ -138,7 +141,8 @@ impl Cluster {
         let sender_has_snapshot = snapshots != Some(0);
         let call = FirstCall { method: event.method, sender, sender_has_snapshot, when: event.at };
         let state = self.observe_state(sender);
-        // Before the very first call of a run, a server can be leader only if it is the sole voter.
+        // Before the very first call of a run, no votes have been exchanged, so a server can be leader only if it is
+        // the sole voter. That is possible with the membership extension.
         let may_lead_alone = state.is_none() && self.allows(Extension::Membership);
         if state.is_some_and(|(_, leads)| leads) {
             self.purposes().saw_leader(sender);

@@ -65,5 +65,5 @@ pub trait Recorder: Send + Sync {
     }
 }
 
-/// Records nothing.
+/// A recorder that ignores all events.
 impl Recorder for () {}

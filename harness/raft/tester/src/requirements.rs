@@ -1,7 +1,7 @@
 //! Requirements: rules that every run checks, but that cost points only in the tests dedicated to them.
 //!
-//! Such a test passes the requirement to [`Cluster::enforce`](crate::Cluster::enforce). Other graded tests print a
-//! warning if it is violated. See [`Requirement`].
+//! A dedicated test passes its requirement to [`Cluster::enforce`](crate::Cluster::enforce). Other graded tests only
+//! print a warning if the requirement is violated. See [`Requirement`].
 
 pub use labworld::Requirement;
 

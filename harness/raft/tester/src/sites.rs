@@ -1,14 +1,18 @@
-//! Chooses the gaps in a solution's code at which a stress test suspends tasks.
+//! Chooses the gaps at which a stress test suspends a solution's tasks. A *gap* is the window between two critical
+//! sections (see `labrt::sim::Gap`).
 //!
-//! This runs on nearly every step of a stress test, so it is here rather than in `labstress`, which is not optimized.
+//! This code runs on nearly every step of a stress test. It lives here rather than in `labstress` because that crate is
+//! compiled without optimization.
 
 use labrt::rand::{Rng, Stream};
 use labrt::sim::Opening;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-/// The gaps that a run has reached, numbered in order of first visit. Using line numbers instead would make every edit
-/// to the solution change the run.
+/// The gaps that a run has reached, numbered in order of first visit.
+///
+/// Random decisions are keyed by these numbers. If they were keyed by source line, every edit to the solution would
+/// change the run.
 #[derive(Debug)]
 pub struct Sites {
     fate: Stream,
@@ -19,21 +23,22 @@ pub struct Sites {
 #[derive(Debug)]
 struct Site {
     opening: Opening,
-    /// `false` if this run never suspends tasks at this gap, so that other gaps are reached in the usual way.
+    /// Whether this run may suspend tasks at this gap. Some gaps are left alone, so that tasks reach the other gaps
+    /// undisturbed.
     is_chosen: bool,
     visits: u64,
 }
 
 impl Sites {
-    /// Creates an empty list for a run that suspends tasks at the fraction `share` of all gaps.
+    /// Creates an empty list of gaps. `share` is the fraction of gaps, from 0 to 1, at which tasks may be suspended.
     pub fn new(fate: Stream, share: f64) -> Sites {
         Sites { fate, share, known: Mutex::default() }
     }
 
     /// Decides whether the current task is suspended at this gap, and if so returns an RNG for the suspension.
     ///
-    /// The probability falls with each visit, so that a gap in election code gets about as many suspensions as one in
-    /// heartbeat code.
+    /// The probability falls with each visit, so that a rarely reached gap, such as one in election code, gets about as
+    /// many suspensions as a frequently reached one in heartbeat code.
     pub fn draw_stop(&self, opening: Opening) -> Option<Rng> {
         let mut sites = self.known.lock();
         let line = opening.gap.after.line();

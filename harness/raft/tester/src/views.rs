@@ -1,8 +1,9 @@
 //! Records servers' views (`Raft::view`), and checks the rules that must hold from one view to the next (Raft Figure
 //! 3).
 //!
-//! This is plain data, like [`crate::elections`]. The cost of a check is proportional to what has changed since the
-//! previous one. The checks do not apply to a Raft that does not implement `view`.
+//! Like [`crate::elections`], this module only processes the observations that callers pass to it. The cost of a check
+//! is proportional to the changes since the previous view. The checks do not apply to a Raft that does not implement
+//! `view`.
 //!
 //! `view` can itself be buggy. If a server's view keeps contradicting its `get_state`, the tester prints a warning and
 //! ignores that server's views from then on.
@@ -22,11 +23,11 @@ use crate::report::Failure;
 use crate::system::RaftServer;
 use crate::text::{at, seconds};
 
-/// How long `view()` and `get_state()` may differ, since a server may update one before the other.
+/// How long `view()` and `get_state()` may disagree. A server may update one slightly before the other.
 pub const VIEW_LAG: Duration = Duration::from_millis(50);
 
-/// Returns a server's view, reduced to the part that `LAB_VIEW` selects. That setting shows how the tester behaves with
-/// less information.
+/// Returns a server's view, reduced to the part that `LAB_VIEW` selects. That variable lets you see how the tester
+/// behaves when a solution exposes less of its state.
 pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
     let used = USED.get().unwrap_or(&ViewUse::All);
     let RaftView { current_term, role, voted_for, commit_index, last_applied, .. } = match used {
@@ -38,9 +39,9 @@ pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
     Some(RaftView { commit_index, last_applied, ..shown })
 }
 
-/// Returns `true` if a view's log starts with an entry from term 0, which no leader can have created.
+/// Returns `true` if a view's log starts with a sentinel: an entry from term 0, which no leader can have created.
 ///
-/// All of the view's indexes are then probably off by one, so it must not be used.
+/// All indexes in such a view are probably off by one, so the view must not be used.
 #[doc(hidden)]
 pub fn has_sentinel(view: &RaftView) -> bool {
     view.entries.first() == Some(&Term(0))
@@ -49,9 +50,9 @@ pub fn has_sentinel(view: &RaftView) -> bool {
 /// The state of view checking in a run.
 #[derive(Default)]
 pub(crate) struct ViewChecks {
-    /// `true` if a violation ends the run.
+    /// `true` if a violation found in a view fails the run, instead of producing a warning.
     pub(crate) are_strict: AtomicBool,
-    /// `true` once a violation has been reported.
+    /// `true` once a violation has been reported, after which views are no longer checked.
     pub(crate) are_over: AtomicBool,
     /// `true` once any server has been observed successfully.
     pub(crate) have_begun: AtomicBool,
@@ -72,27 +73,27 @@ pub struct Views {
 #[derive(Debug, Clone, Default)]
 struct Shown {
     last: Option<Seen>,
-    /// The time since which `view()` and `get_state()` have disagreed in every observation.
+    /// When `view()` and `get_state()` began to disagree, or `None` if they agreed in the latest observation.
     differs: Option<Duration>,
-    /// `true` if they have disagreed for too long, in which case the server's views are ignored.
+    /// `true` once `view()` and `get_state()` have disagreed for `VIEW_LAG`. The server's views are then ignored.
     is_wrong: bool,
 }
 
 /// A view of a server, and when it was seen.
 #[derive(Debug, Clone)]
 pub struct Seen {
-    /// The server.
+    /// The server that was observed.
     pub server: ServerId,
     /// The incarnation that returned the view.
     pub incarnation: u32,
-    /// The view.
+    /// The value that `Raft::view` returned.
     pub view: RaftView,
     /// When the view was observed.
     pub when: Duration,
 }
 
 impl Views {
-    /// Creates an empty history for a cluster of `servers`.
+    /// Creates an empty history for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Views {
         Views { servers: vec![Shown::default(); servers], ..Views::default() }
     }
@@ -136,14 +137,14 @@ impl Views {
                 ))
                 .hint("that view() omits any sentinel entry: `entries` begins with index 1"));
         }
-        // The task that took this view may have been preempted, while another one recorded a newer view.
+        // Skip a stale view. The task that took it may have been preempted while another task recorded a newer one.
         let is_stale = self.servers[server.0].last.as_ref().is_some_and(|last| now < last.when);
         if is_stale || !self.believes(&seen, state) {
             return Ok(());
         }
         let shown = &mut self.servers[server.0];
         let before = shown.last.take().filter(|last| last.incarnation == incarnation);
-        // The part of the log that was committed when it was last checked, and has not changed since.
+        // The last index of the log prefix that was already committed at the previous check, and has not changed since.
         let known = before.as_ref().map_or(LogIndex(0), |Seen { view: before, .. }| {
             before.commit_index.min(common(before, &seen.view))
         });
@@ -175,7 +176,8 @@ impl Views {
         self.remarks.iter().cloned().collect()
     }
 
-    /// Returns `true` if the server's view agrees with its `get_state`, and has not contradicted it for too long.
+    /// Returns `true` if this view can be trusted: it agrees with `get_state`, and the server's earlier views never
+    /// disagreed with `get_state` for too long.
     fn believes(&mut self, seen: &Seen, (term, leads): (Term, bool)) -> bool {
         let Seen { server, view, when: now, .. } = seen;
         let shown = &mut self.servers[server.0];
@@ -277,7 +279,7 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
                 "while leading {term}, {server} held {held} {when}, but holds {holds} {now}"
             )));
     }
-    // Entries of earlier terms are committed only indirectly, together with one of the leader's own term.
+    // A leader may commit entries from earlier terms only indirectly, by committing an entry from its own term.
     let (old, index) = (before.commit_index, view.commit_index);
     if index > old
         && let Some(entry) = view.term_at(index).map(|term| EntryId { term, index })

@@ -1,10 +1,11 @@
 //! Checks that a server keeps the votes that it has announced, across all its incarnations (Raft 5.2; Figure 2,
 //! "Persistent state").
 //!
-//! Votes are inferred rather than decoded from messages. A reply is taken to grant a vote if the server voted for the
-//! sender between the request's arrival and the reply, and was handling no other vote request. A candidate's own
-//! request announces its vote for itself. Once announced, a vote is a promise that must survive a crash. This is plain
-//! data, like [`crate::elections`].
+//! Votes are inferred rather than decoded from messages. A reply is assumed to grant a vote if the server voted for the
+//! requester between the request's arrival and the reply, and was handling no other vote request. A candidate announces
+//! its vote for itself by requesting votes. Once announced, a vote is a promise that must survive a crash.
+//!
+//! Like [`crate::elections`], this module only processes the observations that callers pass to it.
 
 use labrecord::raft::titles;
 use labrt::time::Duration;
@@ -22,9 +23,9 @@ pub struct Votes {
 
 #[derive(Debug, Clone, Default)]
 struct Voter {
-    /// The server's announced vote, from the newest term in which it announced one.
+    /// The vote that the server has announced in the newest term, or `None` if it has never announced a vote.
     told: Option<Told>,
-    /// The vote requests that it has not replied to yet. They were received by `incarnation`.
+    /// The vote requests that the incarnation numbered `incarnation` has received but not yet replied to.
     asked: Vec<Asked>,
     incarnation: u32,
 }
@@ -47,7 +48,7 @@ struct Asked {
 }
 
 impl Votes {
-    /// Creates the record for a cluster of `servers`, before any vote.
+    /// Creates an empty record for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Votes {
         Votes { servers: vec![Voter::default(); servers] }
     }
@@ -94,7 +95,7 @@ impl Votes {
     }
 
     /// Records that a server asks for votes. If it has voted for itself, the request announces that vote. Returns a
-    /// failure if it is the second one in a term.
+    /// failure if the server has already announced a vote for another candidate in this term.
     pub fn asks(&mut self, seen: &Seen) -> Result<(), Failure> {
         let is_its_own = seen.view.voted_for == Some(seen.server);
         if is_its_own { self.tells(seen, seen.server) } else { Ok(()) }
@@ -175,7 +176,7 @@ mod tests {
         Seen { server: S0, incarnation, view, when: Duration::from_secs(1) }
     }
 
-    /// Makes S0 grant S1 its vote in T5, in this incarnation.
+    /// Records that the given incarnation of S0 grants its vote in T5 to S1.
     fn grants(votes: &mut Votes, incarnation: u32) -> Result<(), Failure> {
         votes.asked((S0, Some(incarnation)), 7, Some(&shows(incarnation, 4, None).view));
         votes.answered(S0, (7, S1), Some(&shows(incarnation, 5, Some(S1))))
@@ -210,7 +211,8 @@ mod tests {
         // S0 crashed before it sent the reply.
         votes.asked((S0, Some(1)), 7, Some(&in_t4.view));
         votes.acts_on(&shows(2, 4, None)).unwrap();
-        // This reply refused the vote. S0 voted in response to another request, and had not sent that reply yet.
+        // Two requests overlap. S0 votes while handling request 9, but crashes before replying to it. Its reply to
+        // request 8 is a refusal, and so does not announce the vote.
         votes.asked((S0, Some(2)), 8, Some(&in_t4.view));
         votes.asked((S0, Some(2)), 9, Some(&in_t4.view));
         votes.answered(S0, (8, S1), Some(&shows(2, 5, Some(S1)))).unwrap();

@@ -19,11 +19,11 @@ use crate::{inspect, task};
 /// message's latency, so the effects of one message are seen before the next arrives.
 const SETTLE: Duration = Duration::from_micros(75);
 
-/// The servers that are waiting to be queried, as bit sets.
+/// The servers that are waiting to be queried.
 struct Pending {
-    /// While this is nonzero, a wakeup of the watcher is already scheduled.
+    /// A bit set of the servers to query. While it is nonzero, a wakeup of the watcher task is already scheduled.
     servers: AtomicU64,
-    /// The servers whose logs must be checked as well.
+    /// A bit set of the servers whose logs must be checked as well.
     logs: AtomicU64,
     bell: Sender<()>,
 }

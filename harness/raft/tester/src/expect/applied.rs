@@ -14,7 +14,7 @@ use crate::text::{at, command as show, span};
 const APPLY: Duration = Duration::from_secs(31);
 
 impl Cluster {
-    /// Checks that `servers` running servers apply `index` within 31 s.
+    /// Checks that at least `servers` of the running servers apply `index` within 31 s.
     pub fn expect_applied(&self, index: LogIndex, servers: usize) {
         let _checking = self.recorder().check(&format!("{index} on {servers} servers"));
         if !self.applied_within(index, servers, APPLY) {
@@ -35,15 +35,15 @@ impl Cluster {
         }
     }
 
-    /// Waits up to `patience` for `servers` running servers to apply `index`. Returns whether they did.
+    /// Waits up to `patience` for at least `servers` of the running servers to apply `index`. Returns whether they did.
     pub fn applied_within(&self, index: LogIndex, servers: usize, patience: Duration) -> bool {
         self.checker().wait_until(Instant::now() + patience, |history| {
             history.applied.count(index) >= servers
         })
     }
 
-    /// Like [`expect_applied`](Self::expect_applied), but returns `None` if any server has moved past `term`, since the
-    /// entry may then have been overwritten.
+    /// Like [`expect_applied`](Self::expect_applied), but returns the applied command. Gives up and returns `None` if
+    /// any server moves past `term` during the wait, since the entry may then have been overwritten.
     pub fn expect_applied_in(&self, term: Term, index: LogIndex, servers: usize) -> Option<Bytes> {
         let _checking = self.recorder().check(&format!("{index} of {term} on {servers} servers"));
         let deadline = Instant::now() + APPLY;

@@ -1,4 +1,4 @@
-//! Expectations about leaders: that one is elected, that it stays, and which terms the servers are in.
+//! Expectations about elections: that a leader is elected, that it remains leader, and that servers agree on the term.
 
 use labrecord::raft::titles;
 use labrt::rand::stream;
@@ -16,7 +16,8 @@ use crate::topic;
 /// How many times a test checks for a leader, about half a second apart, before it fails.
 const LEADER_ROUNDS: u32 = 10;
 
-/// The timeout for an election that only one server can win. It is long because the other candidates delay the winner.
+/// The timeout for an election that only one server can win. It is long because the other servers keep starting
+/// elections too, which delays the winner.
 const ONLY_WINNER: Duration = Duration::from_secs(30);
 
 impl Cluster {
@@ -61,8 +62,8 @@ impl Cluster {
         self.reachable().into_iter().filter_map(leads).max()
     }
 
-    /// Connects only these three servers, and checks that the first is elected. It must have entries that the others
-    /// lack, so that only it can win. Returns as soon as it is leader, before it can send them any entries.
+    /// Connects only these three servers, and checks that `first` is elected. `first` must have entries that the other
+    /// two lack, so that no other server can win. Returns as soon as it is leader, before it can send them any entries.
     pub fn expect_the_first_to_win(&self, [first, second, third]: [ServerId; 3]) {
         let _checking = self.recorder().check(&format!("{first} is elected"));
         let parts = [first, second, third];
@@ -109,7 +110,7 @@ impl Cluster {
         }
     }
 
-    /// Checks that all connected servers are in one term, and returns it.
+    /// Checks that all connected servers are in the same term, and returns that term.
     pub fn expect_same_term(&self) -> Term {
         let _checking = self.recorder().check("all in one term");
         let states = self.states();
@@ -159,8 +160,8 @@ impl Cluster {
         self.checker().ask(|history| history.elections.newest_term())
     }
 
-    /// Calls `attempt` up to five times, and returns the result of the first call during which the leader does not
-    /// change. The retries are needed because occasional elections under load are allowed.
+    /// Calls `attempt` up to five times, and returns its first `Some` result. `attempt` should return `None` if the
+    /// leader changed while it ran. The retries are needed because occasional elections under load are allowed.
     pub fn in_one_term<T>(&self, what: &str, attempt: fn(&Cluster) -> Option<T>) -> T {
         for n in 0..5 {
             if n > 0 {

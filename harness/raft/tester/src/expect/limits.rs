@@ -8,20 +8,22 @@ use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The limit on heartbeats per second to each follower. The lab allows tens, the Go tests accept thirty, and ten are
-/// enough. A server that sends 25 is safely below the limit, and one that sends 50 is clearly above it.
+/// The maximum number of heartbeats per second that a leader may send to each follower.
+///
+/// The lab allows "tens" per second and the Go tests accept 30, although 10 are enough. A server that sends 25 is
+/// safely below the limit, and one that sends 50 is clearly above it.
 const HEARTBEATS_PER_SECOND: u64 = 30;
 
 /// The size of a command in the snapshot tests, in bytes. It matches the size of an encoded number in the Go tests.
 pub const SMALL_COMMAND: usize = 12;
 
-/// The limit on a server's saved Raft state, in bytes. With a snapshot every ten commands, at most about twenty entries
-/// remain. This leaves room for a hundred, as in the Go tests.
+/// The limit on a server's saved Raft state, in bytes. With a snapshot every ten commands, a log holds at most about
+/// twenty entries. The limit leaves room for a hundred entries, as in the Go tests.
 const STATE_LIMIT: usize = 2000;
 
 impl Cluster {
     /// Waits for a stable leader, then leaves the cluster idle for `length`. Checks that the leader does not change,
-    /// and sends each follower at most 30 requests a second.
+    /// and that it sends each follower at most 30 requests a second.
     pub fn expect_idle(&self, length: Duration) {
         let _checking = self.recorder().check(&format!("heartbeats only, for {}", span(length)));
         let leader = self.expect_settled_leader();
@@ -68,8 +70,8 @@ impl Cluster {
         );
     }
 
-    /// Checks that no server has exceeded fifty times the request rate allowed for an idle leader, not counting vote
-    /// requests. Only calls that pile up without bound can reach that rate.
+    /// Checks that no server has sent requests at more than fifty times the rate allowed for an idle leader, not
+    /// counting vote requests. A server reaches that rate only if its calls pile up without bound.
     #[doc(hidden)]
     pub fn expect_no_flood_since(&self, since: Duration) {
         let seconds = sim::elapsed().saturating_sub(since).as_secs();
@@ -122,7 +124,8 @@ impl Cluster {
         }
     }
 
-    /// Records how close the run came to a limit.
+    /// Records that the run used `spent` out of `limit` for the resource named `what`. For each resource, only the
+    /// measurement with the highest ratio of `spent` to `limit` is kept.
     pub fn spends(&self, what: &str, spent: u64, limit: u64) {
         let mut budgets = self.measures().budgets.lock();
         let closest = budgets.entry(what.to_owned()).or_insert((spent, limit));
@@ -156,7 +159,8 @@ impl Cluster {
     ) {
         self.spends(what, spent, limit);
         if spent > limit {
-            // The limit assumes all of the scenario's faults. On a faster network, for example, batches are smaller.
+            // The limit is valid only if all of the scenario's faults were injected. For example, if shrinking omitted
+            // a delay, the network is faster and batches are smaller.
             self.world().rely_on_all_faults();
             Failure::budget(&format!("too many {what}"))
                 .resource(resource)

@@ -1,6 +1,6 @@
-//! What a test expects of a cluster. Each method reports a failure if its expectation is not met in time.
+//! Expectations that a test can state about a cluster. Each method fails the run if its expectation is not met in time.
 //!
-//! Most deadlines are those of the Go tests. They are exact, because time is virtual.
+//! Most deadlines are the same as in the Go tests. They are enforced exactly, because time is virtual.
 
 mod accepted;
 mod agreement;
@@ -20,7 +20,7 @@ use crate::cluster::Cluster;
 pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cluster {
-    /// Asserts a condition that the test relies on, and that holds however the servers behave.
+    /// Asserts a condition that the test relies on, and that should hold no matter how the servers behave.
     ///
     /// # Panics
     ///

@@ -1,5 +1,5 @@
-//! Checks that a cluster recovers without any new command. A new command would make the leader send again, and so hide
-//! anything that it had failed to send.
+//! Checks that a cluster recovers without any new command. A new command would trigger another round of replication,
+//! which would hide the leader's failure to resend earlier entries.
 
 use labrecord::raft::titles;
 use labrt::sim;
@@ -22,13 +22,13 @@ enum Unrest {
         server: ServerId,
         leader: ServerId,
     },
-    /// The leader has accepted a command in its term, and not applied it.
+    /// The leader has accepted a command in its current term, but has not applied it yet.
     Uncommitted {
         leader: ServerId,
         term: Term,
         index: LogIndex,
     },
-    /// A follower has not applied what its leader has.
+    /// A follower has applied fewer entries than its leader.
     Behind {
         server: ServerId,
         has: LogIndex,
@@ -41,9 +41,9 @@ impl Cluster {
     /// Waits for the connected servers to converge without any new command, and returns the leader. The connected
     /// servers must form a majority, and their faults must have ended.
     ///
-    /// They have converged when one is leader, all are in its term, and all have applied every entry that the leader
-    /// has applied or has accepted in this term. Other entries need not be applied, because a leader cannot commit them
-    /// without an entry from its own term (Raft 5.4.2).
+    /// The servers have converged when one of them is leader, all are in the leader's term, and all have applied every
+    /// entry that the leader has applied or has accepted in this term. Other entries need not be applied, because a
+    /// leader cannot commit them without an entry from its own term (Raft 5.4.2).
     pub fn expect_quiet_recovery(&self) -> ServerId {
         let _checking = self.recorder().check("recovery without a command");
         let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
@@ -67,7 +67,8 @@ impl Cluster {
         self.checker().ask(|history| {
             let applied = &history.applied;
             let index = applied.delivered(leader);
-            // A leader that resumes its term after a restart may have these commands in its snapshot.
+            // A leader that resumes its term after a restart may have accepted commands that are already in its
+            // snapshot. Count them as applied, even though it has not delivered them since the restart.
             let done = applied.known_progress(leader).unwrap_or(applied.highest());
             if let Some(accepted) = applied.last_accepted(term).filter(|last| *last > done) {
                 return Err(Unrest::Uncommitted { leader, term, index: accepted });
@@ -133,8 +134,8 @@ impl Cluster {
         }
     }
 
-    /// Describes this term's first unapplied command that is empty or very large, as a clause for the report. Returns
-    /// an empty string if there is none.
+    /// Returns a phrase for the report, such as " of 0 bytes", if an unapplied command from `term` is empty or very
+    /// large. The phrase describes the first such command, and is empty if there is none.
     fn if_unusual(&self, term: Term, last: LogIndex) -> String {
         const LARGE: usize = 10_000;
         let is_unusual = |(_, bytes): &(LogIndex, usize)| *bytes == 0 || *bytes > LARGE;

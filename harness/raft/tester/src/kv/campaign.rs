@@ -16,17 +16,18 @@ use crate::text::span;
 /// The number of rounds, as in the Go tests.
 const ROUNDS: u64 = 3;
 
-/// The length of a round's first phase, before any faults. `LOAD` is the phase with faults, and `AFTERWARDS` follows
-/// it.
+/// The length of the fault-free phase at the start of a round.
 const CALM: Duration = Duration::from_secs(1);
+/// The length of a round's main phase, in which faults are injected.
 const LOAD: Duration = Duration::from_secs(4);
+/// How long clients keep running after a round's faults have ended.
 const AFTERWARDS: Duration = Duration::from_secs(1);
 
 /// A client's longest pause between two bursts of operations.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The minimum number of operations that each client must complete in a round without faults. That is one every 240 ms,
-/// including pauses.
+/// The minimum number of operations that each client must complete in a round without faults. This amounts to one
+/// operation every 240 ms, including the client's pauses.
 const FEWEST: u64 = 25;
 
 /// A load test in which clients run operations while faults are injected, by default for three rounds of six seconds.
@@ -77,14 +78,14 @@ impl Campaign {
         Campaign { own_keys: true, ..self }
     }
 
-    /// Crashes servers one at a time under load, the leader more often than others, and some of them just
-    /// after they have answered a client. At the end of each round all servers are down for a second.
+    /// Enables crashes. Servers crash one at a time under load, sometimes just after answering a client, and the leader
+    /// crashes more often than the others. At the end of each round, all servers are down for a second.
     pub const fn crashes(self) -> Campaign {
         Campaign { crashes: true, ..self }
     }
 
-    /// Partitions the servers into two random groups, with new groups each second. One time in three, the
-    /// leader is in the minority.
+    /// Enables partitions. The servers are split into two random groups, which change about once a second. One
+    /// partition in three is chosen to put the leader in the minority.
     pub const fn partitions(self) -> Campaign {
         Campaign { partitions: true, ..self }
     }
@@ -136,12 +137,13 @@ impl Campaign {
         !self.crashes && !self.partitions
     }
 
-    /// Returns whether there are no faults at all.
+    /// Returns `true` if the campaign injects no faults and the network is reliable.
     fn is_calm(self, kv: &KvCluster) -> bool {
         self.has_no_faults() && kv.setup().conditions == Conditions::reliable()
     }
 
-    /// Returns the number of keys, which is small enough for clients to share them.
+    /// Returns the number of keys to use: one per client with `own_keys`, and otherwise one for every three clients, so
+    /// that clients share keys.
     fn keys(self) -> u64 {
         if self.own_keys { self.clients } else { self.clients.div_ceil(3) }
     }
@@ -154,7 +156,8 @@ pub trait Workload {
 
     /// Starts the client with this number for one round. The client must keep working until `stop` is set.
     ///
-    /// It must be newly created in the world, because the campaign chooses among the newest clients when it pauses one.
+    /// This must create a new client rather than reuse an existing one, because the campaign picks the client to pause
+    /// from among the most recently created ones.
     fn start(
         &mut self,
         kv: &KvCluster,
@@ -170,12 +173,12 @@ pub trait Workload {
 /// The workload of parts 4A and 4B.
 struct Appends {
     campaign: Campaign,
-    /// Reads the keys after each round.
+    /// The client that reads the keys after each round.
     reader: Client,
 }
 
 impl Workload for Appends {
-    /// The task returns the final value of the client's own key.
+    /// A client's background task. With `own_keys`, it returns the final value of the client's key.
     type Worker = Begun<String>;
 
     fn start(
@@ -186,7 +189,7 @@ impl Workload for Appends {
         mut rng: Rng,
     ) -> Begun<String> {
         let campaign = self.campaign;
-        // These tests do not require a minimum number of operations, so fewer bursts are enough.
+        // Tests that use the Go tests' limits require no minimum number of operations, so clients can pause for longer.
         let longest_pause = if kv.world().has_deadlines_of_go() { 2 * PAUSE } else { PAUSE };
         kv.client().begin(move |client| {
             if campaign.own_keys {

@@ -24,10 +24,10 @@ use crate::text::at;
 pub struct Client {
     kv: KvCluster,
     node: labworld::Client,
-    /// The servers that the clerk has client ends for, in the order in which it receives them.
+    /// The servers that the clerk can call, in the order in which their client ends are passed to it.
     servers: Vec<ServerId>,
-    /// Created during the first operation, so that it is covered by that operation's timeout: `Clerk::new` may wait for
-    /// servers.
+    /// The clerk under test, or `None` before its first operation. `Clerk::new` may wait for servers, so the clerk is
+    /// created during that operation, where the operation's timeout applies.
     clerk: Option<Box<dyn Clerk>>,
 }
 
@@ -62,7 +62,7 @@ impl KvCluster {
         client
     }
 
-    /// Returns the node of a random client among the `among` newest.
+    /// Picks one of the `among` most recently created clients at random, and returns its node.
     pub(crate) fn recent_client(&self, among: u64, rng: &mut Rng) -> Node {
         let last = self.world().clients() - 1;
         let back = usize::try_from(rng.random_range(0..among)).unwrap_or(usize::MAX);
@@ -81,7 +81,8 @@ impl Client {
         self.node.name()
     }
 
-    /// Starts counting this client's requests of at least `least_bytes`. Returns a function that reads the count.
+    /// Starts counting the requests from this client that are at least `least_bytes` long. Returns a function that
+    /// reads the count.
     pub(super) fn count_requests(&self, least_bytes: usize) -> impl Fn() -> u64 + use<> {
         let requests = Arc::new(AtomicU64::new(0));
         let (count, name) = (Arc::clone(&requests), self.node.node().name());
@@ -100,8 +101,8 @@ impl Client {
         self.node.begin_anew();
     }
 
-    /// Exempts this client's operations from shrinking. Use it in scenarios that decide themselves which commands to
-    /// omit.
+    /// Prevents shrinking from omitting this client's operations. Use this in scenarios that decide for themselves
+    /// which commands to omit.
     #[must_use]
     pub fn unshrinkable(self) -> Client {
         Client { node: self.node.unshrinkable(), ..self }
@@ -118,7 +119,7 @@ impl Client {
         self.node.reach(&self.kv, servers);
     }
 
-    /// Returns the value of a key; empty if it is absent.
+    /// Returns the value of a key, or an empty string if the key does not exist.
     pub fn get(&mut self, key: &str) -> String {
         self.perform(&KvOp::get(key), |clerk| {
             let value = clerk.get(key);
@@ -173,7 +174,7 @@ impl Client {
         let found = self.get(key);
         if found != value {
             let client = self.name();
-            // `fail` checks linearizability first, and reports a violation instead of this failure.
+            // `fail` checks linearizability first. If it finds a violation, it reports that instead of this failure.
             let failure = Failure::safety("a get did not return the value that the test expects")
                 .about(client)
                 .expected(format!("the value of {key:?} is {}", shorten(value, &found)))

@@ -13,7 +13,7 @@ use crate::fault::Phase;
 /// How long all servers are down at the end of a round.
 const ALL_DOWN: Duration = Duration::from_secs(1);
 
-/// Partitions follow back to back, and last 1.1 s on average, as in the Go tests.
+/// The timing of partitions. They follow each other back to back and last 1.1 s on average, as in the Go tests.
 const PARTITIONS: Every = Every { interval: Duration::ZERO, length: Duration::from_millis(2200) };
 
 const CRASHES: Every =

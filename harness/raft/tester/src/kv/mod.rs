@@ -65,7 +65,7 @@ struct Shared {
     history: Recorder,
     sizes: Arc<Mutex<Sizes>>,
     requests: Arc<AtomicU64>,
-    /// `true` once the final checks of a test have started.
+    /// `true` once the scenario has ended and the test's final checks have started.
     scenario_is_over: AtomicBool,
 }
 
@@ -99,8 +99,8 @@ impl KvCluster {
         self.witness_scenario();
     }
 
-    /// Fails the run with `failure`, or with a linearizability violation if there is one. A client that times out is
-    /// often waiting for data that was lost.
+    /// Fails the run with `failure`, unless the history is not linearizable, in which case that violation is reported
+    /// instead. It is often the root cause: a client that times out may be waiting for data that was lost.
     pub(crate) fn fail(&self, failure: Failure) -> ! {
         self.world().fail(failure)
     }
@@ -111,14 +111,14 @@ impl KvCluster {
         self.expect_linearizable_within(Budget::default());
     }
 
-    /// Like [`expect_linearizable`](Self::expect_linearizable), with a budget of steps for the check. If
-    /// the budget is not enough, the test fails.
+    /// Like [`expect_linearizable`](Self::expect_linearizable), but limits the number of steps that the check may take.
+    /// The test fails if the check exceeds this budget.
     pub fn expect_linearizable_within(&self, budget: Budget) {
         check_linearizable(&self.shared.history.history(), budget, || false);
     }
 
-    /// Checks that `value` contains each of these pieces exactly once, and in this order: each append was
-    /// executed once, and those of one client in the client's order.
+    /// Checks that `value` contains each of the appended strings in `pieces` exactly once, and in the given order. This
+    /// shows that each append was executed once, and that a client's appends were executed in the order it sent them.
     pub fn expect_once_and_in_order(&self, value: &str, pieces: impl Iterator<Item = String>) {
         let mut from = 0;
         for piece in pieces {
@@ -164,7 +164,7 @@ impl KvCluster {
         self.servers().for_each(|server| self.start_again(server));
     }
 
-    /// Partitions the servers; see [`Cluster::partition`]. Clients reach all of them as before.
+    /// Partitions the servers; see [`Cluster::partition`]. Links between clients and servers are not affected.
     pub fn partition(&self, side_of: impl Fn(ServerId) -> usize) {
         self.cluster.partition(side_of);
     }
@@ -184,12 +184,13 @@ impl KvCluster {
         self.world().disturb();
     }
 
-    /// Sets the timeout for operations while there are no faults. A leader must already have been elected.
+    /// Sets the timeout that applies to operations while there are no faults. Call this only after a leader has been
+    /// elected.
     pub fn set_patience(&self, limit: Duration) {
         self.world().set_patience(limit);
     }
 
-    /// Relaxes the limits to those of the Go tests. Use it in tests that are named after a Go test.
+    /// Relaxes the limits to match the Go tests. Use this in tests that are named after a Go test.
     ///
     /// An operation may take two minutes, requests are not counted, and the size of the Raft state is checked only
     /// while clients are idle. The test's own time limit must allow for this.

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use labrt::time::Duration;
 use linearize::{History, KvOp, KvOutput, Moment, Operation as Op};
 
-/// Explains the first incorrect result among the `wanted` gets, and returns the explanation with a hint, which may be
-/// empty. Returns `None` if there is no such result, or if the pieces are ambiguous.
+/// Explains the first incorrect result among the gets that `wanted` selects. Returns the explanation and a hint, which
+/// may be empty. Returns `None` if there is no such result, or if values cannot be split into pieces unambiguously.
 pub(super) fn find(
     history: &History,
     wanted: &dyn Fn(&Op) -> bool,
@@ -27,12 +27,12 @@ const RETRIES: &str = "duplicate detection on every server, since this write too
     how a request is identified, and where the record of it is updated, dropped or restored";
 
 struct Key<'a> {
-    /// The first time that a get returned each appended piece or put value.
+    /// For each appended piece or put value, the first time that a get returned it.
     first_read: BTreeMap<&'a str, Moment>,
     /// The appends, keyed by their piece.
     appends: BTreeMap<&'a str, &'a Op>,
     puts: Vec<(&'a str, &'a Op)>,
-    /// Pieces that were written to other keys only.
+    /// The pieces that were written to other keys but never to this one, each with the operation that wrote it.
     foreign: BTreeMap<&'a str, &'a Op>,
     /// Completed gets, with their results split into pieces, in order of completion.
     gets: Vec<Get<'a>>,
@@ -98,8 +98,8 @@ impl<'a> Key<'a> {
         let put = self.puts.iter().find(|(put, _)| !put.is_empty() && answer.starts_with(put));
         let mut rest = put.map_or(answer, |(put, _)| &answer[put.len()..]);
         let mut pieces = Vec::new();
-        // No piece is a prefix of another, so if `rest` starts with a piece, it is the greatest one that is not greater
-        // than `rest`.
+        // No piece is a prefix of another. If `rest` starts with a piece, that piece is therefore the last one that
+        // sorts at or before `rest`.
         while let Some((piece, _)) = self.appends.range(..=rest).next_back()
             && let Some(after) = rest.strip_prefix(piece)
         {
@@ -109,8 +109,8 @@ impl<'a> Key<'a> {
         Some(Get { op, returned, answer, base: put.map(|(value, _)| *value), pieces, rest })
     }
 
-    /// Explains the first incorrect result. Returns when it was returned, what is wrong with it, and a hint if there is
-    /// only one possible cause.
+    /// Explains the first incorrect result. Returns the time at which the get returned, a description of the error, and
+    /// a hint. The hint is empty unless there is only one possible cause.
     fn first_anomaly(
         &self,
         wanted: &dyn Fn(&Op) -> bool,
@@ -209,7 +209,7 @@ impl<'a> Key<'a> {
         })
     }
 
-    /// Returns the put of this value, unless there are several.
+    /// Returns the put that wrote `value`, or `None` unless exactly one put wrote it.
     fn only_put_of(&self, value: &str) -> Option<(&'a str, &'a Op)> {
         let mut puts = self.puts.iter().copied().filter(|(own, _)| *own == value);
         puts.next().filter(|_| puts.next().is_none())

@@ -25,7 +25,7 @@ pub const OPERATIONS_OVERLAP: Premise = Premise::new(
 pub const TWO_LEADERS_SERVE: Premise =
     Premise::that("clients are served under two different leaders");
 
-/// A get has returned a value that was written before all servers were down at once.
+/// After all servers were down at the same time, a get has returned a value that was written before the outage.
 pub const WRITE_SURVIVES_RESTART: Premise =
     Premise::that("a value is read after all servers have restarted");
 
@@ -35,43 +35,45 @@ pub const SNAPSHOT_RENEWED: Premise = Premise::new(
     "that a snapshot is taken whenever the Raft state nears `max_raft_state` (Raft 7)",
 );
 
-/// See [`KvCluster::expect_snapshots_to_replace_the_log`].
+/// A majority of the servers have saved new snapshots and restarted from them. See
+/// [`KvCluster::expect_snapshots_to_replace_the_log`].
 pub const SNAPSHOT_RESTORED: Premise = Premise::new(
     "a majority of servers take new snapshots as their logs grow, and restart from them",
     "that a snapshot is taken whenever the Raft state nears `max_raft_state` (Raft 7)",
 );
 
-/// See [`KvCluster::hold_a_retry_during`].
+/// A clerk has retried a write that was executed, but whose reply was lost. See [`KvCluster::hold_a_retry_during`].
 pub const WRITE_IS_RETRIED: Premise = Premise::new(
     "a clerk retries a write that was executed, but whose reply was lost",
     "that a clerk retries an operation until it gets a reply (Raft 8)",
 );
 
-/// See [`KvCluster::expect_speed_of_a_leader_that_stutters`].
+/// The leader was paused right after it sent a request. See [`KvCluster::expect_speed_of_a_leader_that_stutters`].
 pub const LEADER_STUTTERS: Premise = Premise::new(
     "the leader is paused right after it has sent a request",
     "that the leader sends each write to its followers",
 );
 
-/// See [`KvCluster::expect_progress_after_abandoned_requests`].
+/// A service was delayed in applying an entry while requests were waiting. See
+/// [`KvCluster::expect_progress_after_abandoned_requests`].
 pub const SERVICE_HELD_UP: Premise = Premise::new(
     "a server is slow to apply an entry for which requests wait",
     "that a request is passed to start, and its entry arrives on the apply channel",
 );
 
-/// See [`KvCluster::expect_few_requests_without_a_leader`].
+/// A clerk has sent a request while there was no leader. See [`KvCluster::expect_few_requests_without_a_leader`].
 pub const ASKED_WITHOUT_A_LEADER: Premise = Premise::new(
     "a clerk sends a request while there is no leader",
     "that a clerk sends each operation to a server",
 );
 
-/// See [`KvCluster::expect_an_answer_past_a_candidate`].
+/// A clerk's request has reached an isolated candidate. See [`KvCluster::expect_an_answer_past_a_candidate`].
 pub const CANDIDATE_ASKED: Premise = Premise::new(
     "a clerk asks a server that cannot win its elections",
     "that a clerk tries the other servers when its leader does not reply",
 );
 
-/// See [`KvCluster::expect_no_answer_of_another_term`].
+/// A deposed leader has been reelected, and has served a client. See [`KvCluster::expect_no_answer_of_another_term`].
 pub const LEADS_AGAIN: Premise =
     Premise::that("a leader that was replaced leads again, and serves a client");
 
@@ -84,8 +86,8 @@ pub const OLD_LEADER_ASKED: Premise = Premise::new(
 impl KvCluster {
     /// Records the coverage conditions that the history satisfies. This does not affect scheduling.
     ///
-    /// Only the first call has an effect, so that the final checks shared by all tests cannot satisfy a test's
-    /// conditions.
+    /// Only the first call has an effect. It is made before the final checks that all tests share, so operations from
+    /// those checks cannot satisfy a test's conditions.
     pub(super) fn witness_scenario(&self) {
         if self.shared.scenario_is_over.swap(true, Ordering::Relaxed) {
             return;

@@ -14,9 +14,10 @@ use crate::report::Failure;
 use crate::requirements::NO_NEEDLESS_SNAPSHOT;
 use crate::text::at;
 
-/// The factor by which the saved Raft state may exceed its limit. The Go tests use the same factor, but check it only
-/// at the end. It allows for a service that checks the size only occasionally, and for a leader that keeps accepting
-/// commands without a majority.
+/// The factor by which the saved Raft state may exceed `max_raft_state`.
+///
+/// The slack allows for a service that checks the size only occasionally, and for a leader that keeps accepting
+/// commands without a majority. The Go tests use the same factor, but check the size only at the end.
 pub(super) const TIMES_LIMIT: usize = 8;
 
 #[derive(Clone, Copy, Default)]
@@ -40,7 +41,8 @@ impl Peak {
         }
     }
 
-    /// Returns a failure because this peak exceeds a limit. `one` is inserted before the size in the message.
+    /// Returns a failure that reports this peak as too large. `one` is a phrase to put before the size in the message,
+    /// such as "a snapshot of ".
     fn too_large(self, title: &str, one: &str) -> Failure {
         let Peak { bytes, server, when } = self;
         Failure::budget(title)
@@ -99,7 +101,8 @@ impl KvCluster {
         }
     }
 
-    /// Checks that the Raft state of every server is within the limit of the Go tests, now or within a second.
+    /// Checks that every server's saved Raft state is at most eight times `max_raft_state`, as the Go tests require.
+    /// Waits up to a second for that to become true.
     pub fn expect_short_logs_at_rest(&self) {
         let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
         let deadline = sim::elapsed() + Duration::from_secs(1);

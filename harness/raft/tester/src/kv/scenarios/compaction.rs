@@ -1,7 +1,7 @@
 //! Checks that every server keeps taking snapshots, regardless of earlier faults and of how often it restarts.
 //!
-//! A long log after faults proves nothing, because the service may have had no chance to compact it. The tester
-//! provides that chance with small writes and pauses. Most services need only a few.
+//! A long log right after faults proves nothing, because the service may have had no chance to compact it. The tester
+//! gives it that chance by making small writes and pausing between them. Most services need only a few writes.
 
 use labrt::sim;
 use labrt::time::Duration;
@@ -14,21 +14,22 @@ use crate::kv::sizes::TIMES_LIMIT;
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The limit used by the Go tests, in bytes. Smaller limits get the same allowance, since a design may need that much
-/// space whatever its limit.
+/// The `max_raft_state` that the Go tests use, in bytes. If a test sets a smaller limit, logs may still grow as large
+/// as they could with this one, since a design may need that much space regardless of its limit.
 const USUAL_LIMIT: usize = 1000;
 
-/// The number of writes before a long log counts as a failure. A service may check the size only after many entries,
-/// and a Raft may retain some entries that its snapshot covers.
+/// The number of writes to make before a long log counts as a failure. A service may apply many entries between checks
+/// of the log's size, and a Raft may retain some entries that its snapshot covers.
 const FEWEST_WRITES: u64 = 200;
 
-/// Enough writes to overflow a log that is never compacted, even with the smallest entries.
+/// The number of writes after which the check stops. This many writes overflow a log that is never compacted, even with
+/// the smallest entries.
 const MOST_WRITES: u64 = 3000;
 
-/// How long to pause for a service that checks the size on a timer.
+/// How long to pause when a log has reached its limit, in case the service checks the log's size on a timer.
 const REST: Duration = Duration::from_secs(1);
 
-/// The final pause, which gives a follower time to catch up.
+/// How long to pause before reporting a log as too large. This gives a lagging follower time to catch up.
 const LAST_REST: Duration = Duration::from_secs(10);
 
 /// Whether servers restart while [`Cluster::expect_compaction`] fills their logs.
@@ -117,8 +118,8 @@ impl Filling<'_> {
         }
     }
 
-    /// Waits for snapshots twice, with a write in between, because a service may check its timer only when it applies
-    /// an entry.
+    /// Waits up to `length` for all servers to take a snapshot. If they do not, makes one more write and waits again,
+    /// because a service may check its timer only when it applies an entry.
     fn rest(&mut self, length: Duration) {
         poll(length, REST / 20, || self.is_over());
         if !self.is_over() {

@@ -14,8 +14,8 @@ use crate::kv::premises::SNAPSHOT_RESTORED;
 use crate::report::Failure;
 use crate::text::at;
 
-/// The number of times that one key is overwritten, with `VALUE_BYTES` each time. The total is far more than a log may
-/// hold.
+/// How many times the final check overwrites a single key. Each value is `VALUE_BYTES` long, so the writes add up to
+/// far more than a log may hold.
 const OVERWRITES: usize = 48;
 const VALUE_BYTES: usize = 600;
 

@@ -22,25 +22,27 @@ use crate::report::Failure;
 use crate::service::Hooks;
 use crate::text::{at, span};
 
-/// The timeout for an operation on a majority that may have lost its leader. It allows for an election and little more.
+/// The timeout for an operation sent to a majority that may have lost its leader. It leaves time for one election and
+/// little more.
 const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 
-/// A majority usually has a leader within this time, even if only one of its servers can be elected.
+/// How long to wait for a majority to elect a leader. This is usually enough even if only one of its servers can win.
 const ELECTED_BY_THEN: Duration = Duration::from_secs(3);
 
-/// The delay of late replies, in milliseconds. An election has usually finished by then.
+/// How long replies to the old leader are delayed, in milliseconds. A new leader has usually been elected by then.
 const LATE: u64 = 3000;
 
-/// If a leader without a majority holds a request for this long, the test assumes that it never abandons requests.
+/// How long to wait for a leader without a majority to abandon a request. If it has not done so by then, the test
+/// assumes that it never abandons requests.
 const LONGEST_KEPT: Duration = Duration::from_secs(2);
 
-/// How long a server is paused on either side of the moment at which it would abandon a request.
+/// Half the length of the leader's pause, which is centred on the moment when the leader would abandon a request.
 const AROUND: Duration = Duration::from_millis(8);
 
-/// A clerk tries every server within this time, even if it retries the unreachable ones several times.
+/// How long a clerk may take to try every server, even if it retries the unreachable ones several times.
 const ONE_TOUR: Duration = Duration::from_secs(3);
 
-/// Enough time for a get to reach an old leader and be answered.
+/// The time allowed for a get to reach an old leader and be answered.
 const A_MOMENT: Duration = Duration::from_millis(100);
 
 impl KvCluster {
@@ -77,7 +79,8 @@ impl KvCluster {
     /// Checks that a clerk tries other servers when its calls to an isolated leader return without a result. A single
     /// call that never returns is tolerated, as in the Go lab.
     pub fn expect_a_clerk_to_leave_an_isolated_leader(&self) {
-        /// Enough calls for a clerk that picks servers at random, or tries each one a few times.
+        /// The number of unsuccessful calls after which a clerk should have found the new leader. This is enough for a
+        /// clerk that picks servers at random, or tries each one a few times.
         const CALLS: u64 = 10;
         const WITHIN: Duration = Duration::from_mins(1);
         let mut client = self.client();
@@ -129,7 +132,8 @@ impl KvCluster {
     }
 
     fn lead_twice(&self, round: usize, pieces: &mut Vec<String>) {
-        /// The number of entries that each leader appends. The second leader's entries may start at any index.
+        /// The number of entries that each leader appends. One would not be enough, because the second leader's entries
+        /// may start at any index.
         const ENTRIES: usize = 4;
         let first = self.expect_settled_leader();
         self.split_off(&[first]);
@@ -148,11 +152,11 @@ impl KvCluster {
         };
         let mut waiting = append(first, "first");
         self.sleep(Duration::from_millis(5));
-        // The second leader can reach only the first.
+        // Connect the second leader to the first leader only, so that its entries reach no other server.
         self.split_off(&[first, second]);
         waiting.extend(append(second, "second"));
         self.sleep(Duration::from_millis(150));
-        // Only the first leader can win in this majority, because the others lack its entries.
+        // Put the first leader in a majority without the second. Only it can win, because the others lack its entries.
         let companions = self.all_but(&[first, second]);
         let majority: Vec<ServerId> =
             [&[first], &companions[..self.quorum().needed() - 1]].concat();
@@ -244,10 +248,10 @@ impl KvCluster {
         self.serve_all(puts);
     }
 
-    /// Checks that a leader does not serve stale reads on the strength of late replies.
+    /// Checks that a deposed leader does not take late replies as proof of leadership and serve stale reads.
     ///
-    /// Delays the replies to a leader by several seconds, and disconnects it. The replies still arrive, but prove only
-    /// that it was leader when they were sent. A new leader has executed operations in the meantime.
+    /// Delays the replies to a leader by several seconds, and then disconnects it. The replies still arrive, but prove
+    /// only that it was leader when they were sent. A new leader has executed operations in the meantime.
     pub fn expect_nothing_stale_by_late_answers(&self) {
         const READERS: usize = 4;
         let old = self.expect_settled_leader();
@@ -274,8 +278,8 @@ impl KvCluster {
         let since = Instant::now();
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
-        // The other readers may be stuck in a get that began before the put. This one starts after the put, and is
-        // waiting when the late replies arrive.
+        // The other readers may be stuck in a get that began before the put, and so may legally return the old value.
+        // Start one more get after the put, so that it is waiting when the late replies arrive.
         time::sleep_until(first_reply - A_MOMENT);
         readers.push(self.read_at(old, last_reader, "late"));
         self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
@@ -422,8 +426,8 @@ impl Awaited {
         awaited
     }
 
-    /// Waits up to `patience`, and returns whether the message was seen. It polls so that the network observer does not
-    /// have to wake a task.
+    /// Waits up to `patience`, and returns whether the message was seen. This polls a flag, so that the network
+    /// observer does not have to wake a task.
     fn wait(&self, patience: Duration) -> bool {
         let has_come = || self.0.load(Ordering::Relaxed);
         poll(patience, Duration::from_millis(1), has_come);

@@ -12,25 +12,26 @@ use crate::text::{at, span};
 /// The number of clients whose requests fail.
 const CLIENTS: usize = 4;
 
-/// Long enough for a hundred requests to time out.
+/// How long the leader is isolated. This is long enough for a hundred requests to time out.
 const ISOLATION: Duration = Duration::from_secs(20);
 
 /// The number of channels and condition variables that a design may retain for each client on each server.
 const KEPT_FOR_A_CLIENT: usize = 2;
 
-/// More entries than the isolated leader can have appended. A waiter may legitimately remain until another entry is
-/// applied at its index.
+/// The maximum number of writes to make after the partition heals. A server may legitimately keep a request's waiter
+/// until another entry is applied at its index, so this exceeds the number of entries that the isolated leader can have
+/// appended.
 const MOST_WRITES: usize = 2000;
 
-/// How long to wait for a design that removes old waiters on a timer.
+/// How long to wait for leftover waiters to be freed, in case the service removes them on a timer.
 const SWEEP: Duration = Duration::from_mins(1);
 
 impl KvCluster {
     /// Checks that servers eventually free the channels and condition variables of requests that failed.
     ///
     /// For 20 s, clients can reach only an isolated leader, which cannot commit their requests, and one follower, which
-    /// refuses them. The partition then heals. All servers must be up and connected beforehand. Does nothing when
-    /// running on the wall clock.
+    /// refuses them. The partition then heals. All servers must be up and connected beforehand. Does nothing outside a
+    /// simulation.
     pub fn expect_failed_requests_to_be_freed(&self) {
         if !sim::active() {
             return;
@@ -39,7 +40,7 @@ impl KvCluster {
         let began = sim::elapsed();
         let left = self.left_by_a_partition(CLIENTS);
         let allowed = self.allowed_waitables();
-        // Discount whatever Raft itself leaves behind, by repeating the partition with no clients.
+        // Raft itself may leak during a partition. To discount that, measure the same partition with no clients.
         if left <= allowed || left <= allowed + 2 * self.left_by_a_partition(0) {
             return;
         }
@@ -65,8 +66,9 @@ impl KvCluster {
         KEPT_FOR_A_CLIENT * (CLIENTS + 1) * self.len()
     }
 
-    /// Isolates the leader while `clients` clients send it requests. Returns the number of leaked channels and
-    /// condition variables. Returns early once that number is within the allowance.
+    /// Isolates the leader while the given number of clients send it requests, then heals the partition and waits for
+    /// the servers to clean up. Returns the number of leaked channels and condition variables. The wait ends early once
+    /// that number is within the allowance.
     fn left_by_a_partition(&self, clients: usize) -> usize {
         let leader = self.expect_settled_leader();
         let before = sim::waitables().unwrap_or_default();
@@ -78,7 +80,7 @@ impl KvCluster {
         let begin =
             |n| self.client_of(&asked).begin(move |client| client.put("late", &format!("{n}")));
         let puts: Vec<Begun<()>> = (0..clients).map(begin).collect();
-        // Keep the other server from being elected, since it would then serve the clients.
+        // Keep the one follower that the clients can reach from being elected, since it would then serve them.
         let mute = self.lose_requests_of(&asked[1..]);
         self.sleep(ISOLATION);
         drop(mute);

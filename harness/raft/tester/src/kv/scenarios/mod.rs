@@ -1,6 +1,7 @@
 //! Complete scenarios, and the final checks of the graded tests.
 //!
-//! They are methods here because released tests call them that way. Put new scenarios next to their tests instead.
+//! These scenarios are methods of the cluster types because tests from earlier releases call them that way. Put new
+//! scenarios next to their tests instead.
 
 mod compaction;
 mod ending;

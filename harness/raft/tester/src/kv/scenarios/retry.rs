@@ -18,7 +18,7 @@ const PIECE: &str = "retried ";
 /// How long the servers have to execute the append.
 const EXECUTED_WITHIN: Duration = Duration::from_secs(3);
 
-/// The maximum number of requests that a clerk may need for one append. Nearly all clerks need just one.
+/// The maximum number of requests that a clerk may send before its append is executed. Nearly all clerks need just one.
 const MOST_REQUESTS: u64 = 3;
 
 /// The timeout for the retry, which matches the Go tests' limit.
@@ -31,7 +31,7 @@ struct Held {
     replies: Arc<Mutex<Replies>>,
 }
 
-/// The state of the replies to a client.
+/// Whether the servers' replies currently reach the client.
 #[derive(Clone, Copy, PartialEq)]
 enum Replies {
     /// Replies arrive until the client has sent this many more requests.
@@ -55,12 +55,12 @@ impl KvCluster {
         if *replies.lock() == Replies::ArriveAgain {
             self.world().witness(WRITE_IS_RETRIED);
         }
-        // Check before appending the same piece again, because the report can name a repeated piece only while all
-        // pieces are distinct.
+        // Check linearizability now, before the same string is appended again below. The report can say which append
+        // was executed twice only while all appended strings are distinct.
         if reader.get(&key).contains(PIECE) {
             self.expect_linearizable();
         }
-        // This looks like the retry, but is a new operation and must be executed.
+        // This append has the same key and value as the retry, but it is a new operation and must be executed.
         reader.append(&key, PIECE);
         reader.get(&key);
     }
@@ -71,7 +71,7 @@ impl KvCluster {
         let mut client = self.client();
         let key = format!("retry{request}");
         client.put(&key, "put ");
-        // Shrinking may have omitted one of these operations.
+        // The key is empty if shrinking has omitted the put or the get.
         if reader.get(&key).is_empty() {
             return None;
         }

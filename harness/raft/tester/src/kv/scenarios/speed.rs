@@ -1,8 +1,8 @@
 //! Limits on an operation's cost in virtual time, messages and memory, including when the leader is repeatedly paused
 //! or there is no leader.
 //!
-//! The Go tests expect thirty operations per second of real time, which depends more on the machine than on the
-//! service.
+//! The Go tests instead expect thirty operations per second of real time, a rate that depends more on the machine than
+//! on the service.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,34 +23,37 @@ use crate::kv::{Client, KvCluster};
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The limit on an operation's mean virtual time. An operation needs two round trips, or about 1.2 ms. The limit allows
-/// for batching and polling, but not for waiting until the next heartbeat.
+/// The limit on the mean latency of an operation, in virtual time. An operation needs two round trips, or about 1.2 ms.
+/// The limit allows for batching and polling, but not for waiting until the next heartbeat.
 const MEAN: Duration = Duration::from_millis(20);
 
-/// The corresponding limit in the Go tests. It is also used on the wall clock, where speed depends on the machine.
+/// The Go tests' limit on the mean latency of an operation. It also applies to runs in real time, where speed depends
+/// on the machine.
 const MEAN_IN_GO: Duration = Duration::from_micros(33_334);
 
-/// The limit for a single operation. An operation that takes longer must have waited for a timeout.
+/// The limit on the latency of a single operation. An operation that takes longer must have waited for a timeout.
 const LONGEST: Duration = Duration::from_millis(300);
 
-/// The limit on a client's requests per ten operations. Ten requests are enough.
+/// The maximum number of requests that a client may send for every ten operations. It needs only ten.
 const CALLS_FOR_TEN: u64 = 13;
 
-/// The length of a leader's pause: long enough for a reply to arrive during it.
+/// How long the leader is paused after it sends a request. This is long enough for the reply to arrive in the meantime.
 const STUTTER: Duration = Duration::from_millis(2);
 
-/// The longest delay of a single task. Even a Raft that batches commands commits one in less time.
+/// The longest time for which one of the service's tasks is delayed. Even a Raft that batches commands can commit a
+/// command within this time.
 const HOLD_UP: Duration = Duration::from_millis(30);
 
 /// The limit on leaked channels and condition variables per ten operations.
 const LEFT_BY_TEN: usize = 1;
 
-/// The limit on a client's requests per second while there is no leader. A refusal takes 0.6 ms, so a client that never
-/// pauses sends 1,600.
+/// The limit on a client's requests per second while there is no leader. A refused request takes 0.6 ms, so a client
+/// that never pauses sends about 1,600 per second.
 const REQUESTS_WITHOUT_A_LEADER: u64 = 1000;
 
-/// The limit on total requests per operation, per server. One from the client and one to each follower are enough. The
-/// limit also allows for heartbeats, and for a second round that announces the commit index.
+/// The number of requests that one operation may cause, per server in the cluster. An operation needs only one request
+/// from the client and one to each follower. The limit also allows for heartbeats, and for a second round that
+/// announces the commit index.
 const REQUESTS_FOR_EACH_SERVER: u64 = 3;
 
 impl KvCluster {
@@ -227,8 +230,8 @@ impl KvCluster {
         get.wait();
     }
 
-    /// Waits for a leader, and returns a client. From then on operations must complete quickly, so the scenario must
-    /// not inject faults.
+    /// Waits for a leader, sets a short operation timeout, and returns a client. The scenario must not inject faults
+    /// while that timeout is in effect.
     pub fn expect_prompt_answers(&self) -> Client {
         self.expect_settled_leader();
         let mut client = self.client();
@@ -237,8 +240,8 @@ impl KvCluster {
         client
     }
 
-    /// Sets an operation timeout that leaves no time to wait for a timeout in the solution. Does nothing on the wall
-    /// clock, where a busy machine can delay operations.
+    /// Sets an operation timeout so short that an operation fails if it waits for one of the solution's own timeouts.
+    /// Does nothing when running in real time, where a busy machine can delay operations.
     fn expect_no_timeouts(&self) {
         if self.time_is_free() {
             self.set_patience(LONGEST);
