@@ -4,31 +4,33 @@ use crate::finding::{Act, Rule};
 use crate::hints;
 use crate::model::Role;
 
-/// The part of a solution that is probably wrong. Its [`hint`](Cause::hint) describes it, and each variant states
-/// the evidence that a run must show.
+/// The part of a solution that is probably wrong.
+///
+/// Each variant's comment describes the evidence in a run that points to that cause. Its [`hint`](Cause::hint) tells
+/// the student what to check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
-    /// A candidate leads with fewer votes than a majority.
+    /// A candidate becomes leader without the votes of a majority.
     CountedVotes,
-    /// A server sends a leader's request in a term that it learned from another server.
+    /// A server sends requests as the leader of a term that it only learned about from another server.
     StillLeads,
     /// A server votes for two candidates in one term, without a restart in between.
     OneVote,
-    /// A candidate has voted for another server in its term, or not at all.
+    /// A candidate has not voted for itself in its term: it has voted for another server, or not at all.
     OwnVote,
     /// A server carries its old vote into a new term, although the candidate has not asked for it again.
     NewTermNewVote,
-    /// A server grants a vote to an older log, or refuses one without a reason.
+    /// A server votes for a candidate whose log is less up-to-date, or refuses a vote without a valid reason.
     UpToDate,
     /// A running server's term decreases.
     TermGoesBack,
-    /// A server receives a newer term, and stays in its old one.
+    /// A server receives a message with a newer term, but stays in its old term.
     NewerTerm,
-    /// A reply has an older term than its sender.
+    /// A reply carries an older term than the one that the replying server is in.
     ReplyTerm,
     /// A server accepts a request from an older term.
     OlderTerm,
-    /// A candidate answers the leader of its term, and remains a candidate.
+    /// A candidate replies to the leader of its term, but remains a candidate.
     CandidateYields,
     /// A server has announced a term that is not on its disk.
     TermSaved,
@@ -36,31 +38,33 @@ pub(crate) enum Cause {
     VoteSaved,
     /// A server has acknowledged or committed an entry that is not on its disk.
     LogSaved,
-    /// A save drops the snapshot, or shortens the log without it; or a reply precedes the save.
+    /// A server saves its state without its snapshot, saves a trimmed log without the matching snapshot, or replies to
+    /// InstallSnapshot before saving.
     SnapshotSaved,
-    /// After a restart, a server contradicts the last entry of its snapshot.
+    /// After a restart, a server's state or messages are inconsistent with the last entry in its snapshot.
     SnapshotRestored,
-    /// A running server contradicts the last entry of its snapshot.
+    /// A server that has not restarted behaves as if its snapshot ended with a different entry than it does.
     SnapshotBoundary,
-    /// A follower rejects an entry that it has acknowledged, without a restart or snapshot in between.
+    /// A follower rejects a request whose previous entry it had acknowledged, with no restart or snapshot in between.
     KeepsEntries,
-    /// A candidate asks for votes with an older last entry than one that it has acknowledged.
+    /// A candidate's vote request reports a last log entry that is older than an entry it has acknowledged.
     LastEntry,
-    /// A write takes effect twice on a server that got its first copy in a snapshot.
+    /// A write is in the log twice, and takes effect again on a server that got the first copy as part of a snapshot.
     DuplicatesInSnapshot,
-    /// A write takes effect twice on a server that applied both copies.
+    /// A write is in the log twice, and takes effect twice on a server that applied both copies.
     Duplicates,
-    /// A follower deletes an entry that its leader has.
+    /// A follower deletes an entry that is also in its leader's log.
     Deletes,
-    /// A follower accepts entries, and then has or applies others.
+    /// A follower accepts entries, but then stores or applies different ones.
     Stores,
-    /// A follower accepts a request whose previous entry it lacks.
+    /// A follower accepts AppendEntries even though its log lacks the request's previous entry.
     Previous,
-    /// A follower rejects a request whose previous entry it has, or that begins at index 0.
+    /// A follower rejects AppendEntries even though its log has the request's previous entry, or `prevLogIndex` is 0.
     Rejects,
-    /// A follower keeps rejecting, or loses the entries of, requests that begin inside its snapshot.
+    /// A follower mishandles requests whose `prevLogIndex` lies inside its snapshot: it keeps rejecting them, or
+    /// accepts them but loses their entries.
     BeforeSnapshot,
-    /// After a rejection, a leader keeps sending the same or a higher previous index.
+    /// After a rejection, a leader keeps sending the same or a higher `prevLogIndex`.
     Conflicts,
     /// A leader's request gives an entry a different term than the one that the leader applied or sent earlier.
     PrevTerm,
@@ -68,11 +72,12 @@ pub(crate) enum Cause {
     AppendOnly,
     /// A server accepts a command in a term that another server leads.
     OnlyStart,
-    /// An entry is committed or applied before a majority has it.
+    /// An entry is committed or applied before a majority has stored it.
     Majority,
-    /// Like `Majority`, but after a success reply to a request from an earlier term.
+    /// A leader commits an entry without a majority, after receiving a success reply to a request that it sent in an
+    /// earlier term.
     OutdatedReply,
-    /// A leader commits before a majority has an entry of its term.
+    /// A leader advances its commit index before a majority has stored an entry from its current term.
     OwnTerm,
     /// A follower commits an entry that its leader has not confirmed.
     FollowerCommits,
@@ -84,7 +89,7 @@ pub(crate) enum Cause {
     LeaderCommits,
     /// A follower accepted a commit index long ago, but has not applied up to it.
     LearnsCommit,
-    /// A new leader's match index is an entry that the follower lacks.
+    /// A newly elected leader's match index for a follower points to an entry that the follower lacks.
     InitialIndexes,
     /// A leader raises a match index to an entry that the follower lacks.
     FollowerIndexes,
@@ -96,7 +101,7 @@ pub(crate) enum Cause {
     SnapshotOrder,
     /// A leader labels its snapshot with a term other than that of the snapshot's last entry.
     SnapshotLabel,
-    /// A service receives an index out of order.
+    /// A service receives entries out of index order.
     Applies,
     /// A server without a leader has neither campaigned nor voted for a long time.
     ElectionTimer,
@@ -110,7 +115,7 @@ pub(crate) enum Cause {
     FirstHeartbeat,
     /// A leader stops sending to a reachable follower, although the follower answered its last call.
     Heartbeats,
-    /// A leader sends a follower nothing more after a call that got no reply.
+    /// A leader stops sending to a follower after a call that got no reply.
     HangingCall,
     /// A candidate stops asking for votes after a call that got no reply.
     InParallel,
@@ -120,7 +125,7 @@ pub(crate) enum Cause {
     Locks,
     /// A server gives a wrong answer to a get without having heard from a majority.
     Reads,
-    /// Two clerks use one id, or a write that took effect twice was changed between attempts.
+    /// Two clerks use the same id, or a write took effect twice and its request differed between attempts.
     ClientIds,
     /// Commands are slow, and spend most of that time waiting for a majority.
     SlowAcknowledgements,
@@ -128,13 +133,13 @@ pub(crate) enum Cause {
     AppliesImmediately,
     /// A candidate receives the votes of a majority, but is never seen to lead.
     BecomesLeader,
-    /// A leader falls silent, and then neither sends heartbeats nor campaigns.
+    /// A leader stops sending altogether: it neither sends heartbeats nor starts an election.
     KeepsSending,
     /// A follower keeps rejecting entries that the leader's snapshot includes, and is not sent that snapshot.
     SendsSnapshot,
-    /// A follower has rejected every request for a long time, while the previous index keeps decreasing.
+    /// A follower has rejected every request for a long time, while the leader keeps lowering `prevLogIndex`.
     BacksUp,
-    /// A leader keeps sending entries or a snapshot that the follower has accepted.
+    /// A leader keeps resending entries or a snapshot that the follower has already accepted.
     Advances,
     /// A leader announced a commit index long ago, but its own service has not received those entries.
     WakesApplier,
@@ -184,7 +189,8 @@ impl Cause {
         })
     }
 
-    /// Returns `true` if the cause is that a server acts at the wrong time or not at all. A held lock can explain that.
+    /// Returns `true` if this cause describes a server that acts at the wrong time or not at all. The real reason for
+    /// such behaviour may be a task that holds a lock for too long.
     pub(crate) fn is_about_timing(self) -> bool {
         matches!(
             self,
@@ -201,8 +207,8 @@ impl Cause {
         )
     }
 
-    /// Returns the hint, which completes a sentence that starts with "check". It names a rule and does not give the
-    /// fix.
+    /// Returns the hint for this cause, worded to follow "check" in a report. A hint names the rule to check, rather
+    /// than giving the fix.
     #[expect(clippy::too_many_lines, reason = "a table")]
     pub(crate) const fn hint(self) -> &'static str {
         match self {

@@ -1,4 +1,4 @@
-//! Infers the roles and terms of servers without a view from their messages.
+//! Infers the roles and terms of servers from their messages, for solutions that do not implement `view`.
 //!
 //! A server that asks for votes is a candidate in the request's term, a server that sends entries is the leader of the
 //! request's term, and a server that replies is in the reply's term. This is enough to draw the timeline and to check
@@ -9,8 +9,8 @@ use crate::messages::{Message, Way, exchanges, messages};
 use crate::model::{Change, Elected, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 
-/// Infers states from messages for every server that recorded none, and lists those servers in [`Run::derived`]. This
-/// inserts events, so call it before anything refers to an event by index.
+/// Adds state events, inferred from messages, for every server that has no recorded state. Lists those servers in
+/// [`Run::derived`]. This inserts events, so call it before anything refers to an event by index.
 pub fn add_derived_states(run: &mut Run) {
     let shown = |server: usize| {
         let mut own = run.events.iter().filter(|event| event.server == Some(server));
@@ -59,7 +59,8 @@ pub fn add_derived_states(run: &mut Run) {
             added.push(Event { at: message.at, server: Some(server), task: None, what });
         }
     }
-    // Other events at the same instant come first: a server starts before it sends a message.
+    // The sort is stable, so recorded events stay ahead of inferred events with the same time. For example, a server
+    // must start before its first message changes its state.
     run.events.extend(added);
     run.events.sort_by_key(|event| event.at);
     run.derived = derived;

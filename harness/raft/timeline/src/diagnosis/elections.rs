@@ -12,16 +12,16 @@ use crate::finding::Act;
 use crate::messages::{Exchange, has_service, reachable_since};
 use crate::model::{Event, EventKind, Micros, Role, seconds};
 
-/// Other servers hear from a new leader within this time.
+/// The time within which other servers should hear from a new leader.
 const HEARD: Micros = 100_000;
 
-/// A server that hears from no leader campaigns within this time.
+/// The longest that a server should wait before starting an election when it hears from no leader.
 const LONGEST: Micros = 2_500_000;
 
-/// For this long after a server learns of a newer term, its requests may still carry the old one.
+/// The grace period after a server receives a newer term, during which its requests may still carry the old term.
 const HANDLING: Micros = 100_000;
 
-/// Candidates that start their elections within this time of each other split the vote.
+/// The window within which two elections count as simultaneous, and so are likely to split the vote.
 const TOGETHER: Micros = 20_000;
 
 pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
@@ -40,7 +40,7 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
         .or_else(|| campaigns.split_votes())
 }
 
-/// Finds a follower that campaigns because its leader sends requests only to the others.
+/// Finds a follower that started an election because its leader sent requests only to the other followers.
 pub(super) fn neglected_follower(evidence: &Evidence) -> Option<Diagnosis> {
     let campaign = evidence
         .calls
@@ -81,7 +81,7 @@ pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
 
 /// Checks whether this server keeps sending requests in an old term after it has received a newer one.
 fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
-    // A leader may ignore a candidate's request, so the term in such a request does not count.
+    // A leader may ignore a vote request, so only the terms in replies and in leaders' requests must be adopted.
     let is_binding =
         |learned: &Learned| learned.call.from == server || learned.call.method.is_of_leader();
     let mut learned: Vec<Learned> = evidence.learned(server).filter(is_binding).collect();
@@ -138,7 +138,8 @@ impl<'a> Campaigns<'a> {
         all
     }
 
-    /// Returns the votes of a candidate that received a majority, and then sent nothing as a leader.
+    /// Returns the majority that voted for this candidate, if the candidate then sent nothing as leader and had no
+    /// valid reason for its silence, such as a crash or a newer term.
     fn wasted_quorum(&self, claim: Claim) -> Option<Quorum> {
         let Claim { term, server } = claim;
         let evidence = self.evidence;
@@ -269,7 +270,7 @@ fn missing_campaign(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> 
     );
     let last = evidence.calls_from(server).next_back().filter(|call| call.sent == since);
     Some(match last.map(|call| call.method) {
-        // We cannot tell whether it is still the leader or has stepped down.
+        // The server's last request was sent as leader. We cannot tell whether it is still leader or has stepped down.
         Some(Method::Append | Method::Install) => {
             Cause::KeepsSending.shown_by(Role::Leader, Act::Timer, text)
         }

@@ -8,7 +8,7 @@ use crate::messages::{Exchange, exchanges, has_service, majority, running_since}
 use crate::model::{Event, EventKind, Micros, Run};
 use crate::replay::State;
 
-/// A server that has sent nothing as a leader for this long is not considered a leader.
+/// How long a leader may go without sending a request before it is no longer considered the leader.
 const SILENT: Micros = 1_500_000;
 
 /// How far back from a failure to examine messages, if it is not known when the test began to wait.
@@ -46,7 +46,7 @@ impl Claim {
     }
 }
 
-/// A term in a message that a server has received.
+/// A term that a server learned of, with the time and the call in whose request or reply it arrived.
 #[derive(Clone, Copy)]
 pub(super) struct Learned<'a> {
     pub(super) at: Micros,
@@ -137,12 +137,13 @@ impl<'a> Evidence<'a> {
         let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
         let since_start =
             self.events_of(server).rev().take_while(|event| event.what != EventKind::Started);
-        // After a restart, the service reads its snapshot itself.
+        // A server that has delivered nothing is at index 0, unless it has saved a snapshot. After a restart, the
+        // service reads that snapshot directly, so its index is unknown.
         let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
         since_start.filter_map(delivered).max().or(nothing)
     }
 
-    /// Returns the last index of the newest snapshot that this server got from its service, or gave to it.
+    /// Returns the last index in the newest snapshot that this server has received from its service or delivered to it.
     pub(super) fn snapshot_of(&self, server: ServerId) -> Option<LogIndex> {
         let indexes = self.events_of(server).filter_map(|event| match event.what {
             EventKind::Snapshot { index } | EventKind::Installed { index, .. } => Some(index),
@@ -151,7 +152,8 @@ impl<'a> Evidence<'a> {
         indexes.max().map(LogIndex)
     }
 
-    /// Returns when one server's calls had first been answered by a majority, counting the caller.
+    /// Finds the moment at which a majority, counting the caller, had answered these calls. All of the calls must come
+    /// from the same server. Returns `None` if too few servers answered.
     pub(super) fn quorum<'c>(&self, calls: impl Iterator<Item = &'c Exchange>) -> Option<Quorum> {
         let mut answers: Vec<_> =
             calls.filter_map(|call| Some((call.answered?, call.to))).collect();

@@ -25,15 +25,15 @@ use crate::symptom::Symptom;
 use evidence::Evidence;
 pub(crate) use evidence::waiting_since;
 
-/// A pattern that occurs this often is not a coincidence.
+/// The number of times that a pattern must occur before it is considered more than a coincidence.
 const OFTEN: usize = 3;
 
-/// What was observed in a failed run, and where to look.
+/// An explanation of why a run made no progress: the observed behaviour, and a hint about its cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// What servers did, as a sentence without a final period.
+    /// A description of the servers' behaviour, as a sentence without a full stop.
     pub seen: String,
-    /// Where to look.
+    /// Where to look for the bug.
     pub hint: Hint,
 }
 
@@ -50,22 +50,24 @@ pub struct Hint {
 }
 
 impl Cause {
-    /// Returns the diagnosis that a server in this role takes a step incorrectly.
+    /// Creates a diagnosis with this cause, which blames the step `act` of a server in `role`. `seen` describes the
+    /// evidence.
     fn shown_by(self, role: Role, act: Act, seen: String) -> Diagnosis {
         Diagnosis { seen, hint: Hint { role, act, text: self.hint(), cause: self } }
     }
 }
 
 impl Diagnosis {
-    /// Adds this diagnosis below a report's own `observed` and hint.
+    /// Appends this diagnosis to a report's `observed` and `hint` texts, as one more line in each.
     pub fn add_to(&self, observed: &mut String, hint: &mut String) {
         add_line(observed, &self.seen);
         add_line(hint, &format!("check {}", self.hint.text));
     }
 
-    /// Like [`of`](Self::of), for a recording that has only the end of the run.
+    /// Like [`of`](Self::of), but for a recording that contains only the end of the run.
     ///
-    /// Only a few diagnoses are possible then, because the others rely on the absence of a message or event.
+    /// Only a few diagnoses are possible in that case. The others rely on the absence of a message or event, which a
+    /// partial recording cannot prove.
     pub fn of_end(run: &Run) -> Option<Diagnosis> {
         Diagnosis::find(run).filter(|found| {
             matches!(
@@ -75,7 +77,7 @@ impl Diagnosis {
         })
     }
 
-    /// Returns what kept this run from making progress, if that can be inferred.
+    /// Diagnoses why this run failed to make progress. Returns `None` if no cause can be inferred.
     pub fn of(run: &Run) -> Option<Diagnosis> {
         if is_partial(run) { Diagnosis::of_end(run) } else { Diagnosis::find(run) }
     }
@@ -94,7 +96,8 @@ impl Diagnosis {
             return None;
         }
         if !run.extensions.is_empty() {
-            // Every extension changes when elections are held, but these two leave replication unchanged.
+            // Every extension changes when elections are held, so elections cannot be diagnosed. Replication still can,
+            // provided that the only extensions are pre-vote and leadership transfer, which do not affect it.
             let keeps_replication = |extension: &Extension| {
                 matches!(extension, Extension::PreVote | Extension::Transfer)
             };

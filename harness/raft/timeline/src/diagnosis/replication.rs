@@ -10,7 +10,7 @@ use crate::finding::Act;
 use crate::messages::{Exchange, reachable_since};
 use crate::model::{EventKind, Micros, Role, seconds};
 
-/// A correct server commits, applies or makes progress with a follower within this time.
+/// The time within which a correct server should commit an entry, apply it, or make progress with a follower.
 const LONG: Micros = 500_000;
 
 /// How many of the rejected indexes the diagnosis quotes.
@@ -34,7 +34,7 @@ struct Pair<'a> {
     follower: ServerId,
     /// The time since which both servers have been running and connected.
     since: Micros,
-    /// The leader's requests to the follower in that term.
+    /// The leader's requests to the follower in `term`.
     calls: Vec<&'a Exchange>,
 }
 
@@ -46,7 +46,7 @@ impl<'a> Pair<'a> {
         Some(Pair { evidence, leader: leader.server, term: leader.term, follower, since, calls })
     }
 
-    /// Returns the calls since the last fault that were answered without a newer term.
+    /// Returns the calls that were sent after the last fault and got a reply, except replies that carry a newer term.
     fn answered(&self) -> impl DoubleEndedIterator<Item = &'a Exchange> {
         let recent = self.calls.iter().copied().filter(|call| call.sent >= self.since);
         recent.filter(|call| call.answered.is_some() && call.reply.term() <= Some(self.term))
@@ -69,8 +69,8 @@ impl<'a> Pair<'a> {
             seconds(first.sent),
             shown.iter().map(|index| index.0.to_string()).collect::<Vec<_>>().join(", ")
         );
-        // A leader never changes its own entries. If it sent two terms for one index, the follower is right to reject
-        // one.
+        // A leader never changes its own entries. If it sent two different `prevLogTerm` values for the same index, the
+        // leader is at fault, and the follower is right to reject one of them.
         let accepted = self.calls.iter().filter(|call| call.was_accepted());
         let mut matched = accepted.filter_map(|call| call.request.prev());
         if let Some(other) =
@@ -98,7 +98,7 @@ impl<'a> Pair<'a> {
         if prev.index.0 == 0 {
             return Some(Cause::Rejects.shown_by(Role::Follower, Act::Append, text));
         }
-        // The leader need not back up past an index that the follower has confirmed, so it is not to blame.
+        // A leader need not back up past an index that the follower has confirmed, so do not blame the leader here.
         let confirms = |call: &&Exchange| call.was_accepted() && call.request.reach() >= prev.index;
         if snapshot(follower).is_some() || self.calls.iter().any(confirms) {
             return None;
@@ -149,7 +149,7 @@ impl<'a> Pair<'a> {
         Some(Cause::Advances.shown_by(Role::Leader, Act::Progress, text))
     }
 
-    /// Finds a commit index in an accepted request that the leader or the follower has not applied.
+    /// Finds a leader or follower that has not applied up to a commit index that the follower accepted long ago.
     fn not_applied(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
         let told = self.answered().rfind(|call| {
@@ -189,7 +189,8 @@ impl<'a> Pair<'a> {
     }
 }
 
-/// Returns the first and last of these calls, if there are many and they continue long after the first reply.
+/// Returns the first and last of these calls if they form a persistent pattern: there are more than `OFTEN` of them,
+/// and the last was sent more than `LONG` after the first was answered.
 fn lasting<'a>(calls: &[&'a Exchange]) -> Option<(&'a Exchange, &'a Exchange)> {
     let [first, .., last] = *calls else { return None };
     (calls.len() > OFTEN && last.sent > first.answered? + LONG).then_some((first, last))

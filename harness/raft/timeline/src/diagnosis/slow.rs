@@ -12,20 +12,21 @@ use crate::model::{EventKind, Micros, Role};
 /// How many of the most recent commands are examined.
 const LAST: usize = 100;
 
-/// A command needs only a few round trips. If it takes longer than this, it is waiting for something else.
+/// The average latency at which commands count as slow. A command needs only a few round trips, so one that takes this
+/// long must be waiting for something else.
 const SLOW: Micros = 300_000;
 
 /// A command's latency, split into phases.
 struct Phases {
-    /// From `start` until the leader sent it.
+    /// The time from the call to `start` until the leader first sent the command.
     sending: Micros,
-    /// From then until a majority had acknowledged it.
+    /// The time from first sending the command until a majority had acknowledged it.
     replicating: Micros,
-    /// From then until the leader applied it.
+    /// The time from the majority's acknowledgement until the leader applied the command.
     applying: Micros,
 }
 
-/// Reports how long commands took, and where that time went, if they were slow.
+/// If recent commands were slow, reports their average latency and how much of it each phase took.
 pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     let commands = evidence.run.events.iter().rev().filter_map(|event| match event.what {
         EventKind::Command { index, term, .. } => {
