@@ -1,4 +1,5 @@
-//! The mutable state of a network: plain data behind one lock.
+//! The mutable state of a network: its servers, links, calls in progress and statistics. This is all plain data, kept
+//! behind a single lock.
 
 use std::{
     collections::BTreeSet,
@@ -15,15 +16,15 @@ use crate::{
     order::Turn,
 };
 
-/// The index of a name on the network. Callers have one too.
+/// The index that the network assigns to an endpoint's name. Despite the type's name, callers have IDs as well.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct ServerId(usize);
 
-/// The index of a link, which connects two names in one direction.
+/// The index of a link. A link carries messages in one direction between two named endpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinkId(usize);
 
-/// The links between a caller and a server; shared by all client ends between the two.
+/// The pair of links between a caller and a server. All client ends from that caller to that server share one route.
 #[derive(Debug)]
 pub(crate) struct Route {
     pub(crate) caller: Arc<str>,
@@ -42,7 +43,7 @@ impl Route {
         }
     }
 
-    /// Returns a number that distinguishes the messages of this route in the trace.
+    /// Returns a number that identifies this route. It is mixed into the run's trace hash for each delivered message.
     pub(crate) fn trace_mark(&self) -> u64 {
         (self.request_link.0 as u64) << 32
     }
@@ -56,20 +57,20 @@ pub(crate) struct Server {
 
 pub(crate) struct Link {
     pub(crate) up: bool,
-    /// `None` if the conditions of the network apply.
+    /// The conditions that were set for this link, or `None` if it uses the network-wide conditions.
     pub(crate) conditions: Option<Conditions>,
     requests: Messages,
     replies: Messages,
     /// The random stream that decides how long callers take to notice that their server is gone.
     pub(crate) notices: Stream,
-    /// The most recent request's turn, if in-order delivery is enabled.
+    /// The most recent request's place in this link's delivery queue. This is used only for in-order delivery.
     last: Weak<Turn>,
 }
 
-/// The messages of one kind on a link.
+/// The state that a link keeps separately for requests and for replies.
 struct Messages {
     sent: u64,
-    /// The random stream for their faults.
+    /// The random stream that decides the delay and faults of each message.
     stream: Stream,
 }
 
@@ -90,25 +91,26 @@ impl Link {
 
 #[derive(Default)]
 pub(crate) struct State {
-    /// Names are numbered in order of first use.
+    /// The ID of each endpoint name. IDs are assigned in order of first use.
     ids: HashMap<Arc<str>, ServerId>,
-    /// Indexed by [`ServerId`]: the registered server, and the number of requests delivered to that name.
+    /// For each [`ServerId`], the server registered under that name, if any, and the number of requests delivered to
+    /// the name.
     servers: Vec<(Option<Arc<Server>>, u64)>,
     link_ids: HashMap<(ServerId, ServerId), LinkId>,
     links: Vec<Link>,
     routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
-    /// Probability that the caller of a late request waits for the reply.
+    /// The probability that a caller whose request is late waits for the reply instead of getting `NoReply`.
     pub(crate) patience: f64,
     pub(crate) keeps_order: bool,
-    /// If set, only these messages may suffer random faults.
+    /// The only messages that may suffer random faults, or `None` if any message may.
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
     pub(crate) calls: Calls,
     pub(crate) stats: Stats,
 }
 
 impl State {
-    /// Returns the id of a name, creating it if necessary.
+    /// Returns the ID of the endpoint called `name`, assigning a new ID if necessary.
     pub(crate) fn id(&mut self, name: &str) -> ServerId {
         if let Some(&id) = self.ids.get(name) {
             return id;
@@ -119,7 +121,7 @@ impl State {
         id
     }
 
-    /// Returns the route between two names, creating it and its links if necessary.
+    /// Returns the route from `caller` to `server`, creating it and its links if necessary.
     pub(crate) fn route(&mut self, caller: &str, server: &str) -> Arc<Route> {
         let (from, to) = (self.id(caller), self.id(server));
         if let Some(route) = self.routes.get(&(from, to)) {
@@ -146,13 +148,13 @@ impl State {
         &self.links[link.0]
     }
 
-    /// Returns the link between two names, creating it if necessary.
+    /// Returns the link from `from` to `to`, creating it if necessary.
     pub(crate) fn link_between(&mut self, from: &str, to: &str) -> (LinkId, &mut Link) {
         let link = self.route(from, to).request_link;
         (link, &mut self.links[link.0])
     }
 
-    /// Puts `turn` at the end of a link's line, and returns the turn ahead of it.
+    /// Appends `turn` to a link's in-order delivery queue, and returns the previous request's turn.
     pub(crate) fn line_up(&mut self, link: LinkId, turn: Weak<Turn>) -> Weak<Turn> {
         std::mem::replace(&mut self.links[link.0].last, turn)
     }
@@ -161,7 +163,8 @@ impl State {
         self.link(link).conditions.as_ref().unwrap_or(&self.conditions)
     }
 
-    /// Counts a message of `bytes` bytes on its link, and returns its number and its fate.
+    /// Assigns the next sequence number on its link to a message of `bytes` bytes. Returns that number and the
+    /// message's fate: its delay and any faults.
     pub(crate) fn next_message(
         &mut self,
         route: &Route,
@@ -191,7 +194,8 @@ impl State {
         (number, fate)
     }
 
-    /// Returns how long a caller waits if this message has no path, under the current conditions.
+    /// Returns how long the caller waits for `NoReply` if message `number` cannot reach its destination. The delay
+    /// depends on the link's current conditions.
     pub(crate) fn no_path_delay(&self, route: &Route, kind: MessageKind, number: u64) -> Duration {
         let (link, messages) = match kind {
             MessageKind::Request => (route.request_link, &self.link(route.request_link).requests),
@@ -209,8 +213,9 @@ impl State {
         self.servers[id.0].0.as_ref()
     }
 
-    /// Replaces the server registered under a name, and returns the previous one. Drop it only after releasing all
-    /// locks, since its handlers may own anything.
+    /// Replaces the server registered under a name, and returns the previous server.
+    ///
+    /// Release all locks before dropping the result, because its handlers may own values with arbitrary destructors.
     #[must_use]
     pub(crate) fn replace_server(
         &mut self,

@@ -17,20 +17,20 @@ pub struct NetEvent<'a> {
     /// The call's zero-based sequence number across the whole network. A request, its duplicate and its reply all
     /// have the same number.
     pub call: u64,
-    /// The message's zero-based sequence number on its link. This is the reply's number if the event concerns a
-    /// reply that was sent, and the request's number otherwise.
+    /// The message's zero-based sequence number on its link. Requests and replies are numbered separately. This is the
+    /// reply's number if the event concerns a reply that was sent, and the request's number otherwise.
     pub message: u64,
     /// What happened.
     pub kind: NetEventKind,
-    /// The caller. A reply travels from `to` to `from`.
+    /// The name of the caller, even if the event concerns a reply. A reply therefore travels from `to` to `from`.
     pub from: &'a str,
-    /// The server that was called.
+    /// The name of the server that was called.
     pub to: &'a str,
-    /// [`Rpc::METHOD`](crate::Rpc::METHOD) of the call.
+    /// The name of the method that was called; see [`Rpc::METHOD`](crate::Rpc::METHOD).
     pub method: &'static str,
     /// Length of the message, in bytes.
     pub bytes: usize,
-    /// The contents as text: JSON, truncated if long. `None` unless
+    /// The message's contents as JSON, truncated if they are long. This is `None` unless
     /// [`Network::show_contents`](crate::Network::show_contents) was called.
     pub content: Option<&'a str>,
 }
@@ -39,9 +39,9 @@ pub struct NetEvent<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum NetEventKind {
-    /// The call began.
+    /// The caller sent the request.
     RequestSent,
-    /// The request reached the server; its handler starts.
+    /// The request reached the server, which is about to run its handler.
     RequestDelivered,
     /// The request was lost. The caller gets `NoReply` when the request would have arrived.
     RequestLost,
@@ -49,20 +49,20 @@ pub enum NetEventKind {
     RequestDuplicated,
     /// The request will arrive late, usually after the caller has received `NoReply`.
     RequestLate,
-    /// The handler has returned, and its reply is sent.
+    /// The handler returned, and the server sent the reply.
     ReplySent,
     /// The reply reached the caller.
     ReplyDelivered,
     /// The reply was lost.
     ReplyLost,
-    /// The reply is delayed.
+    /// The reply will arrive late.
     ReplyLate,
     /// The reply was discarded, because the request was a duplicate or arrived late, or the call was cut off.
     ReplyDiscarded,
     /// The request or reply could not be delivered, because its link is down or no live server is registered under
     /// the destination name.
     NoPath,
-    /// During the call, the server was removed or killed, or the return link went down.
+    /// The call was interrupted, because the server was removed or killed, or the link back to the caller went down.
     CutOff,
 }
 
@@ -87,8 +87,8 @@ impl fmt::Display for NetEventKind {
 
 type Observer = dyn Fn(&NetEvent<'_>) + Send + Sync;
 
-/// An append-only list that can be read without a lock. A lock would be a problem because an observer may block, or add
-/// another observer.
+/// An append-only linked list of observers. It can be read without a lock, which matters because an observer may block
+/// or add another observer while the list is being traversed.
 #[derive(Default)]
 struct Observers(OnceLock<Box<(Box<Observer>, Observers)>>);
 
