@@ -1,5 +1,9 @@
-//! Sets `cfg(coroutines)` on platforms with coroutines, so that the code need not repeat the list in `Cargo.toml`; and
-//! `cfg(optimized)`, for advice.
+//! Sets two `cfg` flags:
+//!
+//! - `coroutines`, on platforms that support the coroutine backend. This saves the code from repeating the platform
+//!   list in `Cargo.toml`.
+//! - `optimized`, if the crate is compiled with optimization. Without it, `raftlab` advises the user to turn
+//!   optimization on.
 
 fn main() {
     println!("cargo::rustc-check-cfg=cfg(coroutines, optimized)");

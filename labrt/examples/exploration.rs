@@ -1,5 +1,7 @@
-//! Counts how many seeds find three planted bugs with each schedule, and prints the table in the
-//! documentation of `labrt::sim::Schedule`. Each find prints a panic, so discard stderr:
+//! Compares the scheduling strategies by counting how many seeds detect each of three deliberate bugs. The output is
+//! the table in the documentation of `labrt::sim::Schedule`.
+//!
+//! Every failing seed prints a panic message, so discard stderr:
 //! `cargo run --release -p labrt --example exploration 2> /dev/null`.
 
 #![expect(clippy::print_stdout, reason = "a table is what it is for")]
@@ -13,7 +15,8 @@ use labrt::thread;
 
 const SEEDS: u64 = 1000;
 
-/// Increments a counter in two steps, while another task performs some sixty operations of its own.
+/// Reads a counter and writes it back in separate critical sections. Another task increments the counter in the middle
+/// of sixty other lock operations, and its update is lost if it falls between the read and the write.
 fn lost_update() {
     let counter = Arc::new(Mutex::new(0));
     let other = counter.clone();
@@ -32,7 +35,7 @@ fn lost_update() {
     assert_eq!(*counter.lock(), 2, "an update was lost");
 }
 
-/// Two tasks acquire two locks in opposite order, in one of thirty rounds.
+/// Runs two tasks that each acquire the same two locks thirty times. In one round, one task reverses the order.
 fn lock_order_inversion() {
     let (a, b) = (Arc::new(Mutex::new(())), Arc::new(Mutex::new(())));
     let (a2, b2) = (a.clone(), b.clone());
@@ -49,7 +52,7 @@ fn lock_order_inversion() {
     other.join().expect("it does not panic");
 }
 
-/// Checks the flag and waits in two steps, so that the notification may come in between.
+/// Releases the lock between checking a flag and waiting for it, so a notification sent in between is lost.
 fn lost_wake_up() {
     let pair = Arc::new((Mutex::new(false), Condvar::new()));
     let other = pair.clone();

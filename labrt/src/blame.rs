@@ -18,17 +18,18 @@ use crate::mode::{Mode, mode};
 use crate::place::file_line;
 pub use crate::stack::{call_stack, frames_of_lab_code};
 
-/// Introduces the innermost calling line in the workspace, in the message of a panic inside std or a third-party crate.
+/// The separator between a panic message and the workspace line that led to the panic.
 ///
-/// That line is added only if the binary has line numbers.
+/// If a panic occurs inside std or a third-party crate, this text and the innermost calling line in the workspace are
+/// appended to its message. This happens only if the binary has line numbers.
 pub const IN_A_CALL_AT: &str = ", in a call at ";
 
-/// The payload of a stuck task's failure, if the watchdog knows the cause.
+/// The reason why a task is stuck. If the watchdog knows the reason, it uses this as the failure's payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stall {
-    /// The task was stopped in the allocator.
+    /// The allocator stopped the task, because the run exceeded its memory limit.
     OutOfMemory,
-    /// The task is asleep in the operating system.
+    /// The task is blocked outside labrt, for example on I/O or in one of std's sleeps, locks or channels.
     Blocked,
 }
 
@@ -67,14 +68,15 @@ pub fn on_the_harness<T>(callback: impl FnOnce() -> T) -> T {
     result
 }
 
-/// A guard that, if a panic outside the workspace unwinds through it, attributes the panic to this location.
+/// A guard that holds the location of an `on_the_harness` call. If a panic from outside the workspace unwinds through
+/// the guard, the panic is attributed to that location.
 struct Claim(&'static Location<'static>);
 
 impl Drop for Claim {
     #[cold]
     fn drop(&mut self) {
         kernel::try_with_unborrowed(|kernel| {
-            // A task that was killed unwinds without a panic.
+            // There may be no recorded panic, because a killed task also unwinds through this guard.
             let Some((panic, _)) = kernel.panics.last_mut() else { return };
             let Some(place) = panic.place.take_if(|place| !is_in_workspace(place)) else { return };
             let message = panic.message.split(IN_A_CALL_AT).next().unwrap_or_default();

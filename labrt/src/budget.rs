@@ -19,18 +19,19 @@ pub struct Usage {
     pub tasks: usize,
     /// Bytes allocated and not yet freed. This is 0 unless the binary uses a counting allocator.
     pub memory: u64,
-    /// Total bytes reported to [`saved`].
+    /// Total bytes written to simulated disks, as reported to [`saved`].
     pub saved: u64,
-    /// The line of the last save.
+    /// The source line that most recently saved to a simulated disk, or `None` if nothing has been saved.
     pub saved_at: Option<&'static Location<'static>>,
 }
 
-/// The resources used since [`Ruling::Tally`] by all tasks that were spawned at one source line.
+/// The resources used by all tasks that were spawned at one source line. Counting starts when the auditor returns
+/// [`Ruling::Tally`].
 #[derive(Debug, Clone, Copy)]
 pub struct Share {
     /// The line that spawned the tasks.
     pub spawned_at: &'static Location<'static>,
-    /// Where one of the tasks most recently waited.
+    /// The most recent source line at which one of these tasks blocked, or `None` if none has been seen to block.
     pub waited_at: Option<&'static Location<'static>>,
     /// How many of the tasks are alive.
     pub alive: usize,
@@ -40,11 +41,12 @@ pub struct Share {
     pub memory: i64,
 }
 
-/// What happens to a run after an audit.
+/// The auditor's decision on whether a run may continue.
 pub enum Ruling {
     /// The run continues.
     Continue,
-    /// The run continues more slowly, charging each step to a [`Share`]. The shares are kept until the next `Continue`.
+    /// The run continues, and each task's steps and memory are added to the [`Share`] for the line that spawned it.
+    /// This slows the run down. The totals accumulate until the auditor next returns `Continue`.
     Tally,
     /// The run fails as if it had panicked with this payload.
     Fail(Box<dyn Any + Send>),
@@ -63,7 +65,7 @@ pub fn audit(surge: u64, auditor: Auditor) {
     kernel::try_with(|kernel| kernel.begin_audits(surge, auditor));
 }
 
-/// Records that the line `at` saved `bytes` bytes to a simulated disk.
+/// Records that the code at source line `at` wrote `bytes` bytes to a simulated disk.
 pub fn saved(bytes: usize, at: &'static Location<'static>) {
     kernel::try_with(|kernel| kernel.count_saved(bytes, at));
 }

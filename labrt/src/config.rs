@@ -1,3 +1,5 @@
+//! The settings for a run: its seed, limits, scheduling strategy, backend and engine.
+
 use std::time::Duration;
 
 use crate::backend;
@@ -18,9 +20,10 @@ use crate::backend;
 pub struct Config {
     /// The seed from which all random choices of the run are derived.
     pub seed: u64,
-    /// An optional point where the run diverges from the choices that its seed would normally produce.
+    /// The point at which the run diverges from the choices that its seed would normally produce, or `None` to follow
+    /// the seed throughout.
     pub fork: Option<Fork>,
-    /// Virtual time after which the run fails; `None` for no limit.
+    /// The limit on the run's virtual time, or `None` for no limit. The run fails if it exceeds the limit.
     pub time_limit: Option<Duration>,
     /// A name for the run, such as the test name. It is printed if a stack overflow aborts the process.
     pub name: String,
@@ -33,7 +36,7 @@ pub struct Config {
     pub preempt: Preempt,
     /// How the scheduler picks the next runnable task.
     pub schedule: Schedule,
-    /// How tasks are implemented. This does not affect the run.
+    /// Whether tasks run as coroutines or as OS threads. The choice does not affect the run's behaviour.
     pub backend: Backend,
     /// Whether to simulate the run, or to use OS threads and the wall clock.
     pub engine: Engine,
@@ -45,7 +48,7 @@ pub struct Config {
     /// detecting a blocked thread requires `/proc`), the watchdog falls back to a wall-clock limit that is twenty
     /// times as long.
     pub patience: Duration,
-    /// Suppresses the output when a task panics. The message is still available in the
+    /// Whether to suppress the message that is printed when a task panics. The message is still available in the
     /// [`Failure`](crate::sim::Failure).
     pub quiet: bool,
 }
@@ -90,8 +93,8 @@ pub struct Fork {
 /// How often a task is preempted at a lock or channel operation.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Preempt {
-    /// The seed selects a probability of 0, 1, 10 or 50 %, because some bugs need many context switches and others
-    /// need few.
+    /// The seed selects a preemption probability of 0, 1, 10 or 50 %, because some bugs need many context switches and
+    /// others need few.
     BySeed,
     /// Tasks are preempted with this probability (0 to 1) at each operation.
     Probability(f64),
@@ -130,7 +133,8 @@ pub enum Schedule {
     /// running task drops to the lowest priority. This finds bugs that need a few precisely placed context
     /// switches. [`Config::preempt`] has no effect.
     Pct {
-        /// Number of change points: one less than the depth of the bugs to find.
+        /// The number of change points. To find bugs that depend on `d` ordering constraints (the paper's *bug depth*),
+        /// use `d - 1`.
         changes: u32,
         /// Approximate number of lock and channel operations in a run.
         length: u64,
@@ -159,6 +163,6 @@ pub enum Engine {
 pub enum Backend {
     /// Coroutines on one OS thread (the default). On platforms without coroutines, this is the same as `Threads`.
     Coroutines,
-    /// OS threads that run one at a time: slower, but without unsafe code.
+    /// OS threads that run one at a time. This is slower than coroutines, but needs no unsafe code.
     Threads,
 }

@@ -23,7 +23,7 @@ pub(crate) type Hook = Arc<dyn Observer>;
 /// Callbacks that run on the stack of the current task. They must not affect the run.
 #[expect(unused_variables, reason = "the names are documentation")]
 pub trait Observer: Send + Sync {
-    /// Called when the task reaches a point.
+    /// Called when one of the task's labrt calls has finished waiting and is about to return.
     fn point(&self, point: Point) {}
 
     /// Called when the task has panicked and is about to unwind.
@@ -33,10 +33,10 @@ pub trait Observer: Send + Sync {
     fn returned(&self, task: TaskInfo, began: Duration) {}
 }
 
-/// A point that the running task has reached.
+/// A labrt call by the running task that has finished waiting and is about to return.
 #[derive(Debug, Clone, Copy)]
 pub struct Point {
-    /// The call that is about to return.
+    /// The source location of the call.
     pub place: &'static Location<'static>,
     /// `true` if the task is inside `Node::run`, acting on behalf of another node.
     pub is_visit: bool,
@@ -64,7 +64,7 @@ pub(crate) fn observer() -> Option<Hook> {
     kernel::try_with_unborrowed(|kernel| kernel.debugger.clone()).flatten()
 }
 
-/// Runs the function of a task, and tells the observer if it returns.
+/// Runs a task's function, and notifies the observer if the function returns normally.
 #[inline]
 pub(crate) fn run_task(job: impl FnOnce()) {
     if IS_USED.load(Relaxed) { run_observed(job) } else { job() }
@@ -105,7 +105,8 @@ fn offer(place: &'static Location<'static>) {
 /// Tells a debugger, if there is one, to print `text` and to stop at `address`.
 pub fn stop(address: usize, text: &str) {
     let text = CString::new(text).unwrap_or_default();
-    // Call through an opaque pointer, so that the arguments really are passed in their registers.
+    // Call through an opaque pointer, so that the optimizer cannot remove the arguments. The debugger reads them from
+    // their registers.
     black_box(labrt_stop as extern "C" fn(_, _))(address, text.as_ptr());
 }
 
@@ -123,7 +124,7 @@ pub fn stop_at_panic(address: usize, text: &str) {
     black_box(labrt_panic as extern "C" fn(_, _))(address, text.as_ptr());
 }
 
-/// Like [`labrt_stop`], but the breakpoint on this function is always enabled.
+/// The breakpoint target for panics. Unlike the breakpoint on [`labrt_stop`], this one is never disabled.
 #[expect(unsafe_code, reason = "a debugger must find it in a crate without debug information")]
 #[unsafe(no_mangle)]
 extern "C" fn labrt_panic(address: usize, text: *const c_char) {

@@ -19,43 +19,46 @@ use crate::place::file_line;
 use crate::sim::{Failure, FailureKind};
 use crate::watchdog::Progress;
 
-/// The active runs in this process, by thread name.
+/// The active runs in this process, each with the name of its thread.
 static RUNS: Mutex<Vec<(String, Arc<Progress>)>> = Mutex::new(Vec::new());
 
-/// The prefix of the name of a run's thread.
+/// The prefix of each run's thread name, which is followed by a unique number.
 const PREFIX: &str = "run ";
 
-/// How long to wait after a failed run for a foreign thread's first labrt call. The run may have failed only because
-/// virtual time did not wait for that thread.
+/// How long to wait after a failed run for a foreign thread to make its first labrt call. Virtual time does not wait
+/// for such a thread, so the run may have failed only because the thread had not done its work yet.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// The name of every task thread in the threads backend.
 pub(crate) const WORKER: &str = "simulation";
 
-/// The number of strays so far.
+/// The number of stray threads seen in this process. A stray is a foreign thread whose run could not be identified.
 static STRAYS: AtomicU64 = AtomicU64::new(0);
 
-/// The run that is being rerun in isolation, and so must have started any new stray.
+/// The name of the run that is being rerun in isolation, if any. Any new stray thread must have come from that run.
 static SUSPECT: Mutex<Option<String>> = Mutex::new(None);
 
-/// Isolates reruns: [`tracing_strays`] takes this lock for reading on a first attempt, and for writing on a rerun.
+/// The lock that makes a rerun execute alone. [`tracing_strays`] holds it for reading during a first attempt, and for
+/// writing during a rerun.
 static TURNS: RwLock<()> = RwLock::new(());
 
 thread_local! {
-    /// `true` on a stray whose run is being traced. Its panic is not printed, because the report will be more useful.
+    /// `true` if this thread is a stray that appeared during `tracing_strays`. Its panic is not printed, because the
+    /// run's failure report will be more useful.
     pub(crate) static IS_TRACED: Cell<bool> = const { Cell::new(false) };
-    /// `true` while this thread is rerunning a suspect.
+    /// `true` while this thread is repeating a run in isolation, to find out whether that run started a stray.
     static REPEATS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Calls `play`, which performs a run. If a stray appears in the meantime, calls it again in isolation.
+/// Calls `play`, which performs a run, and repeats it in isolation if a stray thread appears in the meantime.
 ///
-/// The rerun waits until no other call to this function is in progress. If the first attempt failed, that failure is
-/// returned even if the rerun passes.
+/// A stray is a thread that calls labrt, but was started with `std::thread::spawn` by an unknown run. The rerun waits
+/// until no other call to this function is in progress, so it can be blamed for any new stray. If the first attempt
+/// failed, that failure is returned even if the rerun passes.
 #[track_caller]
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
-    // Waiting for a stray after every failure would slow down shrinking and sweeps. So unless a stray has been seen,
-    // wait only after the first failure, and not at all on Linux.
+    // Waiting for a stray after every failure would slow down shrinking and sweeps. Until a stray has been seen, wait
+    // only after the first failure. On Linux, where a thread's name usually identifies its run, skip that wait too.
     static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
 
     crate::harness_only!("sim::tracing_strays");
@@ -96,7 +99,8 @@ pub(crate) struct Registered {
 impl Registered {
     pub(crate) fn new(progress: &Arc<Progress>) -> Registered {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Relaxed) % 10_000_000_000); // Linux keeps 15 bytes
+        // The counter wraps around because Linux truncates thread names to 15 bytes.
+        let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Relaxed) % 10_000_000_000);
         RUNS.lock().push((name.clone(), progress.clone()));
         if REPEATS.get() {
             *SUSPECT.lock() = Some(name.clone());
@@ -104,8 +108,8 @@ impl Registered {
         Registered { name, progress: progress.clone() }
     }
 
-    /// Returns the failure if a thread that the run started called labrt. `at` is the time at which the run ended, and
-    /// `failed` is `true` if it failed.
+    /// Returns a failure if this run started a foreign thread that called labrt. `at` is the time at which the run
+    /// ended, and `failed` says whether it has already failed, in which case this waits briefly for such a call.
     pub(crate) fn failure(&self, at: Duration, failed: bool) -> Option<Failure> {
         let has_called = || self.progress.foreign_call.lock().is_some();
         if REPEATS.get() {
@@ -142,7 +146,8 @@ impl Drop for Registered {
     }
 }
 
-/// Fails the run that started this thread, and ends the thread. Returns if there is no such run.
+/// Fails the run that started this thread, and unwinds the thread. Returns normally if no run is known to have started
+/// it.
 #[cold]
 #[track_caller]
 pub(crate) fn end_this_thread() {
@@ -150,14 +155,14 @@ pub(crate) fn end_this_thread() {
         /// The run that started this thread, if it is known.
         static RUN: OnceCell<Option<String>> = const { OnceCell::new() };
     }
-    // Leave threads that were named through std alone; an inherited name does not count. In particular, this exempts
-    // the run's own thread, whose final destructors may still use locks.
+    // Ignore threads that were given a name through std, as opposed to inheriting one from their parent. In particular,
+    // this exempts the run's own thread, whose final destructors may still use locks.
     if std::thread::current().name().is_some() {
         return;
     }
     let caller = Location::caller();
     let Some(run) = RUN.with(|run| run.get_or_init(run_of_this_thread).clone()) else { return };
-    // If there is no entry, the run is over.
+    // A run that is missing from `RUNS` has already ended, so there is nothing to fail.
     if let Some((_, run)) = RUNS.lock().iter().find(|(name, _)| *name == run) {
         run.foreign_call.lock().get_or_insert_with(|| {
             let frames =

@@ -20,10 +20,11 @@ pub struct Gap {
     pub before: &'static Location<'static>,
 }
 
-/// A gap or a wake-up.
+/// A point at which a task's view of shared state may be stale: the end of a `Gap`, or the task's first operation after
+/// it starts or wakes up.
 ///
-/// The locations alone cannot tell the two apart, because code that always locks through one helper function has the
-/// same location on both sides of a gap.
+/// For a wake-up, both locations in `gap` are the same. A separate flag is still needed, because code that always locks
+/// through one helper function also has the same location on both sides of a real gap.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Opening {
@@ -36,10 +37,10 @@ pub struct Opening {
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct PausePoint {
-    /// Identifies the task within its run.
+    /// The task's serial number, which is unique within its run.
     pub task: u64,
     pub spawned_at: &'static Location<'static>,
-    /// `None` if the task has not run yet.
+    /// The gap or wake-up that the task has reached, or `None` if the task is about to run for the first time.
     pub opening: Option<Opening>,
 }
 
@@ -86,7 +87,7 @@ pub fn at_pause_points(folder: &'static str, hook: impl Fn(PausePoint) + Send + 
     install(Some(Hook { folder, after_waits: true, call: Arc::new(hook) }));
 }
 
-/// Removes the hook. Tasks that are waiting in it keep waiting.
+/// Removes the current gap hook. Tasks that are already blocked inside the hook stay blocked.
 #[doc(hidden)]
 #[track_caller]
 pub fn remove_pause_hook() {
@@ -121,7 +122,7 @@ pub(crate) fn offer_start() {
     }
 }
 
-/// Calls the hook if the operation at `before` ends a gap.
+/// Calls the hook if the operation that the running task is about to perform at `before` ends a gap.
 #[cold]
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {

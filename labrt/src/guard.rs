@@ -4,17 +4,17 @@
 //! `Node`, that only another reserved function can provide. The check uses the caller's source location to decide who
 //! made the call.
 //!
-//! A call has no useful location if it goes through a function pointer, or if the function was passed by name to `std`.
-//! Such a call is attributed to the solution if it happens inside [`as_solution`], or in a task or handler created
-//! there, unless a harness callback is running. A library that solutions call must therefore never pass a reserved
-//! function by name.
+//! A call has no useful location if it goes through a function pointer, or if the function was passed by name to `std`,
+//! as in `.map(function)`. Such a call is attributed to the solution if it happens inside [`as_solution`], or in a task
+//! or handler created there, unless a harness callback is running. A library that solutions call must therefore never
+//! pass a reserved function by name.
 //!
 //! If a solution marks a function `#[track_caller]`, the calls inside it appear to come from its caller, which may be
-//! the harness. The line where the harness enters a solution therefore counts as the solution's, and an adapter must
-//! enter the solution and call it **on the same line**. A test in `staff/selftest` fails if such a call is split across
-//! lines.
+//! the harness. Calls from the line where the harness enters a solution are therefore attributed to the solution. For
+//! this to work, an adapter must enter the solution and call it **on the same line**, as in `raft.enter().kill()`. A
+//! test in `staff/selftest` fails if such a call is split across lines.
 //!
-//! "Functions of the harness" in `grade/README.md` lists where the guard cannot work.
+//! The section "Functions of the harness" in `grade/README.md` lists the calls that this guard cannot detect.
 
 use std::cell::Cell;
 use std::mem;
@@ -34,10 +34,10 @@ const REMEMBERED: usize = 256;
 type Entry = Option<&'static Location<'static>>;
 
 thread_local! {
-    /// Set while the running task is executing a solution's code.
+    /// The line where the harness entered the solution, or `None` if the running task is not executing solution code.
     pub(crate) static IN_SOLUTION: Cell<Entry> = const { Cell::new(None) };
-    /// A cache of permitted call sites, by address. The check must be fast, because every message makes several
-    /// reserved calls.
+    /// A cache of call sites that are known to be permitted, stored as the addresses of their `Location`s. Zero marks
+    /// an empty slot. The check must be fast, because every message involves several calls to reserved functions.
     static PERMITTED: [Cell<usize>; REMEMBERED] = const { [const { Cell::new(0) }; REMEMBERED] };
 }
 
@@ -56,13 +56,14 @@ macro_rules! harness_only {
 /// A function that is reserved for the harness. If a solution calls it, this is the failure's payload.
 #[derive(Debug, Clone, Copy)]
 pub struct Reserved {
-    /// Its name, such as `Disk::copy`.
+    /// The function's name, such as `Disk::copy`.
     pub name: &'static str,
-    /// The file that defines it.
+    /// The source file that defines the function.
     pub file: &'static str,
 }
 
-/// Treats the crates in these folders as the solution for the current simulation. Does nothing on the real engine.
+/// Enables the guard for the current simulation, treating the crates in the given folders as the solution. Does nothing
+/// on the real engine.
 #[track_caller]
 pub fn against(solution: &'static [&'static str]) {
     harness_only!("guard::against");
@@ -70,7 +71,7 @@ pub fn against(solution: &'static [&'static str]) {
     kernel::try_with(|kernel| kernel.solution = solution);
 }
 
-/// See [`harness_only!`](crate::harness_only).
+/// Fails the run if a solution called the reserved `function`. Use it through [`harness_only!`](crate::harness_only).
 #[track_caller]
 pub fn check(function: &'static Reserved) {
     let caller = Location::caller();
@@ -152,7 +153,8 @@ pub(crate) struct Section {
     earlier: Entry,
 }
 
-// These are never inlined: in an unoptimized crate, each thread-local access would take dozens of instructions.
+// `enter` and `drop` are never inlined. If they were inlined into an unoptimized crate, each thread-local access would
+// take dozens of instructions.
 impl Section {
     #[inline(never)]
     pub(crate) fn enter(entry: Entry) -> Section {
@@ -167,22 +169,23 @@ impl Drop for Section {
     }
 }
 
-/// A value that may belong to a solution. If it does, every call on it and its destructor run [`as_solution`].
+/// A wrapper for a value that may belong to a solution. If it does, all calls on the value, including its destructor,
+/// are attributed to the solution, as with [`as_solution`].
 #[derive(Debug)]
 pub struct Guarded<T> {
-    /// `None` only while the value is being dropped.
+    /// The wrapped value. This is `None` only while the wrapper is being dropped or consumed.
     value: Option<T>,
     entry: Entry,
 }
 
 impl<T> Guarded<T> {
-    /// Wraps the result of calling a solution's constructor.
+    /// Calls `create`, a solution's constructor, and wraps the result as a value that belongs to the solution.
     #[track_caller]
     pub fn new(create: impl FnOnce() -> T) -> Guarded<T> {
         Guarded { value: Some(as_solution(create)), entry: Some(Location::caller()) }
     }
 
-    /// Wraps a value supplied by the running code. The value belongs to the solution if that code does.
+    /// Wraps a value supplied by the caller. The value belongs to the solution if solution code is currently running.
     #[inline]
     pub fn of_caller(value: T) -> Guarded<T> {
         Guarded { value: Some(value), entry: IN_SOLUTION.get() }
@@ -205,7 +208,8 @@ impl<T> Guarded<T> {
 }
 
 impl<F: FnOnce()> Guarded<F> {
-    /// Runs the body of a task. This avoids leaving a destructor on the stack, which would slow down every kill.
+    /// Runs the wrapped closure as the body of a task. This uses no `Section` guard, because an extra destructor on the
+    /// task's stack would slow down unwinding on every kill.
     #[inline]
     pub(crate) fn run_task(mut self) {
         IN_SOLUTION.set(self.entry);

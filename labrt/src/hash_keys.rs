@@ -1,10 +1,11 @@
 //! Lets the seed decide the iteration order of std's hash maps.
 //!
-//! std keeps a pair of random keys per thread. Each new map copies the pair and increments the first key. Defining the
-//! `getrandom` symbol would let us supply the initial pair, but that is not enough, for two reasons. A `view` that
-//! builds a set would change the order of all later maps, so recording a run would change it. And in the threads
-//! backend, every thread would have a separate counter. Instead, this module locates the pair in thread-local storage
-//! and overwrites it at every step.
+//! std keeps a pair of random hash keys per thread. Each new map copies the pair and increments the first key. This
+//! module locates the pair in thread-local storage and overwrites it at every step.
+//!
+//! Defining the `getrandom` symbol would let us supply the initial pair, but that is not enough, for two reasons.
+//! First, if a solution's `Raft::view` built a hash set, it would change the order of all later maps, so recording a
+//! run would change the run. Second, in the threads backend, every thread would increment a separate pair.
 //!
 //! std does not promise to keep its keys this way. If they are not found, maps keep their random order, and the
 //! `hash_order` tests fail.
@@ -31,8 +32,8 @@ pub(crate) fn attach() {
     }
 }
 
-/// Sets the keys for a step. They do not depend on earlier steps, so later steps are unaffected by a map that only some
-/// runs of a seed create, for example in a log line or a lazy static.
+/// Sets the hash keys for a step, using only the seed and the step number. Some maps are created in only some runs of a
+/// seed, for example by a log statement or a lazy static. Resetting the keys keeps them from affecting later steps.
 #[inline]
 pub(crate) fn begin_step(seed: u64, step: u64) {
     set([step << 32, seed]);
@@ -85,10 +86,10 @@ fn find() -> Option<NonNull<Keys>> {
         _: usize,
         data: *mut c_void,
     ) -> c_int {
-        // SAFETY: the loader passes a valid description of an object, and the pointer that it was given.
+        // SAFETY: the loader passes a valid description of an object, and `data` is the `Search` that `find` supplied.
         let (info, search) = unsafe { (&*info, &mut *data.cast::<Search>()) };
         let Some(block) = NonNull::new(info.dlpi_tls_data) else { return 0 };
-        // SAFETY: the description has this many program headers.
+        // SAFETY: `dlpi_phdr` points to `dlpi_phnum` program headers.
         let headers = unsafe { slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()) };
         let header = headers.iter().find(|header| header.p_type == libc::PT_TLS);
         let size = header.and_then(|header| usize::try_from(header.p_memsz).ok()).unwrap_or(0);

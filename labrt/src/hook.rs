@@ -19,13 +19,14 @@ use crate::place::file_line;
 use crate::real;
 use crate::stack::{call_stack, frames_of_lab_code};
 
-/// A panic, as the hook saw it.
+/// The details of a panic, as recorded by the panic hook.
 #[derive(Clone)]
 pub(crate) struct Panic {
     pub(crate) message: String,
     /// The source line, as `file:line`.
     pub(crate) place: Option<String>,
-    /// The backtrace, whose symbols are resolved only if needed. Failed harness checks have none.
+    /// The backtrace, whose symbols are resolved only if needed. This is `None` for a panic raised by a failed harness
+    /// check.
     pub(crate) backtrace: Option<Arc<Backtrace>>,
 }
 
@@ -47,7 +48,8 @@ impl fmt::Display for Panic {
     }
 }
 
-/// Installs the hook, once per process. Outside a run it only calls the previous hook.
+/// Installs the panic hook and the stack overflow handler, once per process. Outside a run, the hook only calls the
+/// previous hook.
 pub(crate) fn install() {
     static INSTALLED: Once = Once::new();
     INSTALLED.call_once(|| {
@@ -63,7 +65,7 @@ pub fn set_panic_hook() {
     let previous = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         let panic = blame::describe(info);
-        // Panics inside `sim::observe` are expected.
+        // Panics inside `sim::observe` are expected, so do not report them.
         if mode() == Mode::Observing {
             return;
         }
@@ -79,7 +81,7 @@ pub fn set_panic_hook() {
             observer.panicked(&printable(&panic.to_string()));
         }
         let line = note(panic);
-        // A `todo!` is not a crash, so it is enough to show its message in the failure.
+        // A `todo!` is unfinished code rather than a crash, so it is enough to show its message in the run's failure.
         let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
         let is_known = line.is_some() && is_todo;
         if is_quiet() || is_known || foreign::IS_TRACED.get() {
@@ -92,8 +94,10 @@ pub fn set_panic_hook() {
     }));
 }
 
-/// Describes a destructor panic that is about to abort the process, in a format that the supervisor recognizes. If an
-/// earlier panic started the unwinding, that panic comes first, and the indented lines form its hint.
+/// Describes a destructor panic that is about to abort the process, in a format that the supervisor recognizes.
+///
+/// If the destructor was running because of an earlier panic, the first line describes that earlier panic. The
+/// remaining lines are indented, and become the hint in the failure report.
 fn destructor_panic() -> Option<String> {
     let (mut panics, fatal, solution) = kernel::try_with_unborrowed(|kernel| {
         (kernel.panics.clone(), kernel.fatal_panic.clone(), kernel.solution)
@@ -105,7 +109,7 @@ fn destructor_panic() -> Option<String> {
     let mut lines = vec![format!("{} panicked in a destructor: {last}", of(task))];
     if let Some((first, task)) = fatal.or(panics.pop())
         && let Some(backtrace) = &first.backtrace
-        // If the two are identical, the same destructor has simply panicked on two servers.
+        // If the two panics are identical, the same destructor has panicked on two servers, so report it only once.
         && first.to_string() != last.to_string()
     {
         let (message, place) = first.as_reported();
@@ -131,7 +135,8 @@ fn is_quiet() -> bool {
         && kernel::try_with_unborrowed(|kernel| kernel.config.quiet) == Some(true)
 }
 
-/// Returns the backtrace of this panic if `RUST_BACKTRACE` is set: only frames of lab code, or all if it is `full`.
+/// Formats the current backtrace if `RUST_BACKTRACE` asks for one, and returns an empty string otherwise. Only frames
+/// in lab code are included, unless the variable is set to `full`.
 fn backtrace() -> String {
     let wanted = env::var("RUST_BACKTRACE").unwrap_or_default();
     if wanted.is_empty() || wanted == "0" {
@@ -147,13 +152,13 @@ fn backtrace() -> String {
     text
 }
 
-/// Records the panic for the failure's report. Returns the text to print, with the task and the time, or `None`
+/// Records the panic for the failure report. Returns the text to print, which includes the task and the time, or `None`
 /// outside a run.
 fn note(panic: Panic) -> Option<String> {
     if mode() == Mode::Real {
         return Some(real::note_panic(panic));
     }
-    // If the kernel itself panicked, it is borrowed, and there is nothing to add.
+    // If the panic came from the kernel itself, the kernel is still borrowed, so the panic cannot be recorded.
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
         kernel.panics.push((panic.clone(), task.clone()));

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crate::kernel;
 use crate::mode::{Mode, mode};
 
-/// A field that makes its channel or condition variable count as live until it is dropped.
+/// A marker embedded in a channel or condition variable, which counts its owner as live until it is dropped.
 #[derive(Default)]
 pub(crate) struct Live {
     counted: AtomicBool,
@@ -17,7 +17,7 @@ impl Live {
         Live { counted: AtomicBool::new(false) }
     }
 
-    /// Counts the channel or condition variable, unless it is counted already.
+    /// Adds the owner to the run's count of live channels and condition variables, unless it is already counted.
     pub(crate) fn note(&self) {
         if mode() == Mode::Simulated && !self.counted.load(Ordering::Relaxed) {
             self.counted.store(true, Ordering::Relaxed);
@@ -29,7 +29,7 @@ impl Live {
 impl Drop for Live {
     fn drop(&mut self) {
         if *self.counted.get_mut() {
-            // If there is no kernel, the run is over.
+            // If there is no kernel, the run is over and there is no count left to update.
             kernel::try_with_unborrowed(|kernel| {
                 kernel.waitables = kernel.waitables.saturating_sub(1);
             });

@@ -10,11 +10,11 @@ use crate::observe;
 pub(crate) enum Mode {
     /// The thread is outside any run.
     Outside,
-    /// A task of a simulation, or its scheduler.
+    /// The thread is running a simulation's task or its scheduler.
     Simulated,
     /// The thread is inside `sim::observe`, reading a simulation's state without side effects.
     Observing,
-    /// A task on the real engine, which uses OS threads and the wall clock.
+    /// The thread is running a task on the real engine, which uses OS threads and the wall clock.
     Real,
 }
 
@@ -24,7 +24,7 @@ thread_local! {
 
 #[inline]
 pub(crate) fn mode() -> Mode {
-    // Unlike `get`, this is inlined into crates that are compiled incrementally.
+    // Use `try_with` rather than `MODE.get()`, which is not inlined into crates that are compiled incrementally.
     MODE.try_with(Cell::get).unwrap_or(Mode::Outside)
 }
 
@@ -32,7 +32,8 @@ pub(crate) fn set_mode(mode: Mode) {
     MODE.set(mode);
 }
 
-/// Queries the engine of the calling thread. Allowed during an observation.
+/// Runs a query by calling `real` or `simulated`, depending on this thread's engine. Unlike `act`, this is allowed
+/// inside `sim::observe`.
 #[inline]
 #[track_caller]
 pub(crate) fn ask<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kernel) -> R) -> R {
@@ -44,7 +45,8 @@ pub(crate) fn ask<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kerne
     if mode() == Mode::Real { out_of_line(real) } else { kernel::with(simulated) }
 }
 
-/// Performs an operation that affects the run, on the engine of the calling thread. Aborts an observation.
+/// Performs an operation that affects the run by calling `real` or `simulated`, depending on this thread's engine.
+/// Inside `sim::observe`, where side effects are forbidden, this aborts the observation instead.
 #[inline]
 #[track_caller]
 pub(crate) fn act<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kernel) -> R) -> R {

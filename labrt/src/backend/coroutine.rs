@@ -1,7 +1,8 @@
-//! Stackful coroutines on the single OS thread of a simulation, implemented by `corosensei`.
+//! The default backend, which runs all tasks of a simulation on one OS thread as `corosensei` stackful coroutines.
 //!
-//! A task must be able to suspend deep inside lab code, so the pointer to its yielder is kept in a thread-local
-//! instead of being passed down. That needs `unsafe` code, which only this file and `overflow` contain.
+//! A coroutine suspends itself through its `Yielder`. A task must be able to suspend deep inside lab code, so a pointer
+//! to the yielder is kept in a thread-local instead of being passed down. This needs `unsafe` code, which among the
+//! backends is confined to this file and `overflow`.
 
 use std::cell::Cell;
 use std::io;
@@ -56,7 +57,8 @@ impl Fiber {
     }
 }
 
-/// Suspends the running fiber until it is resumed, and returns the reason; `None` if no fiber is running.
+/// Suspends the running fiber until it is resumed, and returns the signal that it was resumed with. Returns `None`
+/// immediately if no fiber is running on this thread.
 #[inline]
 #[expect(unsafe_code, reason = "the yielder outlives every call made from inside its fiber")]
 pub(crate) fn suspend() -> Option<Signal> {
@@ -79,7 +81,7 @@ pub(crate) struct Stacks {
 /// Stacks left over from earlier runs, which a later run on any thread can reuse. All have the [`DEFAULT_STACK_SIZE`].
 static SHARED: Mutex<Vec<DefaultStack>> = Mutex::new(Vec::new());
 
-/// Maximum number of idle stacks to keep. Others are returned to the system.
+/// The maximum number of idle stacks to keep in `SHARED`. Any further stacks are freed.
 const KEPT: usize = 512;
 
 impl Stacks {

@@ -1,9 +1,9 @@
 //! Platform-specific context switching. A backend runs each task as a *fiber*: a coroutine or an OS thread with a
 //! separate stack, so that the task can be suspended in the middle of a call.
 //!
-//! The interface is small on purpose: start a fiber, resume it with a [`Signal`], suspend the running one,
-//! reuse its stack when it has finished, or abandon it. Everything above (the schedule, time, waiting) is
-//! the same for every backend.
+//! The interface is deliberately small: start a fiber, resume it with a [`Signal`], suspend the running fiber, reuse a
+//! finished fiber's stack, or abandon a fiber. The higher layers (scheduling, time and waiting) are the same for every
+//! backend.
 
 #[cfg(coroutines)]
 mod coroutine;
@@ -18,24 +18,24 @@ use crate::guard::IN_SOLUTION;
 
 use crate::sim::Backend;
 
-/// Address space for one task's stack, in bytes. Only the part that is touched uses memory.
+/// The default size of a task's stack, in bytes. This only reserves address space: untouched pages use no memory.
 pub(crate) const DEFAULT_STACK_SIZE: usize = 256 * 1024;
 
 /// The reason why a suspended task was resumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// The scheduler picked it.
+    /// The scheduler picked the task to run next.
     Run,
-    /// Its node was killed, or the run is over: it must unwind.
+    /// The task must unwind, because its node was killed or the run is over.
     Kill,
 }
 
-/// What a fiber did when it was resumed.
+/// The outcome of resuming a fiber.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// It is suspended in [`suspend`].
+    /// The fiber called [`suspend`], and can be resumed again.
     Suspended,
-    /// Its job has returned.
+    /// The fiber's job has ended.
     Finished,
 }
 
@@ -109,10 +109,10 @@ impl Fiber {
     }
 }
 
-/// Suspends the running task until it is resumed, and returns the reason. Must be called by a task.
+/// Suspends the running task, and returns the signal that it is later resumed with. Must be called by a task.
 #[inline]
 pub(crate) fn suspend() -> Signal {
-    // Coroutines share one thread, so this task's value of the thread-local must be saved across the switch.
+    // `IN_SOLUTION` is a thread-local, but coroutines share one thread, so save this task's value across the switch.
     let entry = IN_SOLUTION.take();
     let signal = switch();
     IN_SOLUTION.set(entry);

@@ -1,15 +1,15 @@
 //! Reports which task overflowed its stack.
 //!
 //! A coroutine's stack ends in a guard page. Touching that page causes a segmentation fault, which would normally kill
-//! the process without a message. The handler prints the task's name and then aborts, since the process cannot
-//! continue.
+//! the process without a message. This module installs a fault handler that prints the task's name and then aborts,
+//! since the process cannot continue.
 
 use std::cell::Cell;
 
 use crate::kernel;
 
 thread_local! {
-    /// The lowest address of the running coroutine's stack, or 0 while the thread is on its own stack.
+    /// The lowest address of the running coroutine's stack, or 0 if no coroutine is running on this thread.
     pub(super) static LOWEST: Cell<usize> = const { Cell::new(0) };
 }
 
@@ -46,7 +46,8 @@ mod windows {
 
     use super::{LOWEST, report};
 
-    /// Installs the handler ahead of std's. It runs in the space that std reserves at the end of a stack.
+    /// Installs the exception handler ahead of std's. The handler runs in the space that std reserves at the end of a
+    /// stack.
     pub(crate) fn install() {
         // SAFETY: the handler is a function of the right type, and does not unwind.
         unsafe { AddVectoredExceptionHandler(1, Some(on_exception)) };
@@ -72,17 +73,18 @@ mod unix {
 
     use super::{LOWEST, report};
 
-    /// At least the size of a page on any supported machine.
+    /// A fault within this many bytes of a stack's lowest address counts as an overflow. This is at least one page on
+    /// every supported machine, so it covers the guard page.
     const GUARD: usize = 64 * 1024;
 
     /// The signals raised by touching a guard page: Linux sends the first, macOS the second.
     const SIGNALS: [i32; 2] = [libc::SIGSEGV, libc::SIGBUS];
 
-    /// The handlers that ours replaced. These are std's, which report stack overflows on OS threads.
+    /// The previous handler for each of `SIGNALS`. These are std's, which report stack overflows on OS threads.
     static PREVIOUS: OnceLock<[libc::sigaction; SIGNALS.len()]> = OnceLock::new();
 
-    /// Installs the handler, once per process. It runs on the alternate stack that std sets up for every
-    /// thread it starts.
+    /// Installs the signal handler, once per process. The handler runs on the alternate signal stack that std sets up
+    /// for every thread it starts.
     #[expect(unsafe_code, reason = "a signal handler is the only way to see the fault")]
     pub(crate) fn install() {
         PREVIOUS.get_or_init(|| {
@@ -116,8 +118,8 @@ mod unix {
         }
         let place = SIGNALS.iter().position(|&other| other == signal);
         let previous = PREVIOUS.get().zip(place).map_or(ptr::null(), |(all, n)| &raw const all[n]);
-        // SAFETY: restores the previous handler of the signal, or the system's if that is not known yet.
-        // When this function returns, the fault happens again, and reaches that handler.
+        // SAFETY: this restores the signal's previous handler, or the default action if `PREVIOUS` is not set yet. When
+        // this function returns, the faulting instruction runs again, and the restored handler gets the signal.
         unsafe {
             if previous.is_null() {
                 libc::signal(signal, libc::SIG_DFL);
@@ -129,7 +131,7 @@ mod unix {
 
     #[expect(unsafe_code, reason = "std's stderr has a lock, which this thread may hold")]
     fn print(message: &[u8]) {
-        // SAFETY: the pointer and the length are those of a live slice.
+        // SAFETY: the pointer and the length come from a live slice.
         let _ = unsafe { libc::write(libc::STDERR_FILENO, message.as_ptr().cast(), message.len()) };
     }
 }

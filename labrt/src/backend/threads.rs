@@ -13,20 +13,20 @@ use super::{Job, Signal, Step};
 use crate::kernel::{self, Kernel};
 use crate::task;
 
-/// A command from the scheduler to a worker, which also hands over the baton.
+/// A command from the scheduler to a worker thread. Each command hands over the kernel, which lets the worker run.
 enum Order {
     Start(Job, Signal, Box<Kernel>),
     Go(Signal, Box<Kernel>),
 }
 
-/// A worker's ends of its two channels.
+/// The worker's ends of the two channels that connect it to the scheduler.
 struct Ends {
     orders: Receiver<Order>,
     baton_back: Sender<(Step, Box<Kernel>)>,
 }
 
 thread_local! {
-    /// `None` unless this thread is a worker.
+    /// This thread's channels to the scheduler, or `None` if the thread is not a worker.
     static ENDS: RefCell<Option<Ends>> = const { RefCell::new(None) };
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Worker {
 
 pub(crate) struct Fiber {
     worker: Worker,
-    /// The body of the task, until it has started.
+    /// The body of the task, or `None` once the task has started.
     job: Option<Job>,
 }
 
@@ -103,7 +103,7 @@ fn pass_baton(step: Step) {
     let kernel = kernel::uninstall().expect("the running thread has the baton");
     ENDS.with_borrow(|ends| {
         let ends = ends.as_ref().expect("only workers pass the baton back");
-        // The scheduler is gone only if its thread panicked. Then the result no longer matters.
+        // The send fails only if the scheduler's thread has panicked, in which case the result no longer matters.
         let _ = ends.baton_back.send((step, kernel));
     });
 }
@@ -124,7 +124,7 @@ impl Fiber {
     }
 }
 
-/// Passes the baton to the scheduler and waits to get it back.
+/// Suspends the running task by handing the kernel to the scheduler, and blocks until the scheduler hands it back.
 #[cold]
 pub(crate) fn suspend() -> Signal {
     assert!(ENDS.with_borrow(Option::is_some), "only a task can wait");
@@ -136,7 +136,7 @@ pub(crate) fn suspend() -> Signal {
             signal
         }
         Some(Order::Start(..)) => unreachable!("this worker has a job"),
-        // The run is over and has abandoned this task, which must not continue.
+        // The scheduler has abandoned this task and the run is over. The task must never continue, so block forever.
         None => loop {
             thread::park();
         },

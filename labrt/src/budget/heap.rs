@@ -15,15 +15,16 @@ thread_local! {
     pub(crate) static CEILING: Cell<i64> = const { Cell::new(i64::MAX) };
 }
 
-/// The allocation at which a task was stopped.
+/// An allocation that would have exceeded the memory limit, and so caused its task to be stopped.
 pub(crate) struct Refused {
     pub(crate) bytes: usize,
-    /// The memory limit that the allocation would have exceeded.
+    /// The memory limit that the allocation would have exceeded, in bytes.
     pub(crate) ceiling: i64,
     pub(crate) backtrace: Backtrace,
 }
 
-/// Returns the bytes allocated minus the bytes freed by the current simulation, or by this thread if there is none.
+/// Returns the net number of bytes that the current simulation has allocated. Outside a simulation, returns the count
+/// for this thread.
 pub fn held() -> i64 {
     HELD.get()
 }
@@ -44,14 +45,14 @@ pub fn shrink(bytes: usize) {
     HELD.set(HELD.get().wrapping_sub_unsigned(bytes as u64));
 }
 
-/// Adds a finished thread's count to this thread's. Either thread may have freed memory that the other allocated, so
-/// only the sum is meaningful.
+/// Adds `held`, the byte count of a finished thread, to this thread's count. Either thread may have freed memory that
+/// the other allocated, so only the sum is meaningful.
 pub(crate) fn inherit(held: i64) {
     HELD.set(HELD.get().wrapping_add(held));
 }
 
-/// Blocks the running task forever and leaves the watchdog to report it, because an allocator must not unwind. Does
-/// nothing on the main node, which runs the test itself.
+/// Stops a task that has exceeded the memory limit. An allocator must not unwind, so this blocks forever and leaves the
+/// watchdog to report the task. Does nothing on the main node, which runs the test itself.
 #[cold]
 fn stop_this_task(bytes: usize) {
     let progress = kernel::try_with_unborrowed(|kernel| {

@@ -18,8 +18,10 @@
 //!
 //! Only the most common operations are provided. For example, there is no `select_biased!`, `Select::ready` or `at`.
 //! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
-//! On the real engine, compute the message of a `send` arm before the [`select!`] if that takes a lock or waits:
-//! `crossbeam_channel` aborts the process if the task unwinds there, as it does when its node is killed.
+//!
+//! On the real engine, if computing the message for a `send` arm takes a lock or blocks, compute it before the
+//! [`select!`]. A task unwinds when its node is killed, and `crossbeam_channel` aborts the process if that happens
+//! while the arm's message is being computed.
 //!
 //! The remaining differences apply only in a simulation:
 //!
@@ -28,7 +30,8 @@
 //! - On a channel of capacity 0, [`Sender::send`] returns only after the receiving task has run, so that the message
 //!   is not lost if that task is killed first. In `crossbeam_channel`, it returns once it has found a receiver.
 //! - A [`SelectedOperation`] does not reserve the message that it is about to receive, so complete it immediately, as
-//!   [`select!`] does. `crossbeam_channel` also panics if the operation is dropped, or completed on another channel.
+//!   [`select!`] does. Unlike in `crossbeam_channel`, dropping the operation or completing it on another channel does
+//!   not panic.
 
 mod parcel;
 mod queue;

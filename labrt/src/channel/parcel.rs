@@ -1,5 +1,5 @@
-//! Typed wrappers for channels that carry type-erased [`Parcel`]s: channels of capacity 0, and all channels on the real
-//! engine.
+//! Typed wrappers around channels that carry type-erased messages ([`Parcel`]s). Channels of capacity 0 work this way,
+//! as do all channels on the real engine, so that their code is not compiled again for every message type.
 
 use super::tap::Tap;
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
@@ -19,7 +19,7 @@ pub(super) trait ReceiveParcel {
     fn recv(&self, until: Option<Instant>) -> Result<Parcel, RecvTimeoutError>;
 }
 
-/// An end of a channel whose parcels contain messages of type `T`.
+/// A wrapper around the type-erased channel end `E`, which converts between its parcels and messages of type `T`.
 pub(super) struct Typed<E, T> {
     pub(super) end: E,
     // The conversions are stored as function pointers because only `new` knows that `T` is `Send + 'static`. The
@@ -75,7 +75,7 @@ impl<E: SendParcel, T> Typed<E, T> {
 }
 
 impl<E: ReceiveParcel, T> Typed<E, T> {
-    /// Unwraps a received parcel, and shows the message to the tap if there is one.
+    /// Unwraps a received parcel, and passes the message to the tap callback if the harness has installed one.
     pub(super) fn open(&self, parcel: Parcel) -> T {
         let message = (self.unwrap)(parcel);
         if let Some(tap) = &self.tap {

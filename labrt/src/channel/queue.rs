@@ -14,10 +14,10 @@ use crate::kernel::{self, Key, Kind};
 use crate::live::Live;
 
 pub(super) struct Queue<T> {
-    /// `None` for no limit.
+    /// The maximum number of queued messages, or `None` if the channel is unbounded.
     capacity: Option<usize>,
     state: Mutex<State<T>>,
-    /// Number of [`Reservation`]s.
+    /// The number of slots currently held by [`Reservation`]s. They count against the capacity.
     reserved: AtomicUsize,
     tap: Option<Tap<T>>,
     _live: Live,

@@ -14,7 +14,7 @@ pub(super) enum RealEnd<'a> {
     Receiving(&'a RealReceiver),
 }
 
-/// Creates a channel of this capacity; `None` for no limit.
+/// Creates a channel with the given capacity, or an unbounded channel if `capacity` is `None`.
 pub(super) fn channel(capacity: Option<usize>) -> (RealSender, RealReceiver) {
     capacity.map_or_else(crossbeam_channel::unbounded, crossbeam_channel::bounded)
 }

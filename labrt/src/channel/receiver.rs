@@ -27,7 +27,8 @@ pub(super) enum Source<T> {
     Queue(Arc<Queue<T>>),
     Rendezvous(Typed<Arc<Rendezvous>, T>),
     Real(Typed<RealReceiver, T>),
-    /// A timer, and the conversion of its messages to `T`, which is [`Instant`].
+    /// A timer, and a function that converts its ticks to `T`. Here `T` is always [`Instant`], so the function is the
+    /// identity.
     Timer(Arc<Ticks>, fn(Instant) -> T),
     Never,
 }
@@ -111,8 +112,8 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits for a timer on the real engine. This goes through a [`Select`], because nothing else there notices a
-    /// reset.
+    /// Waits for a timer on the real engine. This uses a [`Select`], which is the only kind of wait on that engine that
+    /// wakes up when the timer is reset.
     fn recv_real_tick(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         let mut select = Select::new();
         select.recv(self);
@@ -126,7 +127,7 @@ impl<T> Receiver<T> {
     #[track_caller]
     fn wait(&self, until: Option<Instant>) -> Woken {
         if mode() == Mode::Real {
-            // Only `never` gets here: on the real engine, `take` has already handled channels and timers.
+            // This must be a `never` receiver, because `take` has already handled real channels and timers.
             real::wait_until(until);
             return if std::thread::panicking() { Woken::Refused } else { Woken::TimedOut };
         }

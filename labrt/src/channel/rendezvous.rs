@@ -28,17 +28,18 @@ pub(super) struct Rendezvous {
 }
 
 struct State {
-    /// Number of senders and of receivers, by [`Side`].
+    /// The number of live `Sender`s and `Receiver`s, indexed by [`Side`].
     ends: [usize; 2],
-    /// The waiting tasks of each [`Side`], in order of arrival.
+    /// The blocked operations in order of arrival, indexed by [`Side`].
     waiting: [Vec<Waiter>; 2],
-    /// The partners of operations that a `select!` has chosen but not completed, each with the claim of the
-    /// `select!`.
+    /// The operations that a `select!` has chosen but not yet completed. Each entry holds the claim that identifies the
+    /// `select!`, and the waiter whose packet will carry the message.
     begun: Vec<(Arc<Claim>, Waiter)>,
 }
 
 impl State {
-    /// Claims a waiting task: the first sender, or a receiver chosen by the scheduler.
+    /// Claims an unclaimed waiter on `side`, if there is one. Senders are claimed in order of arrival, whereas the
+    /// scheduler chooses among receivers.
     fn claim(&mut self, side: Side) -> Option<Waiter> {
         let mut free = self.waiting[side as usize].iter().filter(|waiter| waiter.is_free());
         let chosen = match (side, free.clone().count()) {
@@ -59,7 +60,7 @@ impl Rendezvous {
         Rendezvous { state: Mutex::new(state), _live: live }
     }
 
-    /// Hands the message to a waiting receiver, and returns its packet.
+    /// Hands the message to a waiting receiver without blocking. Returns the packet that now holds the message.
     fn give(&self, message: Parcel) -> Result<Arc<Packet>, TrySendError<Parcel>> {
         let mut state = self.state.lock();
         if state.ends[Side::Receiving as usize] == 0 {
@@ -126,7 +127,7 @@ impl Rendezvous {
                 return None;
             }
             if waiter.is_free() {
-                // Another sender may have arrived while this task was claimed by one that then gave up.
+                // A sender may have claimed this task and then given up, while a second sender arrived in between.
                 if self.is_ready(Side::Receiving) {
                     return None;
                 }
@@ -147,8 +148,8 @@ impl Rendezvous {
         self.state.lock().ends[side.other() as usize] == 0
     }
 
-    /// Returns `true` if this side would not block, either because a partner waits or because the other side
-    /// is gone.
+    /// Returns `true` if an operation on `side` would not block, because either a task is waiting on the other side or
+    /// the channel is disconnected.
     pub(super) fn is_ready(&self, side: Side) -> bool {
         let state = self.state.lock();
         let other = side.other() as usize;
@@ -181,7 +182,7 @@ impl Rendezvous {
         Some(state.begun.swap_remove(place).1)
     }
 
-    /// Completes the send that a `select!` has chosen. Returns the message if the partner is gone.
+    /// Completes the send that a `select!` has chosen. Returns the message as an error if the receiver is gone.
     pub(super) fn complete_send(&self, claim: &Arc<Claim>, message: Parcel) -> Result<(), Parcel> {
         let Some(waiter) = self.begun(claim) else { return Err(message) };
         let sent = waiter.packet.fill(message);
@@ -189,21 +190,23 @@ impl Rendezvous {
         sent
     }
 
-    /// Completes the receive that a `select!` has chosen. Returns `None` if the partner is gone.
+    /// Completes the receive that a `select!` has chosen. Returns `None` if the sender is gone.
     #[track_caller]
     pub(super) fn complete_recv(&self, claim: &Arc<Claim>) -> Option<Parcel> {
         let waiter = self.begun(claim)?;
         take_from(&waiter)
     }
 
-    /// Registers a waiting operation. `arm` is its index among the operations that share the claim.
+    /// Registers one arm of a blocked `select!` as a waiter. All arms share `claim`, and `arm` is this arm's index.
     pub(super) fn register(&self, side: Side, claim: &Arc<Claim>, arm: usize) {
         let (claim, packet) = (Arc::clone(claim), Packet::new(Content::Empty));
         self.state.lock().waiting[side as usize].push(Waiter { claim, arm, packet });
     }
 
-    /// Removes the operations that use this claim. If a partner has claimed one of them, that operation is kept for
-    /// completion if its index is `arm`, and withdrawn otherwise.
+    /// Removes all waiters that share `claim`.
+    ///
+    /// A partner may already have claimed one of them. If that waiter's index is `arm`, it moves to `begun` so that the
+    /// caller can complete it. Otherwise its packet is withdrawn, and the partner must retry.
     pub(super) fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
         let mut withdrawn = None;
         let mut state = self.state.lock();
@@ -227,7 +230,8 @@ impl Rendezvous {
         }
     }
 
-    /// Claims a task waiting on the other side as the partner for a chosen operation. Returns `false` if there is none.
+    /// Begins an operation that a `select!` has chosen, by claiming a waiter on the other side as its partner. Returns
+    /// `false` if no waiter is available.
     pub(super) fn begin(&self, side: Side, claim: &Arc<Claim>) -> bool {
         let mut state = self.state.lock();
         let Some(waiter) = state.claim(side.other()) else { return false };
@@ -306,7 +310,7 @@ impl ReceiveParcel for Arc<Rendezvous> {
     }
 }
 
-/// Removes a task's waiter from the channel when the wait ends, even if the task is killed.
+/// A guard that removes a task's waiter from the channel when the wait ends, even if the task is killed.
 struct Waiting<'a> {
     channel: &'a Rendezvous,
     side: Side,
@@ -335,8 +339,8 @@ fn wait_until_taken(packet: &Packet, deadline: Option<Instant>) -> Result<(), Pa
     }
 }
 
-/// Takes the message of a claimed sender. If the sender is in a `select!`, first waits until it has created the
-/// message. Returns `None` if that never happens.
+/// Takes the message from a sender that this task has claimed. If the sender is in a `select!`, this first waits for it
+/// to compute the message. Returns `None` if the sender gives up, or if this task is unwinding and so cannot wait.
 #[track_caller]
 fn take_from(waiter: &Waiter) -> Option<Parcel> {
     let mut notified = false;

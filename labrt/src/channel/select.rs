@@ -29,9 +29,9 @@ use crate::time::Instant;
 #[derive(Default)]
 pub struct Select<'a> {
     arms: Vec<&'a dyn Arm>,
-    /// On the real engine: channels that are disconnected when this task is killed.
+    /// Channels that disconnect when this task is killed, which interrupts the wait. Used only on the real engine.
     kills: Vec<crossbeam_channel::Receiver<real::Never>>,
-    /// On the real engine: wakes this task when one of the timers is reset.
+    /// The alarm that wakes this task if a timer that it is waiting for is reset. Used only on the real engine.
     alarm: Option<Arc<Alarm>>,
 }
 
@@ -39,13 +39,13 @@ pub struct Select<'a> {
 pub(super) trait Arm {
     /// Returns `true` if the operation would not block. Operations on a disconnected channel never block.
     fn is_ready(&self) -> bool;
-    /// Returns the key that a simulation notifies when the operation may have become ready.
+    /// Returns the key to park on in a simulation. The key is notified when the operation may have become ready.
     fn wait_key(&self) -> Option<Key>;
     /// Returns the underlying channel end, if the channel belongs to the real engine.
     fn real(&self) -> Option<RealEnd<'_>>;
-    /// Returns the timer that makes the operation ready, if it has one.
+    /// Returns the timer, if this operation receives from one.
     fn ticks(&self) -> Option<&Ticks>;
-    /// Returns the time at which a timer makes the operation ready.
+    /// Returns the time at which this operation's timer next fires, or `None` if there is no running timer.
     fn due(&self) -> Option<Instant> {
         self.ticks()?.due()
     }
@@ -63,7 +63,7 @@ impl<T> Arm for Receiver<T> {
             Source::Queue(queue) => queue.can_take(),
             Source::Rendezvous(channel) => channel.end.is_ready(Side::Receiving),
             Source::Timer(..) => self.due().is_some_and(|due| due <= Instant::now()),
-            // `crossbeam` selects among the real channels.
+            // Real channels are never reported as ready here, because `crossbeam` selects among them.
             Source::Real(_) | Source::Never => false,
         }
     }
@@ -265,10 +265,10 @@ impl<'a> Select<'a> {
         }
     }
 
-    /// Selects a real channel that is ready now.
+    /// Selects a ready operation on a real channel, without blocking.
     ///
-    /// A select with an expired deadline would not do. It briefly registers as a waiter, so it could pair up with
-    /// another non-blocking operation on a channel of capacity 0.
+    /// A blocking select with an expired deadline is not equivalent. It briefly registers as a waiter, so it could pair
+    /// up with another non-blocking operation on a channel of capacity 0.
     fn poll_real(&self) -> Option<SelectedOperation<'_>> {
         real::checkpoint();
         let mut select = crossbeam_channel::Select::new();
@@ -277,7 +277,7 @@ impl<'a> Select<'a> {
         Some(SelectedOperation::real(added[chosen.index()], chosen))
     }
 
-    /// Adds the operations on real channels to `select`, and returns their indices in this list.
+    /// Adds the operations on real channels to `select`. Returns the index in `self.arms` of each added operation.
     fn add_real<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> Vec<usize> {
         let mut added = Vec::new();
         for (index, arm) in self.arms.iter().enumerate() {
@@ -294,7 +294,8 @@ impl<'a> Select<'a> {
     /// On the real engine, selects a timer that is due and takes its tick immediately. If the tick were taken only when
     /// the operation completes, another thread could reset the timer in between, leaving this task blocked on it.
     ///
-    /// Half of the time, selects a ready channel instead, so that a timer that is always due cannot starve it.
+    /// If a channel is ready as well, it is selected instead half of the time, so that a timer that is always due
+    /// cannot starve the channels.
     fn take_real_tick(&self) -> Option<SelectedOperation<'_>> {
         loop {
             let mut chosen = self.ready()?;
@@ -326,10 +327,10 @@ impl<'a> Select<'a> {
         Some(self.chosen(index, claim))
     }
 
-    /// Selects the operation with this index.
+    /// Selects the operation at `index`.
     ///
-    /// This task may have consumed a wake-up from one of the other ready operations, so it wakes another waiter for
-    /// each.
+    /// This task may have consumed a wake-up from another operation that is also ready. To avoid losing that wake-up,
+    /// this wakes one waiter for each such operation.
     fn chosen(&self, index: usize, claim: Option<Arc<Claim>>) -> SelectedOperation<'_> {
         for (other, arm) in self.arms.iter().enumerate() {
             if other != index
@@ -353,7 +354,8 @@ struct Waiting<'s, 'a> {
 }
 
 impl<'s, 'a> Waiting<'s, 'a> {
-    /// Registers the operations on channels of capacity 0. If there are any, adds the key to wait on.
+    /// Registers each arm that uses a channel of capacity 0. If there are any, also adds their shared claim's key to
+    /// `keys`, so that the task wakes up when a partner claims one of them.
     fn new(arms: &'s [&'a dyn Arm], keys: &mut Vec<Key>) -> Self {
         let mut claim = None;
         for (index, arm) in arms.iter().enumerate() {
@@ -399,13 +401,13 @@ impl fmt::Debug for Select<'_> {
 #[must_use = "the operation must be completed"]
 pub struct SelectedOperation<'s> {
     index: usize,
-    /// On the real engine: the operation that `crossbeam` selected.
+    /// The operation that `crossbeam` selected, if the channel belongs to the real engine.
     real: Option<crossbeam_channel::SelectedOperation<'s>>,
-    /// In a simulation: the partner on a channel of capacity 0.
+    /// The rendezvous in progress, if the operation is on a simulated channel of capacity 0.
     begun: Option<Begun<'s>>,
-    /// In a simulation: the slot reserved for the message in a bounded queue.
+    /// The slot reserved for the message, if the operation sends to a simulated bounded queue.
     room: Option<Reservation<'s>>,
-    /// On the real engine: the message of the selected timer.
+    /// The tick that has already been taken, if the operation receives from a timer on the real engine.
     tick: Option<Instant>,
 }
 
@@ -452,7 +454,7 @@ impl<'s> SelectedOperation<'s> {
             return Ok(convert(tick));
         }
         if let (Some(begun), Source::Rendezvous(channel)) = (&self.begun, &receiver.source) {
-            // If the partner is killed first, this waits for another one.
+            // If the chosen sender is killed before it supplies the message, fall back to an ordinary blocking receive.
             let parcel = channel.end.complete_recv(&begun.claim);
             return parcel.map_or_else(|| receiver.recv(), |parcel| Ok(channel.open(parcel)));
         }
@@ -476,7 +478,7 @@ impl<'s> SelectedOperation<'s> {
             return sent.map_err(SendError);
         }
         if let (Some(begun), Target::Rendezvous(channel)) = (&self.begun, &sender.target) {
-            // If the partner is killed first, this waits for another one.
+            // If the chosen receiver has been killed in the meantime, fall back to an ordinary blocking send.
             let sent =
                 channel.send_with(message, |end, message| end.complete_send(&begun.claim, message));
             return sent.or_else(|back| sender.send(back));

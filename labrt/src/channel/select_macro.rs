@@ -1,4 +1,4 @@
-//! [`select!`](crate::select!), a wrapper around [`Select`](super::Select).
+//! The [`select!`](crate::select!) macro, which provides `match`-like syntax on top of [`Select`](super::Select).
 
 /// Blocks until one of several channel operations is ready, performs that operation, and runs the matching arm.
 ///
@@ -32,11 +32,11 @@ macro_rules! select {
     }};
 }
 
-/// Adds the arms of a [`select!`](crate::select!), one after the other.
+/// Parses the arms of a [`select!`](crate::select!) one at a time. `$done` accumulates the arms parsed so far.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_arm {
-    // All arms are added: wait, and complete the one that was chosen.
+    // All arms have been added, so wait for one to become ready and complete it.
     ($select:ident [$($done:tt)*]) => {
         $crate::__select_run!(($select.select()) $($done)*)
     };
@@ -68,7 +68,7 @@ macro_rules! __select_arm {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_add {
-    // The comma after a block.
+    // Skip the optional comma after a block.
     ($select:ident [$($done:tt)*] $operation:tt $result:tt $body:tt , $($rest:tt)*) => {
         $crate::__select_add!($select [$($done)*] $operation $result $body $($rest)*)
     };

@@ -8,7 +8,7 @@ use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::observe;
 
-/// A callback for each received message.
+/// A callback that is called with each message received from a channel.
 pub(super) type Tap<T> = Arc<dyn Fn(&T) + Send + Sync>;
 
 /// Calls `hear` with each message of type `T` that is received from a channel.
@@ -27,7 +27,7 @@ pub fn tap<T: 'static>(hear: impl Fn(&T) + Send + Sync + 'static) {
     kernel::with(|kernel| kernel.taps.push(Box::new(tap)));
 }
 
-/// Returns the callback for a new channel of this message type.
+/// Returns the tap that a new channel with messages of type `T` should use, if one is installed.
 pub(super) fn of<T: 'static>() -> Option<Tap<T>> {
     let clone = |tap: &Box<dyn Any + Send>| tap.downcast_ref::<Tap<T>>().cloned();
     kernel::try_with(|kernel| kernel.taps.iter().rev().find_map(clone)).flatten()

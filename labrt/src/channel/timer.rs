@@ -147,7 +147,7 @@ pub(super) struct Ticks {
 }
 
 struct State {
-    /// `None` if the last message has been taken, or the timer is stopped.
+    /// The time of the next tick, or `None` if the timer is stopped or its only tick has been received.
     due: Option<Instant>,
     period: Option<Duration>,
     /// The alarms of the tasks that are waiting for this timer on the real engine.
@@ -176,7 +176,7 @@ impl Ticks {
         self.state.lock().due
     }
 
-    /// Returns the key that a reset notifies in a simulation, or `None` if this timer cannot be reset.
+    /// Returns the key that is notified when this timer is reset in a simulation, or `None` if it cannot be reset.
     pub(super) fn wait_key(&self) -> Option<Key> {
         self.can_be_reset.then(|| self.key())
     }
@@ -185,7 +185,7 @@ impl Ticks {
         Key::of(&raw const self.state, Kind::Receive)
     }
 
-    /// Arranges for `alarm` to ring on a reset, for as long as the alarm exists.
+    /// Registers `alarm` to ring when a reset makes this timer fire earlier. This lasts until the alarm is dropped.
     pub(super) fn watch(&self, alarm: &Arc<Alarm>) {
         let mut state = self.state.lock();
         state.alarms.retain(|alarm| alarm.strong_count() > 0);

@@ -27,12 +27,13 @@ impl Side {
 #[derive(Clone)]
 pub(super) struct Waiter {
     pub(super) claim: Arc<Claim>,
-    /// The operation's index among those that share the claim.
+    /// The operation's index in its `select!`, or 0 for a plain send or receive.
     pub(super) arm: usize,
     pub(super) packet: Arc<Packet>,
 }
 
-/// Records which operation a partner has claimed, if any. All operations of one wait share a single claim.
+/// Records which of a blocked task's operations has been claimed by a task on the other side, if any. All arms of a
+/// `select!` share one `Claim`, so at most one of them can be claimed.
 pub(super) struct Claim {
     /// The index of the claimed operation plus one, or zero if none is claimed.
     arm: AtomicUsize,
@@ -44,13 +45,14 @@ pub(super) struct Packet {
 }
 
 pub(super) enum Content {
-    /// No message yet.
+    /// The sender has not stored a message yet.
     Empty,
-    /// The message, until the receiver takes it.
+    /// The sender has stored the message, and the receiver has not taken it yet.
     Full(Parcel),
     /// The receiver has taken the message.
     Taken,
-    /// One side went away before the message was taken, so the other side must retry.
+    /// One side gave up before the message was taken, so the other side must retry. If a message had already been
+    /// stored, it is kept here for the sender to take back.
     Withdrawn(Option<Parcel>),
 }
 
@@ -64,12 +66,13 @@ impl Claim {
         self.arm.load(Relaxed).checked_sub(1)
     }
 
-    /// Claims the operation with this index. `None` makes the task available to other partners again.
+    /// Marks the operation at index `arm` as claimed. Passing `None` makes the task available to other partners again.
     pub(super) fn set(&self, arm: Option<usize>) {
         self.arm.store(arm.map_or(0, |arm| arm + 1), Relaxed);
     }
 
-    /// Returns the key that wakes the task when it is claimed, or must check again.
+    /// Returns the key that is notified when the waiting task is claimed, or must recheck the channel for another
+    /// reason.
     pub(super) fn key(&self) -> Key {
         Key::of(&raw const self.arm, Kind::Receive)
     }
@@ -110,12 +113,12 @@ impl Packet {
         matches!(*self.content.lock(), Content::Taken)
     }
 
-    /// Returns `true` if the other side is gone.
+    /// Returns `true` if one side has given up on this packet.
     pub(super) fn is_withdrawn(&self) -> bool {
         matches!(*self.content.lock(), Content::Withdrawn(_))
     }
 
-    /// Takes back the message that a killed receiver did not take.
+    /// Returns the message to the sender if the receiver withdrew without taking it, for example because it was killed.
     pub(super) fn take_back(&self) -> Option<Parcel> {
         match &mut *self.content.lock() {
             Content::Withdrawn(message) => message.take(),
@@ -123,7 +126,8 @@ impl Packet {
         }
     }
 
-    /// Marks the packet as abandoned by its owner. A message that a sender has stored can still be taken.
+    /// Records that the task on the `owner` side has given up on this packet. If that task is the sender and it has
+    /// already stored its message, nothing changes, so the receiver can still take the message.
     pub(super) fn withdraw(&self, owner: Side) {
         let mut content = self.content.lock();
         *content = match std::mem::replace(&mut *content, Content::Taken) {

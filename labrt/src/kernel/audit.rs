@@ -1,5 +1,5 @@
-//! Periodically reports the run's resource usage to an auditor, broken down by spawn site on request. See
-//! [`crate::budget`].
+//! Periodically reports the run's resource usage to an auditor, which decides whether the run may continue. On request,
+//! usage is broken down by the source line that spawned each task. See [`crate::budget`].
 
 use std::panic::Location;
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,17 +16,18 @@ use crate::watchdog::Progress;
 /// The number of steps from one audit to the next.
 const INTERVAL: u64 = 256;
 
-/// Only one run at a time may continue while it holds more bytes than this, so that parallel runs in a process do not
-/// each need the full memory budget.
+/// The memory use, in bytes, above which a run counts as large. Only one large run may proceed at a time, so that
+/// parallel runs in a process do not all use their full memory budget at once.
 const LARGE: i64 = 96 << 20;
 
 pub(super) struct Audits {
     auditor: Option<Auditor>,
-    /// How many bytes memory may grow by between two audits.
+    /// The maximum growth in memory use between two audits, in bytes.
     surge: u64,
-    /// The step after which [`Kernel::audit`] must be called.
+    /// The number of the next step that must end with a call to [`Kernel::audit`].
     pub(super) next: u64,
-    /// The run's memory use after the previous step, or `None` if steps are not being tallied.
+    /// The run's memory use at the end of the previous step, in bytes. This is `None` unless the auditor has asked for
+    /// a breakdown with `Ruling::Tally`.
     tallied: Option<i64>,
     shares: Vec<Share>,
     saved: u64,
@@ -65,7 +66,7 @@ impl Kernel {
         self.audits.saved_at = Some(at);
     }
 
-    /// Accounts for the step that is ending.
+    /// Records the resource usage of the step that is ending, and calls the auditor if an audit is due.
     #[cold]
     pub(super) fn audit(&mut self) {
         self.tally();
@@ -84,7 +85,7 @@ impl Kernel {
         heap::CEILING.set(heap::held().max(0).saturating_add_unsigned(self.audits.surge));
     }
 
-    /// Blocks, in real time, until no other large run is under way.
+    /// Blocks this OS thread until no other large run is under way in this process; see `LARGE`.
     fn wait_for_turn(&self) {
         static LARGE_RUN: Mutex<Weak<Progress>> = Mutex::new(Weak::new());
         let is_other =

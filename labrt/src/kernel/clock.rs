@@ -1,4 +1,4 @@
-//! Virtual time, and each node's own view of it.
+//! Converts between the run's virtual time and each node's local clock, which can run fast or slow, or jump ahead.
 
 use std::time::Duration;
 
@@ -74,7 +74,8 @@ impl Kernel {
         node.rate = node.rate.changed_at(self.now, rate);
     }
 
-    /// Advances a node's clock to its next timer, by at most `most` nanoseconds. Returns the time skipped.
+    /// Jumps a node's clock forward to its next timer, but by at most `most` nanoseconds. All of the node's timers fire
+    /// that much earlier in virtual time. Returns the number of nanoseconds skipped.
     pub(crate) fn skip_wait(&mut self, node: NodeId, most: u64) -> u64 {
         let (tasks, now) = (&self.tasks, self.now);
         let timers = self.timers.take(|waiter| {

@@ -16,13 +16,14 @@ use crate::outcome::seconds;
 use crate::place::file_line;
 use crate::sim::FailureKind;
 
-/// Maximum number of tasks that are listed one by one.
+/// The maximum number of tasks that a failure message describes individually. The rest are only counted.
 const LISTED: usize = 5;
 
-/// The threshold for reporting a blocked task. Waiting this long for a lock is enough to miss a heartbeat.
+/// How long a task must wait for a lock before the holder is reported for stalling it. A wait this long is enough to
+/// miss a heartbeat.
 const LONG_WAIT: Duration = Duration::from_millis(100);
 
-/// An edge of the wait-for graph: a task waits for a lock because of another task.
+/// An edge in the wait-for graph: `waiter` cannot acquire `lock` because of `blocker`.
 #[derive(Clone, Copy)]
 struct Edge {
     waiter: u32,
@@ -51,7 +52,8 @@ impl Kernel {
         }
     }
 
-    /// Fails the run, and lists its tasks. `wait` is what the running task was about to wait for, and where.
+    /// Fails the run, and attaches a list of the live tasks to the failure. If the running task was about to block,
+    /// `wait` says what it would have waited for, and at which line.
     pub(crate) fn fail_with_tasks(
         &mut self,
         kind: FailureKind,
@@ -108,7 +110,8 @@ impl Kernel {
         Ok(())
     }
 
-    /// Writes a message about the task that overflowed its stack. Allocates nothing: see `overflow`.
+    /// Writes a message about the task that overflowed its stack. This must not allocate, because the signal handler in
+    /// `backend/overflow.rs` calls it.
     #[cfg(coroutines)]
     pub(crate) fn write_overflow(&self, to: &mut dyn std::io::Write) -> std::io::Result<()> {
         let slot = self.current.ok_or(std::io::ErrorKind::NotFound)?;
@@ -190,8 +193,8 @@ impl Kernel {
         text
     }
 
-    /// Returns a message if the running task would wait for this lock forever: it holds the lock already, it
-    /// would complete a cycle of waiting tasks, or the lock is held from outside the simulation.
+    /// Returns a failure message if the running task would wait for `lock` forever. That happens if the task already
+    /// holds the lock, if waiting would complete a deadlock cycle, or if the lock is held from outside the simulation.
     pub(crate) fn lock_trouble(
         &self,
         lock: Key,
@@ -286,7 +289,8 @@ impl Kernel {
         }
     }
 
-    /// Records a warning for each lock that the running task holds across a call. Returns `true` if it holds any.
+    /// Records a warning for each lock that the running task holds while it waits for an RPC reply at `at`. Returns
+    /// `true` if it holds any.
     #[inline]
     pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) -> bool {
         let holder = self.current.filter(|slot| self.holds_a_lock(*slot));
@@ -296,7 +300,7 @@ impl Kernel {
         holder.is_some()
     }
 
-    /// Records whether the running task's locks stalled another task during the call that has just returned.
+    /// Records whether the running task stalled another task by holding a lock during the RPC that has just returned.
     #[cold]
     pub(crate) fn note_blocked_by_call(&mut self, at: &Location<'_>) {
         if let Some(slot) = self.current {
@@ -314,7 +318,8 @@ impl Kernel {
         }
     }
 
-    /// Records a stall if some task has waited a long time for a lock that `holder` holds while it waits for `what`.
+    /// Records a stall if another task has waited at least `LONG_WAIT` for one of `holder`'s locks, while `holder` was
+    /// itself waiting for `what` at line `at`.
     fn note_blocked_by(&mut self, holder: u32, what: &str, at: &Location<'_>) {
         let holder_since = self.task(holder).wait.since;
         let blocked = self.held_by(holder).find_map(|held| {

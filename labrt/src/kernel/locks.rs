@@ -1,4 +1,5 @@
-//! Tracks which task holds each lock, which deadlock reports and gap detection need, and the queue for each `RwLock`.
+//! Tracks which task holds each lock, and which tasks are queued for each `RwLock`. The holders are needed to report
+//! deadlocks, and to detect the gaps between critical sections (see `gap.rs`).
 
 use std::panic::Location;
 
@@ -20,8 +21,8 @@ pub(super) struct Held {
     pub(super) taken_at: &'static Location<'static>,
 }
 
-/// A task's place in the queue of a `RwLock`. Unlike a wait, it lasts until the task has acquired the lock, so
-/// no other task can overtake one that was woken but has not run yet.
+/// A task's place in the queue for a `RwLock`. The task keeps its place until it has acquired the lock, not just until
+/// it is woken, so that no other task can overtake it before it gets to run.
 pub(super) struct Request {
     slot: u32,
     lock: Key,
@@ -32,7 +33,7 @@ pub(super) struct Request {
 #[derive(Clone, Copy)]
 pub(super) struct Blocker {
     pub(super) slot: u32,
-    /// Where it acquired the lock, or `None` if it is only ahead in the queue.
+    /// The line where this task acquired the lock, or `None` if it does not hold the lock but is ahead in the queue.
     pub(super) taken_at: Option<&'static Location<'static>>,
 }
 
@@ -84,26 +85,26 @@ impl Kernel {
         }
     }
 
-    /// Puts the running task at the end of the queue of a `RwLock`, unless it was killed and so will not wait.
+    /// Adds the running task to the end of a `RwLock`'s queue. Does nothing for a killed task, which will not wait.
     pub(crate) fn join_queue(&mut self, lock: Key, access: Access) {
         if let Some(slot) = self.current.filter(|&slot| self.task(slot).unwind_to.is_none()) {
             self.requests.push(Request { slot, lock, access });
         }
     }
 
-    /// Removes the running task from the queue of a `RwLock`, and wakes the tasks that only it was blocking.
+    /// Removes the running task from a `RwLock`'s queue, and wakes any queued tasks that are no longer blocked.
     pub(crate) fn leave_queue(&mut self, lock: Key) {
         self.requests.retain(|request| Some(request.slot) != self.current);
         self.wake_unblocked(lock);
     }
 
-    /// Returns `true` if the running task is in the queue of a `RwLock`, and it is not its turn yet.
+    /// Returns `true` if the running task is queued for a `RwLock` and cannot acquire it yet.
     pub(crate) fn must_wait_in_queue(&self, lock: Key) -> bool {
         let own = self.requests.iter().find(|request| Some(request.slot) == self.current);
         own.is_some_and(|own| self.is_blocked(own.slot, lock))
     }
 
-    /// Wakes the tasks at the front of the queue of a `RwLock` that can acquire it now: a writer, or several readers.
+    /// Wakes the tasks at the front of a `RwLock`'s queue that can now acquire it: one writer, or several readers.
     pub(crate) fn wake_unblocked(&mut self, lock: Key) {
         let queued = self.requests.iter().filter(|request| request.lock == lock);
         let slots = queued.map(|request| request.slot);
@@ -117,8 +118,9 @@ impl Kernel {
         self.blockers(slot, lock).next().is_some()
     }
 
-    /// Returns the tasks that keep the task in `slot` from acquiring `lock`: the holders that it conflicts with,
-    /// and the first such task ahead of it in the queue. Others in the queue wait for these same tasks.
+    /// Returns the tasks that keep the task in `slot` from acquiring `lock`: every conflicting holder, and the first
+    /// conflicting task ahead of it in the queue. The other tasks ahead of it are left out, because they are waiting
+    /// for these same tasks.
     pub(super) fn blockers(&self, slot: u32, lock: Key) -> impl Iterator<Item = Blocker> {
         let (ahead, access) = match self.requests.iter().position(|request| request.slot == slot) {
             Some(place) => (&self.requests[..place], self.requests[place].access),

@@ -56,7 +56,8 @@ use timers::{Due, Timers};
 use waits::Waits;
 
 thread_local! {
-    /// `ManuallyDrop` leaves this without a destructor, so accesses need not check whether the thread is exiting.
+    /// The kernel of the simulation that this thread is running, if any. It is wrapped in `ManuallyDrop` so that the
+    /// thread-local has no destructor, which saves each access from checking whether the thread is exiting.
     static KERNEL: RefCell<Option<ManuallyDrop<Box<Kernel>>>> = const { RefCell::new(None) };
 }
 
@@ -88,13 +89,13 @@ pub(crate) fn try_with_unborrowed<R>(f: impl FnOnce(&mut Kernel) -> R) -> Option
     KERNEL.with(|kernel| kernel.try_borrow_mut().ok()?.as_mut().map(|kernel| f(kernel)))
 }
 
-/// Wakes one task that waits for the key.
+/// Wakes one of the tasks that are parked on `key`.
 #[track_caller]
 pub(crate) fn wake_one(key: Key) {
     with(|kernel| kernel.wake_one(key));
 }
 
-/// Wakes all tasks that wait for the key. Does nothing outside a simulation.
+/// Wakes all tasks that are parked on `key`. Does nothing outside a simulation.
 pub(crate) fn wake_all(key: Key) {
     try_with(|kernel| kernel.wake_all(key));
 }
@@ -123,23 +124,23 @@ pub(crate) enum Runnable {
     Event(EventFn),
 }
 
-/// What must happen before the running task performs an operation.
+/// A reason to interrupt the running task before it performs a lock or channel operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interruption {
     /// The task has been polling without ever blocking, so the run has failed.
     Polls,
-    /// Another task runs first.
+    /// The scheduler has decided to preempt the task.
     Preempted,
-    /// The operation may end a [`gap`].
+    /// A [`gap`] hook is installed, and must be called if this operation ends a gap between two critical sections.
     Gap,
 }
 
-/// Maximum number of labrt calls that a task may make without blocking, and also the maximum number of events at one
-/// instant. A polling loop exceeds this within a fraction of a second.
+/// The maximum number of labrt calls that a task may make without blocking, and of events that may run at one instant.
+/// Exceeding it fails the run as a livelock. A polling loop gets there within a fraction of a second.
 const MAX_OPERATIONS: u32 = 200_000;
 
-/// Virtual time that each context switch takes, in nanoseconds, so that time advances even in a loop that
-/// polls and yields.
+/// The virtual time that each context switch takes, in nanoseconds. It is not zero, so that time advances even in a
+/// loop that only polls and yields.
 const SWITCH_COST: u64 = 1000;
 
 pub(crate) struct Kernel {
@@ -149,19 +150,19 @@ pub(crate) struct Kernel {
     time_limit: u64,
     /// The time at which the run exceeds its time limit or forks, whichever comes first.
     horizon: u64,
-    /// The branch from [`Config::fork`], once the run has reached the fork.
+    /// The branch number from [`Config::fork`], or `None` if the run has not forked.
     branch: Option<u64>,
     tasks: Vec<Task>,
     free: Vec<u32>,
-    /// The running task; `None` while the scheduler or an event runs.
+    /// The slot of the running task, or `None` while the scheduler or an event is running.
     pub(crate) current: Option<u32>,
-    /// The node that the running task works for, or the main node outside any task.
+    /// The node whose clock and random stream the running task is using. Outside any task, this is the main node.
     pub(crate) node: NodeId,
     /// Number of labrt calls since the running task last waited.
     calls: u32,
     /// The locks that tasks hold, in the order in which they were acquired.
     held: Vec<Held>,
-    /// The queues of all `RwLock`s, in order of arrival. A task is in at most one.
+    /// The tasks that are queued for any `RwLock`, in order of arrival. Each task appears at most once.
     requests: Vec<Request>,
     queue: Vec<Runnable>,
     timers: Timers,
@@ -171,7 +172,7 @@ pub(crate) struct Kernel {
     /// Number of events since virtual time last advanced.
     events: u32,
     hash: u64,
-    /// Every step, if the run is recorded.
+    /// The log of every step so far, or `None` if this run does not keep one.
     pub(crate) trace: Option<Trace>,
     pub(crate) switches: u64,
     audits: Audits,
@@ -179,7 +180,8 @@ pub(crate) struct Kernel {
     live: usize,
     /// Number of live condition variables and channels; see `live.rs`.
     pub(crate) waitables: usize,
-    /// Callbacks for received messages. The last one of each type applies; see `channel/tap.rs`.
+    /// The callbacks that observe received channel messages. A new channel uses the most recent callback for its
+    /// message type; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) gap_hook: Option<gap::Hook>,
     pub(crate) locals: Locals,
@@ -189,11 +191,11 @@ pub(crate) struct Kernel {
     pub(crate) seeds_std_hashers: bool,
     pub(crate) debugger: Option<debugger::Hook>,
     pub(crate) failure: Option<Failure>,
-    /// The panics that the hook has recorded in this step, each with its task. The task is captured early because, by
-    /// the time a panic has unwound to the root of the task, the node where it occurred is no longer known.
+    /// The panics that the panic hook has recorded in this step, each with the task that raised it. The hook captures
+    /// the task's details because, once the panic has unwound the task, the node where it occurred is no longer known.
     pub(crate) panics: Vec<(Panic, Option<TaskInfo>)>,
-    /// The panic that failed the run. It is kept for the message in case a destructor aborts the process during
-    /// teardown.
+    /// The panic that failed the run, and the task that raised it. If a destructor later aborts the process during
+    /// teardown, the abort message reports this panic.
     pub(crate) fatal_panic: Option<(Panic, Option<TaskInfo>)>,
     /// Nodes that the running task or event has asked to kill.
     pub(crate) kill_requests: Vec<NodeId>,
@@ -329,7 +331,7 @@ impl Kernel {
         !self.kill_requests.is_empty()
     }
 
-    /// Sets the node that the running task works for, within a step.
+    /// Switches the running task to `node`'s clock and random stream in the middle of a step.
     pub(crate) fn work_for(&mut self, node: NodeId) {
         self.node = node;
         self.progress.set_away(node != MAIN_NODE);
@@ -404,7 +406,8 @@ impl Kernel {
         );
     }
 
-    /// Counts an operation that the running task is about to perform at `location`, and returns what must happen first.
+    /// Counts an operation that the running task is about to perform at `location`. Returns the reason to interrupt the
+    /// task first, if there is one.
     #[inline(always)]
     pub(crate) fn interruption(
         &mut self,

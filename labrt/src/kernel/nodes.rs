@@ -7,7 +7,7 @@ use super::tasks::State;
 use super::{Kernel, Runnable};
 use crate::rand::{Rng, node_stream};
 
-/// The identity of one incarnation of a node: its position in creation order.
+/// Identifies one incarnation of a node. Incarnations are numbered in creation order, across all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NodeId(pub(crate) usize);
 
@@ -21,7 +21,7 @@ pub(crate) struct NodeState {
     pub(super) rate: Rate,
     alive: bool,
     paused: bool,
-    /// When its last pause ended.
+    /// The virtual time at which the node was last resumed, in nanoseconds, or `None` if it has never been resumed.
     resumed: Option<u64>,
     /// Tasks that could run if the node were not paused.
     stalled: Vec<u32>,
@@ -65,7 +65,7 @@ impl Kernel {
         self.nodes[node.0].alive
     }
 
-    /// Marks a node as dead: no more tasks start on it.
+    /// Marks a node as dead, so that no more tasks can be spawned on it.
     pub(crate) fn mark_dead(&mut self, node: NodeId) {
         self.nodes[node.0].alive = false;
         self.resume_node(node); // so that its tasks can unwind
@@ -89,7 +89,7 @@ impl Kernel {
         self.queue.extend(stalled.into_iter().map(Runnable::Task));
     }
 
-    /// Sets a task aside until its node is resumed. Returns `false`, and does nothing, if the node is not paused.
+    /// If the task's node is paused, sets the task aside until the node is resumed and returns `true`.
     pub(super) fn stall_if_paused(&mut self, slot: u32) -> bool {
         let node = &mut self.nodes[self.tasks[slot as usize].node().0];
         if node.paused {
@@ -106,8 +106,9 @@ impl Kernel {
         self.nodes[node.0].paused
     }
 
-    /// Marks every task that works for `node` to be unwound. The node's own tasks will unwind completely, and visiting
-    /// tasks only as far as their call to `Node::run`. Returns the tasks' serial numbers and slots, oldest first.
+    /// Marks every task that is running on `node` for unwinding. Tasks spawned on the node will unwind completely,
+    /// while tasks that entered it with `Node::run` unwind only as far as that call. Returns the tasks' serial numbers
+    /// and slots, oldest first.
     pub(crate) fn mark_for_unwind(&mut self, node: NodeId) -> Vec<(u64, u32)> {
         let mut killed: Vec<(u64, u32)> = (0..)
             .zip(&mut self.tasks)
@@ -122,8 +123,8 @@ impl Kernel {
         killed
     }
 
-    /// Removes a task from all queues, so that it can unwind. A notification that it has not handled yet
-    /// goes to another task.
+    /// Removes a task from all queues, so that it can unwind. If the task was notified but has not run since, the
+    /// notification is forwarded to another waiter.
     pub(crate) fn dequeue(&mut self, slot: u32) {
         match self.tasks[slot as usize].state {
             State::Ready => {

@@ -6,7 +6,7 @@ use super::{Runnable, Task};
 use crate::rand::{Rng, Stream};
 use crate::sim::{Config, Preempt, Schedule};
 
-/// A policy, with its own random stream.
+/// A scheduling policy, and the random number generator that it uses for its decisions.
 pub(super) struct Scheduling {
     rng: Rng,
     policy: Policy,
@@ -20,7 +20,7 @@ enum Policy {
         /// The change points: the operation numbers at which the running task drops to the lowest priority.
         changes: Vec<u64>,
         operations: u64,
-        /// The lowest priority given so far.
+        /// The lowest priority assigned so far.
         lowest: u64,
     },
     /// Picks the operation with the highest priority; see [`Schedule::Pos`].
@@ -84,7 +84,8 @@ impl Scheduling {
         }
     }
 
-    /// Returns `false` if [`preempts`](Self::preempts) would do nothing.
+    /// Returns `false` if a call to [`preempts`](Self::preempts) can be skipped, because it would neither preempt the
+    /// task nor change any state.
     #[inline]
     pub(super) fn may_preempt(&self, queue: &[Runnable]) -> bool {
         let Policy::Random { preempt_below } = self.policy else { return true };
@@ -118,7 +119,7 @@ impl Scheduling {
     }
 }
 
-/// Returns the priority of an entry of the queue. Events come before all tasks.
+/// Returns the priority of a run queue entry. Events have a higher priority than any task.
 fn priority_of(next: &Runnable, tasks: &[Task]) -> u64 {
     match next {
         Runnable::Event(_) => u64::MAX,
@@ -126,7 +127,7 @@ fn priority_of(next: &Runnable, tasks: &[Task]) -> u64 {
     }
 }
 
-/// Returns the preemption threshold: a task is preempted if 32 random bits are below it.
+/// Converts the preemption probability to a threshold. A task is preempted if a random `u32` is below the threshold.
 fn threshold(config: &Config) -> u64 {
     let probability = match config.preempt {
         Preempt::BySeed => {

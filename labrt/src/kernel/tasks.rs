@@ -13,23 +13,23 @@ use crate::sim::TaskInfo;
 pub(crate) enum State {
     /// No task is in this slot.
     Free,
-    /// The task is in the queue, or stalled on a paused node.
+    /// The task is runnable. It is either in the run queue, or set aside because its node is paused.
     Ready,
     Running,
-    /// The task waits for a key or a timer.
+    /// The task is blocked until one of its keys is notified or its timer fires.
     Parked,
-    /// The task is unwinding, and its destructors wait for a lock.
+    /// The task is unwinding, and one of its destructors is waiting for a lock.
     StuckUnwinding,
 }
 
-/// A reference to one particular wait of a task. It becomes stale when that wait ends.
+/// A handle for waking a task from one particular wait. It becomes stale when that wait ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TaskRef {
     pub(crate) slot: u32,
     pub(crate) epoch: u32,
 }
 
-/// What a task is waiting for, or last waited for; see [`park`](crate::task::park).
+/// The details of a task's current or most recent wait; see [`park`](crate::task::park).
 #[derive(Default)]
 pub(crate) struct Waiting {
     pub(crate) what: &'static str,
@@ -47,14 +47,15 @@ impl Waiting {
 pub(crate) struct Task {
     /// The task's sequence number, starting at 0 for the main task. Unlike slots, these are never reused.
     pub(crate) serial: u64,
-    /// Incremented after every wait in this slot, so that stale wake-ups can be ignored.
+    /// A generation counter for this slot. It is incremented after every wait, so that stale wake-ups can be ignored.
     pub(crate) epoch: u32,
     pub(crate) state: State,
-    /// The body of the task, until it has started.
+    /// The body of the task, or `None` once the task has started.
     pub(crate) job: Option<Job>,
     pub(crate) name: Option<Arc<str>>,
     pub(crate) spawned_at: &'static Location<'static>,
-    /// The task's home node, followed by the nodes that it is visiting with `Node::run`, innermost last.
+    /// The node that the task was spawned on, followed by the nodes that it has entered with `Node::run`, innermost
+    /// last.
     pub(crate) nodes: Vec<NodeId>,
     /// The last element of `nodes`, cached because every step and every clock jump needs it.
     node: NodeId,
@@ -62,7 +63,8 @@ pub(crate) struct Task {
     pub(crate) timed_out: bool,
     /// Set if the task was woken by a notification, and has not run since.
     pub(crate) notified: bool,
-    /// If set, the task must unwind until only this many of `nodes` are left; 0 ends the task.
+    /// How far a killed task must unwind, as the number of entries that will remain in `nodes`. `Some(0)` ends the
+    /// task, and `None` means that it has not been killed.
     pub(crate) unwind_to: Option<usize>,
     /// Set when the task begins to unwind, because it panicked or was killed.
     pub(crate) unwinding: bool,
@@ -70,10 +72,11 @@ pub(crate) struct Task {
     pub(crate) swallowed: u32,
     /// The number of labrt calls since the task last waited, saved here while it is preempted.
     pub(super) calls: u32,
-    /// Where the task acquired the lock that it most recently released, or `None` if it has waited since. This is kept
-    /// up to date only while a gap hook is installed.
+    /// The line where the task acquired the lock that it most recently released, or `None` if it has blocked since.
+    /// This is used to detect gaps between critical sections, and is updated only while a gap hook is installed.
     pub(crate) released: Option<&'static Location<'static>>,
-    /// Unless the schedule is random, the task with the highest priority runs first.
+    /// The task's scheduling priority. Under PCT and POS, the highest priority runs first. The random schedule ignores
+    /// this field.
     pub(crate) priority: u64,
 }
 
@@ -105,18 +108,18 @@ impl Task {
         TaskRef { slot, epoch: self.epoch }
     }
 
-    /// Returns the node that the task currently works for.
+    /// Returns the node that the task is currently running on. Inside `Node::run`, this is the node being visited.
     pub(crate) fn node(&self) -> NodeId {
         self.node
     }
 
-    /// Makes the task work for `node`, until it leaves.
+    /// Moves the task onto `node` until the matching call to `leave`.
     pub(crate) fn enter(&mut self, node: NodeId) {
         self.nodes.push(node);
         self.node = node;
     }
 
-    /// Ends the innermost visit.
+    /// Moves the task back to the node that it was on before the most recent `enter`.
     pub(crate) fn leave(&mut self) {
         self.nodes.pop();
         self.node = *self.nodes.last().expect("a task lives on a node");
@@ -124,8 +127,8 @@ impl Task {
 }
 
 impl Kernel {
-    /// Adds a runnable task. The caller has checked that its node is alive. Returns `false` if the task limit
-    /// is exceeded.
+    /// Adds a runnable task. The caller must have checked that `node` is alive. Fails the run and returns `false` if
+    /// the task limit is exceeded.
     pub(crate) fn add_task(
         &mut self,
         node: NodeId,
@@ -182,12 +185,12 @@ impl Kernel {
         self.current.map(|slot| &mut self.tasks[slot as usize])
     }
 
-    /// Returns a reference that wakes the running task from the wait that it is about to begin.
+    /// Returns a handle that can wake the running task from its next wait.
     pub(crate) fn next_park_ref(&self) -> Option<TaskRef> {
         self.current.map(|slot| self.tasks[slot as usize].reference(slot))
     }
 
-    /// Invalidates any reference from [`next_park_ref`](Self::next_park_ref), because the task will not wait after all.
+    /// Invalidates any handle from [`next_park_ref`](Self::next_park_ref), because the task will not wait after all.
     pub(crate) fn forget_park_ref(&mut self) {
         if let Some(task) = self.current_mut() {
             task.epoch = task.epoch.wrapping_add(1);

@@ -6,25 +6,26 @@ use super::tasks::TaskRef;
 pub(crate) type EventFn = Box<dyn FnOnce() + Send>;
 
 pub(crate) enum Due {
-    /// Wakes a task, if it still waits for this timer.
+    /// Wakes a task, unless something else has already ended its wait.
     Wake(TaskRef),
     Event(EventFn),
 }
 
-/// How many of the earliest timers to scan linearly. Most new timers belong among them, and scanning so few is faster
-/// than a binary search.
+/// How many of the earliest timers to scan linearly when inserting a new timer, before falling back to a binary search.
+/// Most new timers belong among them, and scanning so few is faster than a binary search.
 const NEAR: usize = 32;
 
 #[derive(Default)]
 pub(crate) struct Timers {
-    /// Sorted by time, earliest last. Most timers are short, so an insertion moves few entries and beats a heap.
+    /// The pending timers, sorted by time with the earliest last. Most timers are short, so an insertion moves few
+    /// entries, which makes this faster than a heap.
     list: Vec<(u64, Due)>,
     /// Number of timers whose tasks have already been woken by something else.
     stale: usize,
 }
 
 impl Timers {
-    /// Sets a timer. Of timers with equal times, the one set first fires first.
+    /// Sets a timer for the virtual time `at`. Timers with the same time fire in the order in which they were set.
     pub(crate) fn set(&mut self, at: u64, due: Due) {
         if self.next_at().is_none_or(|next| at < next) {
             return self.list.push((at, due));
@@ -54,10 +55,10 @@ impl Timers {
             .collect()
     }
 
-    /// Records that a task was woken before its timer fired. Stale timers are removed once there are many of
-    /// them; `is_live` returns `true` if a task still waits.
+    /// Records that a task was woken before its timer fired, and removes all such stale timers once there are many of
+    /// them. `is_live` must return `true` if a task is still waiting.
     ///
-    /// If they were kept, a million calls with timeouts of a few seconds would leave a million stale entries.
+    /// Without this cleanup, a million calls with timeouts of a few seconds would leave a million stale entries.
     pub(crate) fn mark_stale(&mut self, is_live: impl Fn(TaskRef) -> bool) {
         self.stale += 1;
         if self.stale > 64 && self.stale > self.list.len() / 2 {

@@ -11,7 +11,7 @@ use crate::sim::TaskInfo;
 #[derive(Debug, Default)]
 pub(crate) struct Trace {
     pub(crate) steps: Vec<TraceStep>,
-    /// Indexed by serial number.
+    /// The details of each task, indexed by its serial number.
     pub(crate) tasks: Vec<TaskInfo>,
 }
 

@@ -9,7 +9,7 @@ use super::Kernel;
 use super::tasks::{State, TaskRef};
 use super::timers::Due;
 
-/// The identity of what a task waits for.
+/// Identifies something that tasks can wait for, such as a lock or a condition variable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Key(pub(crate) u64);
 
@@ -66,7 +66,7 @@ impl Waits {
 }
 
 impl Kernel {
-    /// Marks the running task as waiting: see [`park`](crate::task::park). It must suspend immediately afterwards.
+    /// Marks the running task as parked; see [`park`](crate::task::park). The task must suspend immediately afterwards.
     pub(crate) fn begin_park(
         &mut self,
         what: &'static str,
@@ -111,7 +111,7 @@ impl Kernel {
         self.queue.push(super::Runnable::Task(task.slot));
     }
 
-    /// Wakes one task that waits for `key`, chosen by the schedule. Returns `true` if there was one.
+    /// Wakes one of the tasks that are parked on `key`, chosen at random. Returns `false` if there are none.
     #[inline]
     pub(crate) fn wake_one(&mut self, key: Key) -> bool {
         self.is_waited_for(key) && self.wake_chosen(key)
@@ -168,7 +168,7 @@ impl Kernel {
         found.epoch == task.epoch && found.state == State::Parked
     }
 
-    /// Removes a waiting task from every list, and invalidates references to it.
+    /// Ends a task's wait by removing the task from all of its keys and invalidating every `TaskRef` to that wait.
     #[inline(always)]
     pub(super) fn unlink(&mut self, slot: u32, by_timer: bool) {
         let task = &mut self.tasks[slot as usize];
