@@ -136,7 +136,7 @@ impl Node {
 
     /// Spawns a detached task on the node. Does nothing if the node is dead.
     ///
-    /// Reports identify the task by `name`, and show `at`, a line in lab code, as its spawn location.
+    /// Reports identify the task by `name` and show `at` as its spawn location. `at` should be a line in lab code.
     pub fn spawn_detached(
         &self,
         name: Arc<str>,
@@ -205,9 +205,10 @@ impl Node {
         act(real, |kernel| kernel.set_clock_rate(self.id, rate));
     }
 
-    /// Advances the node's clock until one of its sleeps or timeouts ends, by at most `most`. Returns the time skipped.
+    /// Moves the node's clock forward to the end of its next sleep or timeout, but by no more than `most`. Returns the
+    /// amount of time skipped.
     ///
-    /// To the node, this looks like a wait during which nothing arrived. Does nothing outside a simulation.
+    /// To the node, it looks as if it had waited that long and nothing had arrived. Does nothing outside a simulation.
     #[doc(hidden)]
     pub fn skip_wait(&self, most: Duration) -> Duration {
         Duration::from_nanos(ask(|| 0, |kernel| kernel.skip_wait(self.id, kernel::to_nanos(most))))
@@ -230,8 +231,8 @@ pub fn exit() -> ! {
     panic!("a destructor cannot exit");
 }
 
-/// Returns `true` if the running task's simulated node has been killed, as it has in destructors that run during a
-/// kill.
+/// Returns `true` if the running task belongs to a simulated node that has been killed. This is the case in destructors
+/// that run during a kill.
 #[doc(hidden)]
 pub fn is_killed() -> bool {
     kernel::try_with(|kernel| !kernel.is_alive(kernel.node)) == Some(true)

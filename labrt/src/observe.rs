@@ -1,14 +1,14 @@
 //! Reads the state of lab code without affecting the run.
 //!
-//! A recorder or checker needs a server's state at every message. An ordinary call would add scheduling
-//! points at its locks, and so change the run.
+//! Recorders and checkers need to read a server's state at every message. An ordinary call into the server would change
+//! the run, because the scheduler may switch tasks at each lock that the call acquires.
 
 use std::panic::{self, AssertUnwindSafe};
 
 use crate::mode::{Mode, mode, set_mode};
 use crate::{hash_keys, task};
 
-/// Why an observation failed. This is also the panic payload that aborts it.
+/// The reason why an observation failed. It is also used as the panic payload that aborts the observation.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -47,7 +47,7 @@ pub fn observe<T>(look: impl FnOnce() -> T) -> Option<T> {
     try_observe(look).ok()
 }
 
-/// Like [`observe`], but says why it failed.
+/// Like [`observe`], but returns the reason if the observation fails.
 #[doc(hidden)]
 #[track_caller]
 pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
@@ -56,19 +56,19 @@ pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
         return Err(ObserveError::Unavailable);
     }
     set_mode(Mode::Observing);
-    // As with any panic that is caught, `look` may leave its own state incomplete.
+    // If `look` unwinds, it may leave its own state half-updated, as with any caught panic.
     let seen = hash_keys::preserved(|| panic::catch_unwind(AssertUnwindSafe(look)));
     set_mode(Mode::Simulated);
     seen.map_err(|payload| payload.downcast_ref().copied().unwrap_or(ObserveError::Unavailable))
 }
 
-/// Aborts the observation, without a message.
+/// Aborts the current observation by unwinding, without printing a panic message.
 #[cold]
 pub(crate) fn abort(reason: ObserveError) -> ! {
     panic::resume_unwind(Box::new(reason))
 }
 
-/// Aborts if this is an observation. Every operation that could affect the run calls this first.
+/// Aborts the current observation, if one is in progress. Every operation that could affect the run calls this first.
 #[inline]
 pub(crate) fn abort_if_observing() {
     if mode() == Mode::Observing {

@@ -1,4 +1,4 @@
-//! A channel for a single value, such as the reply to a call.
+//! A channel that carries a single value, such as an RPC reply or the result of a task.
 
 use std::mem;
 use std::panic::Location;
@@ -23,9 +23,10 @@ pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
 /// The sending side of the channel. If it is dropped without sending, the receiver gets `None`.
 #[derive(Debug)]
 pub struct Sender<T> {
-    /// `None` once the value has been sent.
+    /// The state shared with the receiver, or `None` once the value has been sent.
     slot: Option<Arc<Mutex<Slot<T>>>>,
-    /// On the real engine: disconnected after the slot has been closed, to wake the receiver.
+    /// Wakes the receiver on the real engine: dropping this field, which happens after the slot is closed, disconnects
+    /// the channel that the receiver waits on. `None` in a simulation.
     _end: Option<crossbeam_channel::Sender<Never>>,
 }
 
@@ -39,7 +40,7 @@ pub struct Receiver<T> {
 #[derive(Debug)]
 struct Slot<T> {
     value: Option<T>,
-    /// Set when the value has been sent, or the sender has been dropped.
+    /// `true` once the value has been sent or the sender has been dropped.
     is_closed: bool,
     waiter: Option<TaskRef>,
 }
@@ -84,8 +85,8 @@ impl<T> Receiver<T> {
         or_unwind(self.into_reply())
     }
 
-    /// Waits for the value, but leaves any unwinding to the caller. Dropping the receiver on return is cheaper than
-    /// dropping it during an unwind.
+    /// Waits for the value. If the task is killed, returns an error and leaves the unwinding to the caller, because
+    /// dropping the receiver on a normal return is cheaper than dropping it during an unwind.
     #[inline(never)]
     #[track_caller]
     fn into_reply(self) -> Result<Option<T>, Unwinding> {

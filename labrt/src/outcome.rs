@@ -19,8 +19,8 @@ pub struct Outcome<T> {
     pub result: Result<T, Failure>,
     /// Statistics for the run, whether or not it failed.
     pub report: Summary,
-    /// CPU time used by the run, which varies even for the same seed. `None` if the system does not measure
-    /// it, or if the tasks were not coroutines on one thread.
+    /// The CPU time that the run used, which varies even for the same seed. `None` if the OS cannot measure it, or if
+    /// the tasks did not run as coroutines on a single thread.
     pub cpu: Option<Duration>,
 }
 
@@ -37,10 +37,11 @@ pub struct Summary {
     pub warnings: Vec<String>,
     /// A warning for each lock that was held across an RPC, in alphabetical order.
     pub locked_calls: Vec<String>,
-    /// The most recent case of a task blocking while it held a lock, and so stalling another task for a long time.
+    /// The most recent lock stall, as the virtual time at which it ended and a description. `None` if there was none.
     ///
-    /// Contains the time when the stall ended, and a description. Unless the lock holder was waiting for an RPC
-    /// reply, a stall is recorded only if it lasted until the run failed.
+    /// A lock stall occurs when a task blocks while holding a lock, and keeps another task waiting for that lock for a
+    /// long time. If the holder was waiting for an RPC reply, the stall is always recorded. Other stalls are recorded
+    /// only if they lasted until the run failed.
     pub blocking_lock: Option<(Duration, String)>,
 }
 
@@ -60,7 +61,7 @@ pub struct Failure {
     pub message: String,
     /// The location of the panic, or the last known location of a stuck task, as `file:line`.
     pub place: Option<String>,
-    /// The payload, if a task panicked.
+    /// The panic payload, if a task panicked.
     pub payload: Option<Box<dyn Any + Send>>,
     /// The live tasks, if a simulation ended in a deadlock or at its time limit; otherwise empty.
     pub tasks: Vec<LiveTask>,
@@ -134,9 +135,9 @@ pub(crate) fn seconds(time: Duration) -> String {
 pub struct Difference {
     /// Number of steps that the runs have in common.
     pub step: usize,
-    /// The next step of the first run.
+    /// A description of the first run's step at the point where the runs diverge.
     pub first: String,
-    /// The next step of the second run.
+    /// A description of the second run's step at the same point.
     pub second: String,
 }
 

@@ -18,20 +18,20 @@ pub fn with_slashes(path: &str) -> String {
 /// Returns `true` if the location's path contains `part`, which must use `/` as the separator.
 pub fn is_in(place: &Location<'_>, part: &str) -> bool {
     let path = place.file();
-    // Some runs call this at almost every step. Try the prefix first, since a solution's paths usually start with its
-    // folder.
+    // Some runs call this at almost every step, so try the cheap prefix check first. It usually succeeds for a
+    // solution's files, whose paths start with the solution's folder.
     path.starts_with(part)
         || if cfg!(windows) { contains_slashed(path, part) } else { path.contains(part) }
 }
 
-/// Returns `true` if a path is in the sources of the crates in these folders.
+/// Returns `true` if `path` is a source file of one of the crates in `folders`.
 pub fn is_in_crates(path: &str, folders: &[&str]) -> bool {
     let is_in = |folder: &&str| {
         // A handout may include a working version of a crate, in `supplied`, next to the student's version.
         let inside = Path::new(path).strip_prefix(folder);
         inside.is_ok_and(|inside| inside.starts_with("src") || inside.starts_with("supplied"))
     };
-    // Every run checks dozens of lines and comparing paths is slow, so filter on the first byte.
+    // Every run checks dozens of locations, and comparing paths is slow, so rule out folders by their first byte.
     folders.iter().filter(|folder| folder.bytes().next() == path.bytes().next()).any(is_in)
 }
 

@@ -1,4 +1,4 @@
-//! `println!` for lab code, which prints to the log of the run.
+//! A replacement for `println!` that sends the output of lab code to the run's log.
 
 use std::fmt;
 

@@ -41,7 +41,8 @@ use crate::real;
 pub struct Rng(Xoshiro256PlusPlus);
 
 thread_local! {
-    /// The branch that the simulation on this thread has taken at its fork.
+    /// The branch number that this thread's simulation took at its `Fork`, or `None` if it has not forked. Once set, it
+    /// is mixed into every number that an `Rng` produces.
     pub(crate) static BRANCH: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
@@ -193,12 +194,12 @@ fn with_node_rng<R>(draw: impl FnOnce(&mut Rng) -> R) -> R {
     kernel::with(|kernel| draw(kernel.node_rng()))
 }
 
-/// Returns the random number generator of an incarnation of a node.
+/// Returns the random number generator for one incarnation of the node called `name`.
 pub(crate) fn node_stream(seed: u64, name: &Arc<str>, incarnation: u32) -> Rng {
     Stream::new(seed, &format!("node/{name}/{incarnation}")).rng()
 }
 
-/// Spreads every input bit over the output (the finalizer of `SplitMix64`).
+/// Scrambles `x` so that every input bit affects every output bit. This is the finalizer of `SplitMix64`.
 pub(crate) fn mix(mut x: u64) -> u64 {
     x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

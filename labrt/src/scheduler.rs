@@ -10,7 +10,8 @@ use crate::kernel::{self, EventFn, Kernel, MAIN_NODE, Runnable, State};
 use crate::sim::FailureKind;
 use crate::task;
 
-/// Owns each task's fiber, indexed by slot. All other task state is in the kernel.
+/// The driver of a simulation. It owns each task's fiber (the coroutine or thread that executes the task), indexed by
+/// the task's slot. All other task state is in the kernel.
 pub(crate) struct Scheduler {
     tasks: Vec<Option<Fiber>>,
     fibers: Fibers,
@@ -55,7 +56,8 @@ impl Scheduler {
                 None => return,
                 Some(Runnable::Event(event)) => self.run_event(event),
                 Some(Runnable::Task(slot)) => {
-                    // Check the serial number too, because slot 0 may be reused if the main task is abandoned.
+                    // The main task has slot 0 and serial number 0. Check both, because another task may reuse the slot
+                    // if the main task is abandoned.
                     let is_main = slot == 0 && is_alive(0, slot);
                     if self.step(slot, Signal::Run) == Step::Finished && is_main {
                         return;
@@ -94,7 +96,7 @@ impl Scheduler {
             Err((problem, job)) => {
                 kernel::with(|kernel| {
                     kernel.fail_no_stack(&problem);
-                    // The job is dropped outside any task, so a destructor that needs to wait panics instead.
+                    // Drop the job outside any task, so that a destructor that tries to block panics instead.
                     (kernel.current, kernel.node) = (None, MAIN_NODE);
                 });
                 drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
@@ -103,7 +105,7 @@ impl Scheduler {
         }
     }
 
-    /// Runs an event, on the scheduler's own stack. A panic in it fails the run like any other.
+    /// Runs an event on the scheduler's own stack. If the event panics, the run fails, just as it does for a task.
     fn run_event(&mut self, event: EventFn) {
         if let Err(payload) = panic::catch_unwind(AssertUnwindSafe(event)) {
             kernel::with(|kernel| kernel.fail_with_panic(Some(payload)));
@@ -118,7 +120,7 @@ impl Scheduler {
         }
     }
 
-    /// Carries out the kills requested during the last step, and unwinds every task that works for those nodes.
+    /// Kills the nodes for which a kill was requested during the last step, and unwinds every task running on them.
     #[cold]
     fn kill(&mut self) {
         for node in kernel::with(|kernel| mem::take(&mut kernel.kill_requests)) {
@@ -141,8 +143,8 @@ impl Scheduler {
             everyone
         });
         self.unwind(everyone);
-        // These destructors may still call labrt, so the kernel must be installed but not borrowed. Anything that they
-        // schedule is dropped in the next iteration.
+        // Dropping pending timers and events runs destructors that may call labrt, so the kernel must be installed but
+        // not borrowed. Anything that those destructors schedule is dropped in the next iteration.
         loop {
             let (queue, timers) = kernel::with(Kernel::take_pending);
             if queue.is_empty() && timers.next_at().is_none() {
@@ -152,11 +154,12 @@ impl Scheduler {
         }
     }
 
-    /// Unwinds tasks. If a destructor needs a lock that is held, its task is tried again after the others,
-    /// since one of these may hold the lock. A task that never gets the lock is abandoned.
+    /// Unwinds `tasks`. If a task's destructor needs a lock that is held, the task is retried after the others, since
+    /// one of them may hold the lock. A task that never gets its lock is abandoned.
     ///
-    /// Tasks are identified by serial number and slot, because slots may be reused: a destructor may kill
-    /// another node, whose tasks are then unwound immediately, even if they are in `tasks`.
+    /// Each task is given as a serial number and a slot. The slot alone is not enough, because it may be freed and
+    /// reused along the way: a destructor may kill another node, whose tasks are then unwound immediately, even if they
+    /// are also in `tasks`.
     fn unwind(&mut self, mut tasks: Vec<(u64, u32)>) {
         while !tasks.is_empty() {
             let before = tasks.len();
@@ -171,7 +174,7 @@ impl Scheduler {
         }
     }
 
-    /// Unwinds a task. Returns `true` if it must be tried again.
+    /// Unwinds one task. Returns `true` if the task got stuck while unwinding, and must be retried.
     fn unwind_one(&mut self, slot: u32) -> bool {
         kernel::with(|kernel| {
             kernel.dequeue(slot);
@@ -179,7 +182,8 @@ impl Scheduler {
         });
         match self.step(slot, Signal::Kill) {
             Step::Finished => false,
-            // A task that only unwound out of `Node::run` is ready to continue. Any other is waiting for a lock.
+            // The task suspended before it finished. Either it only had to unwind out of `Node::run` and can now carry
+            // on normally, or it is stuck waiting for a lock.
             Step::Suspended => {
                 kernel::with(|kernel| kernel.task(slot).state == State::StuckUnwinding)
             }
@@ -208,8 +212,8 @@ fn is_alive(serial: u64, slot: u32) -> bool {
     })
 }
 
-/// If the scheduler itself panics, some fibers have not finished. They are leaked, because dropping them
-/// would unwind them by force.
+/// Leaks any unfinished fibers, because dropping them would forcibly unwind them. Such fibers remain if the scheduler
+/// itself panics.
 impl Drop for Scheduler {
     fn drop(&mut self) {
         for fiber in mem::take(&mut self.tasks).into_iter().flatten() {

@@ -155,8 +155,8 @@ fn run_job(
 /// # Errors
 ///
 /// Returns the first step that differs. The cause is code that depends on something other than the seed, such as
-/// the system's clock or randomness, an OS thread, a static that an earlier run changed, or std's hash order unless it
-/// is [seeded](seed_std_hashers).
+/// the system's clock or randomness, an OS thread, or a static that an earlier run changed. The iteration order of
+/// std's hash tables is another cause, unless it is [seeded](seed_std_hashers).
 #[track_caller]
 pub fn check_determinism<T: Send + 'static>(
     config: &Config,
@@ -181,8 +181,8 @@ pub fn check_determinism<T: Send + 'static>(
 /// Lets the seed decide the iteration order of the std `HashMap`s and `HashSet`s that this run creates from now on,
 /// including those in [nested runs](run_aside).
 ///
-/// The lab tests and [`simulate`](crate::simulate) do this for you. Each map still has a different order, and so does
-/// each seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
+/// The lab tests and [`simulate`](crate::simulate) do this for you. The order still differs from map to map and from
+/// seed to seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
 ///
 /// This works only on Linux, and does nothing outside a simulation. A seed gives the same order wherever the Rust
 /// version and the processor architecture are the same. For an order that is also the same on macOS and Windows, use
@@ -226,7 +226,8 @@ pub fn mix_trace(n: u64) {
     kernel::try_with(|kernel| kernel.mix(n));
 }
 
-/// Lets [`check_determinism`] compare the contents of a message. Does not affect the trace hash.
+/// Records a hash of a message's contents, so that [`check_determinism`] can compare it between the two runs. Does not
+/// affect the trace hash.
 #[doc(hidden)]
 #[track_caller]
 pub fn compare_message(method: &'static str, bytes: &[u8]) {

@@ -1,4 +1,4 @@
-//! Reads the frames of lab code from a backtrace, and formats them for a report.
+//! Extracts the frames that belong to lab code from a backtrace, and formats them for a failure report.
 //!
 //! Solutions are compiled with optimization, which can merge similar calls into one that has a file but no line number.
 //! `Backtrace`'s `Display` output omits the file of such a frame, so this module parses the `Debug` output instead.
@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::blame::is_in_workspace;
 use crate::place::{is_in_crates, with_slashes};
 
-/// Maximum number of callers to list. Only recursion goes deeper than this.
+/// The maximum number of callers that a report lists. Only recursive code has a deeper call stack.
 const MAX_CALLERS: usize = 40;
 
 /// Returns the function name and location of each frame of lab code in a backtrace. This takes a few milliseconds.
@@ -44,7 +44,7 @@ pub fn frames_of_lab_code(backtrace: &Backtrace) -> Vec<(String, String)> {
     format!("{backtrace:?}").split("{ fn: ").filter_map(frame).collect()
 }
 
-/// Splits `"FUNCTION", file: "FILE", line: LINE }`, in which the line is optional.
+/// Parses a frame of the form `"FUNCTION", file: "FILE", line: LINE }` into its three parts. The line may be missing.
 fn parse(frame: &str) -> Option<(&str, &str, Option<&str>)> {
     let (function, rest) = frame.strip_prefix('"')?.split_once("\", file: \"")?;
     let (file, rest) = rest.split_once('"')?;
@@ -52,12 +52,14 @@ fn parse(frame: &str) -> Option<(&str, &str, Option<&str>)> {
     Some((function, file, line.filter(|line| *line != "0")))
 }
 
-/// Returns the report lines that follow a panic's location: the function that panicked, and then its callers.
+/// Returns the lines that a report prints below a panic's location: the function that panicked, and then its callers.
 ///
-/// Only callers in the `solution` crates are listed. If `solution` is empty, all callers outside the harness are.
+/// Only callers in the `solution` crates are listed. If `solution` is empty, every caller in the workspace is listed,
+/// except for those in the harness.
 pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<String> {
     let mut frames = frames_of_lab_code(backtrace);
-    // The grader builds a solution in one folder and runs it in another.
+    // The grader builds a solution in one folder and runs it in another, so a path may still include the build folder.
+    // Strip everything before the solution's crate.
     for (_, at) in
         frames.iter_mut().filter(|(_, at)| at.starts_with('/') || at.starts_with("target/"))
     {
@@ -76,8 +78,8 @@ pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<
 fn describe(place: &str, frames: &[(String, String)]) -> Vec<String> {
     let has_line = |at: &str| at.ends_with(|c: char| c.is_ascii_digit());
     let mut frames: Vec<_> = frames.iter().map(|(name, at)| (short_name(name), &**at)).collect();
-    // Merge duplicate frames, which come from recursion or from a closure and the function that passes it on. Keep the
-    // outer frame, because it has the more useful name.
+    // Merge duplicate frames. They come from recursion, or from a closure and its enclosing function being on the same
+    // line. Keep the outer frame, because it has the more useful name.
     frames.reverse();
     frames.dedup_by(|inner, outer| inner == outer || inner.1 == outer.1 && has_line(inner.1));
     frames.reverse();

@@ -1,7 +1,8 @@
 //! Operations on the running task: spawning, waiting, yielding and unwinding.
 //!
-//! Everything that can block goes through [`park`]. A killed task unwinds from there with a private payload. The
-//! payload is caught at the root of the task or, if the task was only visiting the killed node, in `Node::run`.
+//! Every operation that can block goes through [`park`]. When a task is killed, it unwinds from there with a private
+//! panic payload, which is caught at the task's entry point. If the task had only entered the killed node with
+//! `Node::run`, the payload is caught in that call instead.
 
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::Arc;
@@ -31,7 +32,7 @@ pub(crate) enum Woken {
     Refused,
 }
 
-/// How many times a killed task may catch the unwinding and continue before it is abandoned.
+/// How many times a killed task may catch its unwind and keep running before the scheduler abandons it.
 const MAX_SWALLOWED: u32 = 100;
 
 /// The entry point of every task. `signal` says whether to run `job` or only drop it. Fails the run if the task panics.
@@ -41,7 +42,7 @@ pub(crate) fn run(job: Job, signal: Signal) {
             gap::offer_start();
             crate::debugger::run_task(job);
         }
-        Signal::Kill => drop(job), // it never started, but its destructors may call labrt
+        Signal::Kill => drop(job), // the job never ran, but its destructors may call labrt
     };
     let ended = panic::catch_unwind(AssertUnwindSafe(body));
     IN_SOLUTION.set(None);
@@ -88,12 +89,12 @@ pub(crate) fn end_this_task() {
     }
 }
 
-/// Waits until one of the keys is notified or the deadline passes. Reports describe the task as "waits for `what`", and
-/// show the line of lab code that is blocked.
+/// Blocks the running task until one of `keys` is notified or the deadline passes. Reports describe the task as "waits
+/// for `what`", and show the line of lab code where it is blocked.
 ///
 /// # Panics
 ///
-/// Panics in an event, which must not block. Unwinds if the task is killed.
+/// Panics if called from an event, because events must not block. Unwinds if the task is killed.
 #[inline]
 #[track_caller]
 pub(crate) fn park(what: &'static str, keys: &[Key], deadline: Option<Instant>) -> Woken {
@@ -112,7 +113,7 @@ pub(crate) fn or_unwind<T>(result: Result<T, Unwinding>) -> T {
     }
 }
 
-/// Like [`park`], but leaves it to the caller to unwind.
+/// Like [`park`], but returns an error if the task is killed. The caller must then start the unwind.
 #[track_caller]
 pub(crate) fn try_park(
     what: &'static str,
@@ -194,18 +195,19 @@ fn interrupt(interruption: Interruption) {
 /// Returns `true` if the running task is unwinding because of a panic or a kill. Its destructors must not block, since
 /// whatever they wait for may never happen.
 ///
-/// `thread::panicking` alone is not enough, since all tasks share the thread. Nor is `Task::unwinding`, since
-/// lab code may have caught the panic.
+/// Two checks are needed. `thread::panicking` alone could refer to another task, since all tasks share one thread.
+/// `Task::unwinding` alone could be stale, since lab code may have caught the panic.
 #[inline]
 pub(crate) fn must_not_block() -> bool {
     thread::panicking()
         && kernel::with(|kernel| kernel.current_mut().is_none_or(|task| task.unwinding))
 }
 
-/// Waits for a lock that a destructor of this unwinding task needs and another task holds. The scheduler
-/// resumes the task when the other killed tasks are gone. Returns `true` if the lock should be tried again.
+/// Suspends an unwinding task whose destructor needs a lock that another task holds. The scheduler resumes the task
+/// after it has unwound the other killed tasks. Returns `true` if the caller should try the lock again, or `false` if
+/// no task is running, so that nothing can be suspended.
 ///
-/// If the task unwinds because it panicked, this fails the run, which kills all tasks.
+/// If the task is unwinding because it panicked, this function fails the run, which kills all tasks.
 pub(crate) fn wait_while_unwinding() -> bool {
     let waits = kernel::with(|kernel| {
         if kernel.current_mut().is_some_and(|task| task.unwind_to.is_none()) {
@@ -271,11 +273,12 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
     }
     let result = panic::catch_unwind(AssertUnwindSafe(|| {
         if is_paused {
-            yield_now(); // until the node is resumed or killed
+            yield_now(); // blocks until the node is resumed or killed
         }
         f();
     }));
-    // Leave the node. If it is the outermost node that was killed, the unwinding stops here and the task survives.
+    // Leave the node. If the task was unwinding because this node was killed, and none of the nodes that it entered
+    // earlier was killed too, the unwinding stops here and the task survives.
     let (depth, unwound) = kernel::with(|kernel| {
         let Some(task) = kernel.current_mut() else { return (0, false) };
         task.leave();
@@ -295,7 +298,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         Err(payload) if !unwound || !payload.is::<Unwinding>() => panic::resume_unwind(payload),
         _ => {
             assert!(depth > 0, "the home of a task is not a visit");
-            yield_now(); // the task that killed the node continues first
+            yield_now(); // let the task that killed the node continue first
             Err(Killed)
         }
     }

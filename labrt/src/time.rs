@@ -52,7 +52,7 @@ pub fn sleep_until(deadline: Instant) {
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant {
-    /// Time since the start of the run, on the node's clock.
+    /// Nanoseconds since the start of the run, measured on the node's clock.
     pub(crate) nanos: u64,
 }
 
@@ -105,7 +105,8 @@ impl Instant {
         Some(Instant { nanos: self.nanos.checked_sub(nanos)? })
     }
 
-    /// Returns the wall-clock time at which this node's clock will reach this instant, on the real engine.
+    /// Returns the wall-clock time at which the calling node's clock will reach this instant. Works only on the real
+    /// engine.
     pub(crate) fn to_wall(self) -> std::time::Instant {
         real::to_wall(self.nanos)
     }

@@ -1,7 +1,7 @@
 //! Detects a simulation that no longer makes progress.
 //!
-//! This is the only part of a simulation that uses real time. It considers the thread's CPU time and
-//! run-queue wait, so that a busy machine is not mistaken for a stuck task.
+//! This is the only part of a simulation that uses real time. The watchdog looks at how much CPU time the simulation's
+//! thread has used and how long it has waited for a core, so that a busy machine is not mistaken for a stuck task.
 
 mod gauge;
 pub(crate) mod output;
@@ -24,29 +24,30 @@ use crate::sim::{Failure, FailureKind, TaskInfo};
 /// State that the simulation's thread shares with the watchdog.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// Number of steps so far.
+    /// The number of scheduler steps so far.
     steps: AtomicU64,
     /// The slot of the running task; `u32::MAX` while an event runs.
     slot: AtomicU32,
     /// Number of calls to `Node::run` so far.
     visits: AtomicU64,
-    /// `true` while the running task works for a node other than the main node.
+    /// `true` while the running task is on a server or client, as opposed to the main node, which runs the test itself.
     is_away: AtomicBool,
-    /// Incremented when a wait for another run begins and again when it ends, so it is odd during such a wait.
+    /// A counter that is incremented when a nested run (`sim::run_aside`) begins and again when it ends. It is
+    /// therefore odd while this run is waiting for a nested run.
     other_runs: AtomicU64,
-    /// The task in each slot.
+    /// The identity of each task, indexed by slot, so that a failure can name the stuck task.
     tasks: Mutex<Vec<Identity>>,
-    /// The latest labrt call of the running task.
+    /// The source location of the running task's most recent labrt call, if it has made one.
     at: AtomicCell<Option<&'static Location<'static>>>,
-    /// Set when the run is aborted. It must then end at the next step.
+    /// `true` once the run has been aborted. The scheduler then ends the run at its next step.
     pub(crate) abandoned: AtomicBool,
-    /// Set if the running task was stopped in the allocator.
+    /// The allocation that exceeded the memory limit, if the allocator has stopped the running task for that reason.
     pub(crate) refused: OnceLock<Refused>,
     /// The failure message, if a thread outside the simulation has called labrt; see `foreign.rs`.
     pub(crate) foreign_call: Mutex<Option<String>>,
-    /// Start of the current step, in nanoseconds of virtual time.
+    /// The virtual time at which the current step began, in nanoseconds.
     now: AtomicU64,
-    /// The current simulation thread.
+    /// A handle for measuring the OS thread that currently runs the simulation, or `None` until a thread has attached.
     thread: Mutex<Option<Arc<Gauge>>>,
 }
 
@@ -72,7 +73,7 @@ impl Progress {
         self.steps.store(steps, Relaxed);
     }
 
-    /// Records whether the running task works for a node other than the main node.
+    /// Records whether the running task is on a server or client, as opposed to the main node.
     #[inline]
     pub(crate) fn set_away(&self, is_away: bool) {
         self.is_away.store(is_away, Relaxed);
@@ -84,7 +85,8 @@ impl Progress {
         self.at(Some(location));
     }
 
-    /// Marks the running task as waiting for another run, and so not stuck, until the returned guard is dropped.
+    /// Marks the running task as waiting for a nested run, until the returned guard is dropped. The watchdog does not
+    /// report the task as stuck during that time.
     pub(crate) fn wait_for_another_run(&self) -> impl Drop {
         struct Waiting<'a>(&'a AtomicU64);
         impl Drop for Waiting<'_> {
@@ -131,13 +133,15 @@ impl Progress {
     }
 }
 
-/// Tasks on the main node run the test itself, so they get this many times as much CPU time as other tasks.
+/// The factor by which the CPU time limit is raised for tasks on the main node, because they run the test itself.
 const MAIN: u32 = 4;
 
-/// If this much time passes between two checks, the whole process must have been suspended.
+/// The longest expected interval between two checks. After a longer one, the watchdog assumes that the whole process
+/// was suspended, and restarts its measurements.
 const STOPPED: Duration = Duration::from_secs(1);
 
-/// If the OS does not report what a thread is doing, a step may take this many times its limit in wall-clock time.
+/// The wall-clock limit for a step, as a multiple of its CPU time limit. It applies only if the OS does not report what
+/// a thread is doing.
 const WALL: u32 = 20;
 
 /// Monitors a simulation from the thread that started it, by comparing snapshots of its progress.
@@ -145,18 +149,19 @@ pub(crate) struct Watchdog {
     progress: Arc<Progress>,
     patience: Duration,
     called: Instant,
-    /// The state when the current step was first seen.
+    /// The snapshot taken when the watchdog first saw the current step.
     step: Seen,
-    /// The state when the running task was first seen working for a server or client in this step.
+    /// The snapshot taken when the watchdog first saw the running task on a server or client during this step.
     visit: Seen,
-    /// The state at the start of the current window of length `patience`. Unlike `step`, a window can span many steps,
-    /// so it catches a task that blocks briefly but repeatedly.
+    /// The snapshot taken at the start of the current time window, which lasts for `patience`. A window can span many
+    /// steps, so it catches a task that blocks outside labrt briefly but repeatedly.
     period: Seen,
-    /// When output was last seen blocked on its reader, or when the run began if it never was.
+    /// The last time that the process's output was seen blocked by a slow reader, or the start of the run if that has
+    /// not happened.
     backed_up: Instant,
 }
 
-/// A snapshot of the run's progress and its thread's timers.
+/// A snapshot of the run's progress, and of the CPU time and run-queue time of its thread.
 #[derive(Clone)]
 struct Seen {
     steps: u64,
@@ -173,9 +178,9 @@ struct Seen {
 #[derive(Clone, Copy)]
 struct Spent {
     wall: Duration,
-    /// CPU time.
+    /// The CPU time used, or `None` if the OS does not report it.
     used: Option<Duration>,
-    /// Time in the run queue.
+    /// The time spent waiting for a core, or `None` if the OS does not report it.
     queued: Option<Duration>,
 }
 
@@ -194,7 +199,7 @@ impl Seen {
         }
     }
 
-    /// Returns the time spent since `then`. Both snapshots must be of the same thread.
+    /// Returns how the thread has spent its time since `then`. Both snapshots must come from the same thread.
     fn since(&self, then: &Seen) -> Spent {
         let growth = |now: Option<Duration>, then| Some(now?.saturating_sub(then?));
         Spent {
@@ -246,7 +251,8 @@ impl Watchdog {
         let is_blocked = |spent: Spent| {
             spent.wall >= self.patience && spent.is_idle() && is_asleep == Some(true)
         };
-        // Blocking on output because of a slow reader is not the task's fault, but its CPU time still counts.
+        // A task that is blocked writing to a slow reader is not reported as blocked, because that is not its fault.
+        // The CPU time limit still applies.
         let is_excused = self.backed_up > self.step.at;
         let is_measured = step.used.is_some() && is_asleep.is_some();
 
@@ -297,7 +303,8 @@ impl Watchdog {
         })
     }
 
-    /// Takes a snapshot, and restarts the measurement of any step, visit or window that has ended or been interrupted.
+    /// Takes a snapshot and returns it. The snapshot also replaces each baseline (`step`, `visit` or `period`) whose
+    /// measurement has ended or been interrupted.
     fn look(&mut self) -> Seen {
         let now = Seen::now(&self.progress);
         let has_waited = now.other_runs % 2 == 1 || now.other_runs != self.period.other_runs;

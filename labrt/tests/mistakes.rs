@@ -1,4 +1,4 @@
-//! Mistakes that labrt must detect. Each test makes one on purpose, and compares the message.
+//! Tests that labrt detects common mistakes. Each test makes a mistake on purpose, and checks the resulting message.
 
 use std::fs;
 use std::panic::{catch_unwind, resume_unwind};
@@ -12,7 +12,7 @@ use labrt::sim::{Config, FailureKind, Preempt, check_determinism, run};
 use labrt::sync::{Condvar, Mutex, RwLock};
 use labrt::{channel, event, oneshot, thread, time};
 
-/// Runs `main`, which must fail in this way, and compares the message with `messages/<name>.txt`.
+/// Runs `main`, checks that it fails with the given `kind`, and compares the message with `messages/<name>.txt`.
 #[track_caller]
 fn expect_failure<T: Send + 'static>(
     config: Config,
@@ -37,8 +37,8 @@ fn expect_message(name: &str, message: &str) {
     assert_eq!(message, expected);
 }
 
-/// Replaces `labrt/tests/mistakes.rs:12` with `mistakes.rs`, so that this file can change, and durations in
-/// real time with `some s`.
+/// Removes the numbers that vary from a message. `labrt/tests/mistakes.rs:12` becomes `mistakes.rs`, so that editing
+/// this file does not change the expected messages, and a duration in real time becomes `some s`.
 fn without_numbers(text: &str) -> String {
     let without = |text: &str, start: &str, replacement: &str| {
         let parts = text.split(start);
@@ -139,7 +139,7 @@ fn mistakes_are_explained() {
                 time::sleep(Duration::from_millis(300));
             }
         }),
-        // A `std` thread is outside the run. It holds the real lock, and no task can wait for that.
+        // A `std` thread is not part of the run. It holds the underlying lock, which a simulated task cannot wait for.
         (FailureKind::ForeignThread, "foreign-lock", || {
             let mutex = Arc::new(Mutex::new(()));
             let (foreign, barrier) = (mutex.clone(), Arc::new(std::sync::Barrier::new(2)));
@@ -154,7 +154,7 @@ fn mistakes_are_explained() {
         }),
     ];
     for (kind, name, mistake) in mistakes {
-        // Without preemption, the code of each mistake determines the order of events.
+        // Turn off preemption, so that the order of events depends only on each test case's code.
         let preempt = Preempt::Probability(0.0);
         let time_limit = Some(Duration::from_secs(2));
         let config = Config { preempt, time_limit, ..Config::with_seed(1) };
@@ -165,7 +165,7 @@ fn mistakes_are_explained() {
     }
 }
 
-/// A waiting writer blocks new readers, and waits for every reader that holds the lock.
+/// These deadlocks arise because a waiting writer blocks new readers, and itself waits for every current reader.
 #[test]
 fn deadlocks_of_readers_and_writers_are_explained() {
     fn spawn(name: &str, task: impl FnOnce() + Send + 'static) {
@@ -214,13 +214,13 @@ fn deadlocks_of_readers_and_writers_are_explained() {
     }
 }
 
-/// A failure has the payload and the message of its own panic, not of one that was caught before.
+/// A failure reports the payload and message of the panic that ended the task, not of an earlier panic that was caught.
 #[test]
 fn a_panic_arrives_as_it_was() {
     let outcome = run(Config::default(), || {
         let task = thread::spawn(|| {
             catch_unwind(|| panic!("the first")).expect_err("it panics");
-            time::sleep(Duration::from_millis(1)); // the task can wait again
+            time::sleep(Duration::from_millis(1)); // blocking works again after the catch
             resume_unwind(Box::new("the second"))
         });
         task.join()
@@ -230,7 +230,7 @@ fn a_panic_arrives_as_it_was() {
     assert!(failure.payload.is_some_and(|payload| payload.is::<&str>()));
 }
 
-/// An endless loop is detected by its CPU time, so this test must use that much CPU time.
+/// An endless loop is detected by the CPU time that it uses, so this test has to spin for the whole of `patience`.
 #[test]
 fn an_endless_loop() {
     let stop = Arc::new(AtomicBool::new(false));
@@ -255,7 +255,7 @@ fn blocking_outside_labrt() {
     drop(send);
 }
 
-/// A loop that polls and yields makes time pass slowly. It is wasteful, but ends.
+/// A loop that polls and yields still advances virtual time, though slowly. It is wasteful, but it terminates.
 #[test]
 fn polling_with_yields_makes_time_pass() {
     let outcome = run(Config::default(), || {
@@ -278,7 +278,7 @@ fn too_many_tasks() {
     });
 }
 
-/// With stacks of one exabyte, there is no room even for the first.
+/// With a stack size of one exabyte, not even the first task's stack can be allocated.
 #[test]
 #[cfg(target_os = "linux")]
 fn no_room_for_another_stack() {
@@ -286,8 +286,8 @@ fn no_room_for_another_stack() {
     expect_failure(config, FailureKind::TooManyTasks, "no-room-for-a-stack", || ());
 }
 
-/// A static that an earlier run changed makes two runs differ. The message names the first step that
-/// differs, and where the task had waited before it in each run.
+/// Two runs differ if the first one changes a static. The message shows the first step that differs and, for each run,
+/// the line where the task had been waiting before that step.
 #[test]
 fn nondeterminism_is_detected() {
     static RUNS: AtomicU64 = AtomicU64::new(0);
@@ -312,7 +312,7 @@ fn some_mistakes_are_only_noted() {
             let _guard = mutex.lock();
             assert_eq!(wait.wait(), Some(()));
         }),
-        // A task that catches its unwinding again and again is abandoned.
+        // A killed task that keeps catching its unwind is abandoned.
         ("catch-unwind-around-a-kill", || {
             let node = Node::new("S1");
             node.spawn(|| {

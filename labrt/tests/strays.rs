@@ -1,4 +1,5 @@
-//! Threads of `std` whose run the system does not name. With the backend of threads, no system does.
+//! Tests the detection of strays: threads started with `std::thread::spawn` that labrt cannot trace back to a run by
+//! their OS thread name. The test uses the threads backend, with which every such thread is a stray on every OS.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -1,6 +1,6 @@
 //! The real engine, which implements labrt's API with OS threads and the wall clock.
 //!
-//! A task is an OS thread with a [`Context`] in a thread-local.
+//! Each task is an OS thread, which keeps its [`Context`] in a thread-local variable.
 
 mod node;
 mod timer;
@@ -36,13 +36,13 @@ pub(crate) use wait::{
     Parcel, checkpoint, kills, recv, select, send, wait_for_end, wait_until, yield_now,
 };
 
-/// One run of the real engine, shared by its threads.
+/// The state of one run on the real engine, shared by all of the run's threads.
 struct Run {
     config: Config,
     started: Instant,
-    /// All nodes, by [`NodeId`].
+    /// Every node incarnation created so far, indexed by [`NodeId`].
     nodes: Mutex<Vec<Arc<Node>>>,
-    /// Sends events to the thread that runs them. `None` when the run is over.
+    /// The channel for submitting events to the event thread, or `None` once the run is over.
     events: Mutex<Option<Sender<Parcel>>>,
     spawned: AtomicU64,
     live: AtomicUsize,
@@ -52,15 +52,16 @@ struct Run {
     locals: Mutex<Locals>,
 }
 
-/// The task that a thread runs.
+/// The state of the task that an OS thread is running.
 struct Context {
     run: Arc<Run>,
     serial: u64,
     name: Option<Arc<str>>,
     spawned_at: &'static Location<'static>,
-    /// The task's home node, followed by the nodes that it is visiting with `Node::run`, innermost last.
+    /// The node that the task was spawned on, followed by any nodes that it has entered with `Node::run`, innermost
+    /// last.
     nodes: Vec<Arc<Node>>,
-    /// The latest panic, as recorded by the panic hook.
+    /// The most recent panic, and the task's identity at that moment, as recorded by the panic hook.
     last_panic: Option<(Panic, TaskInfo)>,
 }
 
@@ -131,7 +132,7 @@ pub(crate) fn local_now() -> u64 {
     with(|context| context.node().rate.lock().local_at(now))
 }
 
-/// Returns the wall-clock time at which the clock of this task's node will show `local`.
+/// Returns the wall-clock time at which the clock of this task's node will read `local` nanoseconds.
 pub(crate) fn to_wall(local: u64) -> Instant {
     with(|context| {
         let since = context.node().rate.lock().true_at(local);
@@ -152,7 +153,7 @@ pub(crate) fn set_tap(tap: Parcel) {
     with(|context| *context.run.tap.lock() = Some(tap));
 }
 
-/// Returns the run's tap, if it has this type.
+/// Returns the callback installed by `sim::tap_real`, or `None` if there is no callback of type `T`.
 pub(crate) fn tap<T: Clone + 'static>() -> Option<T> {
     with(|context| context.run.tap.lock().as_ref()?.downcast_ref().cloned())
 }
@@ -186,8 +187,8 @@ pub(crate) fn add_node(name: &str) -> NodeId {
 /// How long a kill waits for the node's tasks to exit. A thread cannot be stopped until it next calls labrt.
 const KILL_PATIENCE: Duration = Duration::from_millis(500);
 
-/// Kills a node. Its waiting tasks wake and unwind, and others unwind at their next labrt operation. Waits
-/// up to [`KILL_PATIENCE`] for them to end.
+/// Kills a node, and waits up to [`KILL_PATIENCE`] for its tasks to exit. Blocked tasks wake up and unwind immediately;
+/// running tasks unwind at their next labrt call.
 pub(crate) fn kill(id: NodeId) {
     let node = node(id);
     let is_own = with(|context| context.nodes.iter().any(|visited| visited.id == id));
@@ -214,7 +215,7 @@ pub(crate) fn visit(id: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed>
     match result {
         Ok(()) => Ok(()),
         Err(payload) if payload.is::<Unwinding>() && !node.is_alive() => {
-            checkpoint(); // an outer node may be dead as well
+            checkpoint(); // unwinds further if a node that the task entered earlier is dead too
             Err(Killed)
         }
         Err(payload) => panic::resume_unwind(payload),
@@ -254,7 +255,7 @@ fn start(
     });
 }
 
-/// Records the message of a panic. Returns a line with the task and the time, which the panic hook prints.
+/// Records a panic of this task. Returns the line that the panic hook prints, which includes the time and the task.
 pub(crate) fn note_panic(panic: Panic) -> String {
     with(|context| {
         let info = context.info();

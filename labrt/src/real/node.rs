@@ -22,11 +22,11 @@ pub(crate) struct Node {
     pub(super) rng: Mutex<Rng>,
     pub(super) rate: Mutex<Rate>,
     alive: AtomicBool,
-    /// Disconnected when the node is killed.
+    /// A channel that disconnects when the node is killed. Blocked tasks also wait on it, so that a kill wakes them.
     pub(super) killed: Receiver<Never>,
     kill: Mutex<Option<Sender<Never>>>,
     paused: AtomicBool,
-    /// Number of tasks that work for this node, including visitors.
+    /// The number of tasks currently on this node, including those that have entered it with `Node::run`.
     present: Mutex<usize>,
     /// Notified when the node is resumed or killed, and when the last task has left it.
     changed: Condvar,
@@ -54,7 +54,8 @@ impl Node {
         self.alive.load(SeqCst)
     }
 
-    /// Registers a task that starts on this node or visits it. Returns `false` if the node is dead.
+    /// Registers a task that is spawned on this node or enters it with `Node::run`. Returns `false`, and does not
+    /// register the task, if the node is dead.
     pub(super) fn enter(&self) -> bool {
         let mut present = self.present.lock();
         let alive = self.is_alive();

@@ -1,4 +1,4 @@
-//! Events on the real engine, which a dedicated thread runs when they are due.
+//! Scheduled events on the real engine. A dedicated thread runs each event when it is due.
 
 use std::collections::VecDeque;
 use std::panic::{self, AssertUnwindSafe, Location};
@@ -36,11 +36,11 @@ pub(super) fn start(
 }
 
 fn run_events(events: &Receiver<Parcel>) {
-    // Sorted by due time, and then by submission order.
+    // The pending events, sorted by due time and then by submission order.
     let mut waiting: VecDeque<(Instant, EventFn)> = VecDeque::new();
     loop {
         let submitted = match waiting.front() {
-            // Check the channel even if this time has passed, because a newly submitted event may be due earlier.
+            // Check the channel even if the first event is already due, because a new event may be due earlier still.
             Some((at, _)) => events.recv_deadline(*at),
             None => events.recv().map_err(RecvTimeoutError::from),
         };
@@ -65,7 +65,7 @@ fn run_events(events: &Receiver<Parcel>) {
 /// Runs `event` after `delay`, unless the run ends first.
 pub(crate) fn after(delay: Duration, event: EventFn) {
     let events = with(|context| context.run.events.lock().clone());
-    // An event beyond the range of `Instant` never runs.
+    // If the delay is so long that it overflows `Instant`, the event never runs.
     if let (Some(events), Some(due)) = (events, Instant::now().checked_add(delay)) {
         let _ = events.send(Box::new((due, event))); // the event thread may have exited
     }

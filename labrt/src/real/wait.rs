@@ -40,15 +40,17 @@ pub(crate) fn yield_now() {
     thread::yield_now();
 }
 
-/// Returns the channels that signal a kill to this task, one for each node that it works for.
+/// Returns the channels that disconnect when this task is killed: one for its own node, and one for each node that it
+/// has entered with `Node::run`.
 pub(crate) fn kills() -> Vec<Receiver<Never>> {
     with(|context| context.nodes.iter().map(|node| node.killed.clone()).collect())
 }
 
-/// Waits until one of the operations added by `add` is ready, and selects it. The operation must then be completed.
+/// Waits until one of the channel operations registered by `add` is ready, and returns it. The caller must complete the
+/// operation.
 ///
-/// Returns `None` if the deadline passes first, or if no operation is ready and this task is already unwinding. A
-/// killed task unwinds from here.
+/// Returns `None` if the deadline passes first, or if no operation is ready and this task is already unwinding. If the
+/// task is killed, this function unwinds.
 pub(crate) fn select<'s>(
     kills: &'s [Receiver<Never>],
     deadline: Option<Instant>,
@@ -69,14 +71,14 @@ pub(crate) fn select<'s>(
         None => Some(chosen),
         Some(kill) => {
             let _disconnected = chosen.recv(&kills[kill]);
-            checkpoint(); // unwinds
+            checkpoint(); // unwinds, because the task has been killed
             None
         }
     }
 }
 
-/// A type-erased message. Channel code that carries parcels is compiled once, instead of in every crate and for every
-/// message type.
+/// A type-erased message. Erasing the type lets the channel code be compiled once, instead of in every crate and for
+/// every message type.
 pub(crate) type Parcel = Box<dyn Any + Send>;
 
 pub(crate) fn recv(

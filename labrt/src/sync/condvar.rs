@@ -45,10 +45,10 @@ use crate::time::Instant;
 /// ```
 #[derive(Default)]
 pub struct Condvar {
-    /// Waiting tasks on the real engine, in order of arrival. (In a simulation, tasks are parked on the
-    /// address of this field.)
+    /// The tasks that are waiting on the real engine, in order of arrival. In a simulation, the queue stays empty, and
+    /// the kernel uses this field's address to identify the condition variable.
     waiters: parking_lot::Mutex<VecDeque<Sender<Parcel>>>,
-    /// The key of the mutex that waiters are using, or 0 if no task has waited yet.
+    /// The `Key` that identifies the waiters' mutex, or 0 if no task has waited yet. Used to detect a second mutex.
     mutex: AtomicU64,
     live: Live,
 }
@@ -147,7 +147,7 @@ impl Condvar {
         self.notify_real(usize::MAX)
     }
 
-    /// Wakes at most `limit` tasks on the real engine, in order of arrival, and returns how many.
+    /// Wakes at most `limit` tasks on the real engine, in order of arrival. Returns the number of tasks woken.
     fn notify_real(&self, limit: usize) -> usize {
         let mut waiters = self.waiters.lock();
         let woken = waiters.len().min(limit);
@@ -175,11 +175,12 @@ impl Condvar {
         WaitTimeoutResult { timed_out: or_unwind(self.try_wait(guard, deadline)) }
     }
 
-    /// Returns `true` if the wait timed out, or was refused because this task is unwinding.
+    /// Releases the lock, waits, and reacquires the lock. Returns `true` if the wait timed out, or was skipped because
+    /// this task is already unwinding.
     ///
     /// # Panics
     ///
-    /// Panics if other tasks wait with another mutex.
+    /// Panics if other tasks are waiting with a different mutex.
     #[inline(never)]
     #[track_caller]
     fn try_wait<T: ?Sized>(
@@ -220,7 +221,8 @@ impl Condvar {
         waiters.push_back(waiter.clone());
         drop(waiters);
         unlock();
-        // Catch the unwind of a killed task and remove it from the list, or it would still count as a waiter.
+        // If this task is killed while it waits, catch the unwind long enough to remove the task from `waiters`.
+        // Otherwise it would still count as a waiter.
         let waited = panic::catch_unwind(AssertUnwindSafe(|| real::recv(&notified, deadline)));
         let mut waiters = self.waiters.lock();
         let unnoticed = waiters.iter().position(|other| other.same_channel(&waiter));
@@ -231,8 +233,8 @@ impl Condvar {
         if let Err(payload) = waited {
             panic::resume_unwind(payload);
         }
-        // The wait timed out only if this task was still in the list. That way, a notification that races with the
-        // timeout is neither lost nor counted twice.
+        // Report a timeout only if no notification has removed this task from `waiters`. That way, a notification that
+        // races with the timeout is neither lost nor counted twice.
         unnoticed.is_some()
     }
 

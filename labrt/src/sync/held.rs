@@ -35,8 +35,8 @@ pub(super) fn acquire<G>(
     wait(lock, what, try_take, try_take_for)
 }
 
-/// Records that the task has acquired a free mutex. Returns `false` instead if the slow path is needed, for example
-/// because the task might be preempted first.
+/// The fast path of `acquire`: records that the running task has acquired a free mutex, and returns `true`. Records
+/// nothing and returns `false` if the slow path is needed, for example because the task might be preempted first.
 #[track_caller]
 fn hold_if_undisturbed(lock: Key) -> bool {
     let taken_at = Location::caller();
@@ -66,16 +66,16 @@ fn wait<G>(
     }
 }
 
-/// Returns the guard, or aborts the observation if the lock is held.
+/// Unwraps the result of trying a lock during `sim::observe`. Aborts the observation if the lock was already held.
 pub(super) fn observed<G>(guard: Option<G>) -> G {
     guard.unwrap_or_else(|| observe::abort(observe::ObserveError::Unavailable))
 }
 
-/// Acquires a lock on the real engine, or outside a run.
+/// Blocks the OS thread until it acquires a lock. Used on the real engine and outside a run.
 #[track_caller]
 pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G {
-    // Wait in slices, because a killed task must stop waiting even if the lock is never released. The slices get longer
-    // so that many waiters on a busy machine do not starve the lock holder of CPU time.
+    // Wait with a timeout and retry, because a killed task must stop waiting even if the lock is never released. The
+    // timeout grows so that many waiters on a busy machine do not starve the lock holder of CPU time.
     let mut pause = Duration::from_millis(20);
     loop {
         if mode() == Mode::Real {
@@ -133,7 +133,7 @@ pub(super) fn released(lock: Key) {
     }
 }
 
-/// Like [`released`], but never yields. Returns `true` if another task should run first.
+/// Like [`released`], but never yields. Returns `true` if the scheduler wants to preempt the running task.
 pub(super) fn release(lock: Key) -> bool {
     kernel::with(|kernel| {
         kernel.release(lock);

@@ -106,7 +106,7 @@ impl<T> From<T> for Mutex<T> {
 #[must_use = "the lock is released as soon as the guard is dropped"]
 pub struct MutexGuard<'a, T: ?Sized> {
     lock: &'a Mutex<T>,
-    /// `None` only while a condition variable waits with this guard.
+    /// The underlying guard. It is `None` only while the lock is released for a wait on a condition variable.
     inner: Option<parking_lot::MutexGuard<'a, T>>,
 }
 
@@ -115,8 +115,8 @@ impl<T: ?Sized> MutexGuard<'_, T> {
         self.lock.key()
     }
 
-    /// Releases the lock for the duration of a wait. Until [`relock`](Self::relock) the guard is empty, so that
-    /// unwinding does not release a lock that another task has acquired.
+    /// Releases the lock so that the task can wait on a condition variable. The guard stays empty until
+    /// [`relock`](Self::relock), so if the task unwinds meanwhile, it does not release a lock that another task holds.
     pub(super) fn unlock_to_wait(&mut self) {
         self.inner = None;
         if mode() == Mode::Simulated {

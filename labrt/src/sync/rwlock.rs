@@ -27,8 +27,9 @@ use crate::task;
 /// ```
 #[derive(Default)]
 pub struct RwLock<T: ?Sized> {
-    /// Outside a simulation, a writer holds this while it waits, and readers must pass through it. The writer
-    /// interrupts its wait for `inner` to check for a kill, and `inner` would admit new readers at those moments.
+    /// Keeps new readers from overtaking a waiting writer outside a simulation. The writer holds this mutex while it
+    /// waits, and each reader must briefly acquire it first. `inner` alone is not enough, because the writer regularly
+    /// stops waiting to check whether it has been killed, and `inner` would admit new readers at those moments.
     turnstile: parking_lot::Mutex<()>,
     inner: parking_lot::RwLock<T>,
 }
@@ -128,7 +129,7 @@ fn take_in_turn<G>(lock: Key, access: Access, try_take: impl Fn() -> Option<G>) 
     }
 }
 
-/// Removes the running task from the queue of a lock when its wait ends, even if the task is killed.
+/// A guard that removes the running task from a lock's wait queue when its wait ends, even if the task is killed.
 struct Queued(Key);
 
 impl Queued {
@@ -186,7 +187,8 @@ impl<T: ?Sized> DerefMut for RwLockWriteGuard<'_, T> {
     }
 }
 
-/// Wakes waiting tasks when dropped. It must be a guard's last field, so that the lock is released first.
+/// Tells the kernel that a lock was released, and wakes waiting tasks, when dropped. It must be the last field of a
+/// lock guard, so that the underlying lock is released first.
 struct Released(Key);
 
 impl Drop for Released {

@@ -1,6 +1,8 @@
-//! Asks the operating system what a thread is doing.
+//! Asks the operating system what a thread is doing, so that the watchdog can tell a stuck task from a busy machine.
 //!
-//! | system | CPU time | wait for a core | asleep or not |
+//! The table shows where each measurement comes from. An empty cell means that the measurement is unavailable.
+//!
+//! | system | CPU time | time waiting for a core | whether the thread is asleep |
 //! | --- | --- | --- | --- |
 //! | Linux | the thread's clock | `/proc` | `/proc` |
 //! | Linux without `/proc`, as in the grader's sandbox | the thread's clock | | |
@@ -16,7 +18,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Gauge {
     pub(super) thread: Option<system::Thread>,
-    /// The thread's folder in `/proc`.
+    /// The thread's folder in `/proc`, or `None` if `/proc` is unavailable.
     pub(super) folder: Option<PathBuf>,
 }
 
@@ -29,7 +31,7 @@ impl Gauge {
         }
     }
 
-    /// Returns the CPU time of the thread so far.
+    /// Returns the CPU time that the thread has used so far.
     pub(super) fn used(&self) -> Option<Duration> {
         system::used(self.thread?)
     }
@@ -40,7 +42,8 @@ impl Gauge {
         Some(Duration::from_nanos(nanos))
     }
 
-    /// Returns `true` if the thread is sleeping right now, as opposed to running or waiting for a core or a page.
+    /// Returns `true` if the thread is asleep right now, as opposed to running, waiting for a core or handling a page
+    /// fault. Returns `None` if the OS does not report this.
     pub(super) fn is_asleep(&self) -> Option<bool> {
         match self.read("stat") {
             Some(stat) => Some(stat.rsplit_once(") ")?.1.starts_with('S')),
@@ -75,8 +78,8 @@ mod system {
 
     pub(super) fn used(clock: Thread) -> Option<Duration> {
         let mut time = MaybeUninit::<libc::timespec>::zeroed();
-        // SAFETY: the pointer points to a live local, for which all zeros are valid. The clock of a thread that has
-        // ended gives an error.
+        // SAFETY: the pointer points to a live local, and all zeros is a valid `timespec`. If the clock's thread has
+        // exited, the call returns an error.
         let (error, time) =
             unsafe { (libc::clock_gettime(clock, time.as_mut_ptr()), time.assume_init()) };
         let used = Duration::new(time.tv_sec.try_into().ok()?, time.tv_nsec.try_into().ok()?);
@@ -119,8 +122,8 @@ mod system {
         let flavor = libc::THREAD_BASIC_INFO.cast_unsigned();
         let mut info = MaybeUninit::<libc::thread_basic_info>::zeroed();
         let mut size = libc::THREAD_BASIC_INFO_COUNT;
-        // SAFETY: both pointers point to live locals, `size` is that of `info`, and all zeros are valid for it. The
-        // port of a thread that has ended gives an error.
+        // SAFETY: both pointers point to live locals, `size` is the size of `info`, and all zeros is a valid value for
+        // `info`. If the port's thread has exited, the call returns an error.
         let (result, info) = unsafe {
             let result = libc::thread_info(port, flavor, info.as_mut_ptr().cast(), &raw mut size);
             (result, info.assume_init())
@@ -143,7 +146,7 @@ mod system {
     pub(crate) type Thread = u32;
 
     pub(super) fn this_thread() -> Option<Thread> {
-        // SAFETY: it has no preconditions.
+        // SAFETY: `GetCurrentThreadId` has no preconditions.
         let id = unsafe { GetCurrentThreadId() };
         (id != 0).then_some(id)
     }
@@ -164,8 +167,8 @@ mod system {
         (succeeded != 0).then(|| Duration::from_nanos((ticks(system) + ticks(user)) * 100))
     }
 
-    /// Windows has no documented API for this, so assume that the thread is asleep. The watchdog relies on the answer
-    /// only if the thread has also been idle.
+    /// Assumes that the thread is asleep, because Windows has no documented API for finding out. The watchdog relies on
+    /// this answer only if the thread has also used almost no CPU time.
     pub(super) fn is_asleep(id: Thread) -> Option<bool> {
         used(id).map(|_| true)
     }

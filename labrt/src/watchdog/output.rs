@@ -2,10 +2,11 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// The number of calls to [`while_writing`] in progress. It covers all runs, since they share the output.
+/// The number of calls to [`while_writing`] in progress. It is global, because all runs share the process's output.
 static WRITERS: AtomicUsize = AtomicUsize::new(0);
 
-/// Runs a write by the harness that may block indefinitely on its reader, without the watchdog treating it as stuck.
+/// Calls `write`, which writes harness output and may block indefinitely if the reader is slow. The watchdog does not
+/// report the task as stuck while it is blocked there.
 #[track_caller]
 pub fn while_writing(write: impl FnOnce()) {
     crate::harness_only!("sim::while_writing");
@@ -14,7 +15,7 @@ pub fn while_writing(write: impl FnOnce()) {
     WRITERS.fetch_sub(1, Relaxed);
 }
 
-/// Returns `true` if a task may be waiting to write right now.
+/// Returns `true` if a task may currently be blocked writing output.
 pub(super) fn is_backed_up() -> bool {
     WRITERS.load(Relaxed) > 0 || print_would_block()
 }
@@ -29,7 +30,7 @@ fn print_would_block() -> bool {
     })
 }
 
-/// Windows has no documented API for checking whether a write would block.
+/// Always returns `false`, because Windows has no documented API for checking whether a write would block.
 #[cfg(not(unix))]
 fn print_would_block() -> bool {
     false

@@ -57,7 +57,8 @@ fn an_endless_loop_is_found_without_proc() {
     assert!(failure.message.starts_with("has computed for "), "{failure}");
 }
 
-/// The test uses up more CPU time than a server is allowed, and then calls into a server.
+/// The main task uses up a server's whole CPU time limit, and then calls into a server. That earlier time must not
+/// count against the server.
 #[test]
 fn a_server_is_charged_only_for_its_own_time() {
     let mut watchdog = watchdog(None);
@@ -65,7 +66,7 @@ fn a_server_is_charged_only_for_its_own_time() {
     watchdog.progress.begin_visit(Location::caller());
     watchdog.progress.set_away(true);
     assert!(watchdog.check().is_none());
-    // The server exceeds its limit, although the total is still within the test's.
+    // Now the server exceeds its own limit, although the total is still within the main task's higher limit.
     assert!((0..2).any(|_| {
         compute(PATIENCE * 11 / 10);
         watchdog.check().is_some()
