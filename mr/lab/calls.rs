@@ -1,5 +1,5 @@
-//! Records of the calls to `map` and `reduce`. They are how the tests learn what workers have done, without knowing the
-//! solution's RPCs.
+//! Records the workers' calls to `map` and `reduce`. These calls tell the tests what each worker has done, so the tests
+//! do not need to understand the solution's RPCs.
 
 use std::fmt;
 use std::time::Duration;
@@ -49,7 +49,7 @@ impl fmt::Display for Call {
     }
 }
 
-/// Returns the failure for a call that repeats another, although no fault has hit either worker.
+/// Returns the failure to report when `second` repeats the call `first`, although neither worker has had a fault.
 pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
     if first.is_partial && second.is_partial {
         return split(first, second);
@@ -71,7 +71,7 @@ pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
         .servers([first.worker, second.worker])
 }
 
-/// Returns the failure for two calls of `reduce` that each got only some of one key's values.
+/// Returns the failure to report when two calls to `reduce` each received only some of the same key's values.
 fn split(first: &Call, second: &Call) -> Failure {
     Failure::safety("a key's values are split between calls of reduce")
         .expected("reduce is called once for each key, with all of its values")
@@ -84,7 +84,7 @@ fn split(first: &Call, second: &Call) -> Failure {
         .servers([first.worker, second.worker])
 }
 
-/// Records the coverage conditions that a job's calls meet.
+/// Records which coverage conditions were met, judging by a job's calls to `map` and `reduce`.
 pub(crate) fn witness(world: &World, calls: &[Call]) {
     let has_reduced = calls.iter().any(|call| call.phase == Phase::Reduce);
     for [a, b] in calls.array_windows() {

@@ -1,5 +1,5 @@
-//! Injects crashes, stalls and late messages. Each fault is triggered by a worker's observable behaviour, so it works
-//! with any design.
+//! Injects crashes, stalls and late messages. Each fault is triggered by a worker's observable behaviour, so the faults
+//! work however the solution is designed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,11 +19,11 @@ pub(crate) const TASK_IS_TAKEN_OVER: Premise = Premise::new(
     "that the coordinator hands a task out again if it is unfinished after 10 s",
 );
 
-/// A stall or a delay ends after this time, even if what it waits for has not happened.
+/// The longest time that a stall or a delay can last. It ends then, even if the event it waits for has not happened.
 pub(crate) const LONGEST: Duration = Duration::from_secs(40);
 
-/// A fault that hits the worker that starts attempt number `task` in `phase`. Attempts count from 0 and include
-/// retries.
+/// A planned fault. It hits whichever worker starts attempt number `task` in `phase`. An attempt is one execution of a
+/// task; attempts are numbered from 0 in the order in which they start, and retries count too.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault {
     pub(crate) phase: Phase,
@@ -32,7 +32,7 @@ pub(crate) struct Fault {
     pub(crate) effect: Effect,
 }
 
-/// What a worker is about to do.
+/// A kind of worker action that can trigger a fault: a call to `map` or `reduce`, a file operation, or an RPC request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Moment {
     Call,
@@ -43,21 +43,22 @@ pub(crate) enum Moment {
 /// The point at which a fault strikes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum When {
-    /// At the next such moment.
+    /// The fault strikes the next time that the worker is about to perform this kind of action.
     At(Moment),
-    /// After this many further file operations, before the next one.
+    /// The fault lets this many file operations through, and strikes just before the next one.
     Files(usize),
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Effect {
-    /// The worker crashes. A new one starts after this time.
+    /// The worker crashes, and a replacement starts after the given delay.
     Crash(Duration),
-    /// The worker crashes, and is replaced only if it was the last.
+    /// The worker crashes, and is replaced only if no other worker is left.
     Loss,
-    /// The worker freezes. If a `When` is given, it crashes at that point after resuming.
+    /// The worker freezes until the `Until` event. If a `When` is given, the worker crashes at that point after it
+    /// resumes.
     Stall(Until, Option<When>),
-    /// The network delays the worker's request.
+    /// The network holds back the worker's request until the `Until` event.
     Late(Until),
 }
 
@@ -65,11 +66,11 @@ pub(crate) enum Effect {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
     Time(Duration),
-    /// Another worker has begun the same task.
+    /// Another worker starts the same task as the affected worker.
     TakenOver,
-    /// Another worker on the same task writes to a file.
+    /// Another worker that is running the same task is about to write to a file.
     RivalWrites,
-    /// A worker begins a reduce task.
+    /// Any worker starts a reduce task.
     Reducing,
     Done,
 }
@@ -78,23 +79,23 @@ pub(crate) enum Until {
 pub(crate) struct Faults {
     /// Faults that have been assigned to a worker, but have not struck yet.
     armed: Vec<(ServerId, When, Effect)>,
-    /// Stalls and delays in progress: the worker's last call, the event to wait for, and a sender that ends the wait
-    /// when it is dropped.
+    /// The stalls and delays in progress. Each entry holds the affected worker's last call, the event that it waits
+    /// for, and a channel sender that is dropped to end the wait.
     waiting: Vec<(Call, Until, labrt::channel::Sender<()>)>,
     /// The workers with a fault in progress.
     pub(crate) busy: BTreeSet<ServerId>,
-    /// The workers that are down, or about to be.
+    /// The workers that have crashed, or are about to crash, and have not been restarted.
     pub(crate) down: BTreeSet<ServerId>,
-    /// The workers that any fault has hit.
+    /// The workers that have had at least one fault during this job.
     pub(crate) hit: BTreeSet<ServerId>,
-    /// When each task with a fault began, in order.
+    /// For each fault assigned so far, the time at which the affected attempt began. Sorted from earliest to latest.
     pub(crate) began: Vec<Duration>,
-    /// `true` once a thread has been paused.
+    /// `true` once `pauses.rs` has paused at least one of the solution's threads.
     pub(crate) has_paused: bool,
 }
 
 impl Faults {
-    /// Returns the effect that is due for this worker at this moment, if any.
+    /// If one of the worker's assigned faults is due at this moment, marks it as started and returns its effect.
     fn due(&mut self, worker: ServerId, moment: Moment) -> Option<Effect> {
         if self.busy.contains(&worker) {
             return None;
@@ -116,7 +117,8 @@ impl Faults {
 }
 
 impl Job {
-    /// Arms the faults of the task that begins with this call.
+    /// Handles the start of attempt `number`, whose first call is `call`. Assigns the faults planned for the attempt to
+    /// its worker, and ends any stalls and delays that were waiting for such an attempt to start.
     pub(crate) fn arm(&self, call: &Call, number: usize) {
         let own = self
             .plan
@@ -134,7 +136,7 @@ impl Job {
         });
     }
 
-    /// Ends the stalls and delays whose wait is over.
+    /// Ends each stall or delay for which `is_over` returns `true`.
     pub(crate) fn release(&self, is_over: impl Fn(&Call, Until) -> bool) {
         let over: Vec<_> = self
             .faults
@@ -145,8 +147,8 @@ impl Job {
         drop(over);
     }
 
-    /// Starts the fault that is due for the calling worker at this moment, if any. Returns `true` if its request must
-    /// be delayed.
+    /// Starts the fault that is due for the calling worker at this moment, if any. Returns `true` if the network must
+    /// delay the request that the worker is sending.
     pub(crate) fn offer(self: &Arc<Job>, worker: ServerId, moment: Moment) -> bool {
         if moment == Moment::File(Action::Write)
             && let Some(own) = self.last_call(worker)
@@ -167,7 +169,7 @@ impl Job {
             *job.active_at.lock() = sim::elapsed();
         });
         if moment != Moment::Request {
-            time::sleep(Duration::from_millis(1)); // until the fault has begun
+            time::sleep(Duration::from_millis(1)); // wait for the fault to take effect
         }
         is_late
     }
@@ -201,7 +203,7 @@ impl Job {
         self.faults.lock().down.insert(worker);
         self.group().crash(worker);
         if self.group().node_if_up(worker).is_some() {
-            // Shrinking omitted the crash.
+            // The worker is still up, which means that shrinking has removed this crash from the run.
             self.group().bring_up(worker);
             self.faults.lock().down.remove(&worker);
             return;
@@ -209,7 +211,7 @@ impl Job {
         self.journal.iter().for_each(|journal| journal.end(worker, "crashes"));
         if let Some(length) = length {
             time::sleep(length);
-            // As in MIT's tests, no worker starts for a job that is done.
+            // As in MIT's tests, a crashed worker is not replaced once the job is done.
             if !self.is_done() {
                 self.faults.lock().down.remove(&worker);
                 self.group().bring_up(worker);

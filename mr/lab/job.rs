@@ -1,4 +1,5 @@
-//! Runs a job: the coordinator on `S0`, and workers on `S1`, `S2`, ... All share one volume.
+//! Runs a MapReduce job, with the coordinator on `S0` and the workers on `S1`, `S2` and so on. They all share one
+//! simulated file system.
 
 mod rules;
 
@@ -29,13 +30,14 @@ use crate::plan::Plan;
 
 const COORDINATOR: ServerId = ServerId(0);
 
-/// How often `done` is called.
+/// How often the tester calls the coordinator's `done` method.
 const POLL: Duration = Duration::from_millis(100);
 
 /// How long the coordinator keeps answering after the job is done.
 const LINGER: Duration = Duration::from_secs(5);
 
-/// If a task runs again sooner than this, it was handed out twice; a timeout cannot explain it.
+/// The shortest delay after which a repeated task can be explained by a timeout. A task that runs again sooner than
+/// this must have been handed out twice.
 const SHORTEST_TIMEOUT: Duration = Duration::from_millis(900);
 
 /// The requirement that a slow task gets 10 s before it is reassigned.
@@ -44,7 +46,7 @@ pub(crate) const LONG_TIMEOUT: Requirement = Requirement::new("a long timeout", 
 /// The requirement that workers exit after the job, and not before.
 pub(crate) const WORKERS_EXIT: Requirement = Requirement::new("workers exit", "1A::early_exit");
 
-/// Creates a test of this lab.
+/// Creates a test with the settings that all Lab 1 tests share.
 #[track_caller]
 pub(crate) const fn lab(part: &'static str, title: &'static str) -> Test {
     Test::new(part, title)
@@ -54,24 +56,27 @@ pub(crate) const fn lab(part: &'static str, title: &'static str) -> Test {
         .virtual_time_only()
 }
 
-/// A running job. It owns the servers and the network, so their callbacks hold only weak references, and the scenario
-/// is its owner.
+/// The state of a running job.
+///
+/// The scenario owns the job, and the job owns the servers and the network. Their callbacks therefore hold only weak
+/// references to the job.
 pub(crate) struct Job {
     pub(crate) world: World,
     pub(crate) plan: Plan,
     pub(crate) tester: Node,
     pub(crate) faults: Mutex<Faults>,
     pub(crate) journal: Option<Journal>,
-    /// When the latest call or fault ends.
+    /// The virtual time at which the latest call or fault ended, or will end. Used to detect a job that has gone idle.
     pub(crate) active_at: Mutex<Duration>,
     group: OnceLock<Group>,
     volume: Volume,
     expected: Expected,
     calls: Mutex<Vec<Call>>,
     files: Mutex<Files>,
-    /// The phase of each task that a worker has begun.
+    /// The phase of every task attempt that has started so far, including retries.
     begun: Mutex<Vec<Phase>>,
-    /// The tasks that were handed out again while they ran.
+    /// The tasks that the coordinator reassigned while they were still running, apparently because its timeout is too
+    /// short.
     impatient: Mutex<BTreeSet<String>>,
     rng: Mutex<Rng>,
     done_at: OnceLock<Duration>,
@@ -107,7 +112,7 @@ pub(crate) fn run(world: &World, plan: Plan) {
     calls::witness(world, &job.calls.lock());
 }
 
-/// Returns the job and the calling server, unless the run is over.
+/// Returns the job and the ID of the calling server. Returns `None` if the run is over or the caller is not a server.
 fn here(job: &Weak<Job>) -> Option<(Arc<Job>, ServerId)> {
     job.upgrade().zip(names::server(&Node::current().name()))
 }
@@ -171,15 +176,17 @@ impl Job {
 
     fn worker(self: Arc<Job>, Env { me, peers, .. }: Env) -> Service {
         thread::spawn(move || {
-            time::sleep(Duration::from_millis(5)); // until it is connected
+            time::sleep(Duration::from_millis(5)); // wait for the worker to be connected
             let app: Arc<dyn App> = Arc::new(Watched(Arc::downgrade(&self)));
             let work = AssertUnwindSafe(|| as_solution(|| mr::worker(&peers[COORDINATOR.0], &app)));
             let result = panic::catch_unwind(work).unwrap_or_else(|payload| {
-                // Like `log.Fatal` in MIT's skeleton, an `unwrap` may end a worker whose coordinator is gone.
+                // Once the job is done, a worker may exit by panicking, for example by unwrapping a failed call to a
+                // coordinator that is gone. MIT's skeleton does the same with `log.Fatal`.
                 let is_its_own = payload.is::<String>() || payload.is::<&str>();
                 if is_its_own && self.is_done() { Ok(()) } else { panic::resume_unwind(payload) }
             });
-            // A crash first makes the worker's calls fail, so `worker` may return. That does not count as an exit.
+            // When the tester crashes a worker, the worker's RPCs fail first, so `mr::worker` may still return. That
+            // does not count as an exit.
             if !self.faults.lock().down.contains(&me) {
                 self.before_exit(me, result);
             }
@@ -200,8 +207,10 @@ impl Job {
         self.calls.lock().iter().rfind(|call| call.worker == worker).cloned()
     }
 
-    /// Records and checks a call to the application, then sleeps for its duration. `values` is the number of values
-    /// passed to `reduce`.
+    /// Records and checks a call to `map` or `reduce`, then sleeps to simulate the time that the call takes.
+    ///
+    /// `values` is the number of values passed to `reduce`. `remark` describes anything wrong with the arguments, and
+    /// is otherwise empty.
     fn call(
         self: &Arc<Job>,
         worker: ServerId,
@@ -261,8 +270,8 @@ impl Job {
         time::sleep(length);
     }
 
-    /// Returns `true` if this call repeats a task that is still running elsewhere, and that began long enough ago to
-    /// have timed out.
+    /// Returns `true` if `call` belongs to a task that is still running elsewhere, and that started long enough ago
+    /// for a timeout to explain the second attempt.
     fn overtakes(&self, call: &Call) -> bool {
         let calls = self.calls.lock();
         let mut same = calls.iter().filter(|other| other.task == call.task);

@@ -13,22 +13,24 @@ use parking_lot::Mutex;
 
 use crate::calls::{Call, Phase};
 
-/// The row that shows how each map attempt ended. A missing file's name does not reveal which task should have written
-/// it, so reports quote this row.
+/// The name of the timeline row that shows how each map attempt ended. Reports quote this row when a file is missing,
+/// because the file's name does not reveal which task should have written it.
 pub(crate) const ATTEMPTS: &str = "map attempts";
 
 pub(crate) struct Journal {
     rows: Arc<Mutex<Run>>,
-    /// The task of each worker's latest call. It is cleared at the worker's next request.
+    /// The task that each worker is running, according to its latest call to `map` or `reduce`. The entry is removed
+    /// when the worker next sends a request or crashes.
     tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
-    /// The files that each worker has created for each task, under their latest names.
+    /// The files that each worker has created for each task. A renamed file is listed under its new name.
     made: Mutex<BTreeMap<(ServerId, String), BTreeSet<String>>>,
-    /// For each task, the number of markers in its row right after the last call with a remark.
+    /// For each task, how many markers its row had just after the last remark about a call's arguments was added. If
+    /// the count is unchanged, the row already ends with a remark, and another is not needed.
     remarked: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Journal {
-    /// Returns `None` unless the run is recorded.
+    /// Creates a journal that adds its rows to the run's timeline. Returns `None` if the run is not being recorded.
     pub(crate) fn of(world: &World) -> Option<Journal> {
         let rows = world.is_recorded().then(Arc::<Mutex<Run>>::default)?;
         let drawn = Arc::clone(&rows);
@@ -44,8 +46,10 @@ impl Journal {
         })
     }
 
-    /// Records a call. It gets a marker only if it is the first of its task, or the first with a `remark` about its
-    /// arguments.
+    /// Records a call to `map` or `reduce`. `remark` describes anything wrong with the call's arguments.
+    ///
+    /// The call gets a marker in its task's row only if it is the first call of an attempt, or if it has a remark and
+    /// the row does not already end with one.
     pub(crate) fn call(&self, call: &Call, remark: &str) {
         let Call { worker, task, .. } = call;
         let before = self.tasks.lock().insert(*worker, (call.phase, task.clone()));
@@ -91,7 +95,10 @@ impl Journal {
         }
     }
 
-    /// Records the end of an attempt: the worker's first request, crash or exit after a call.
+    /// Records that the worker's current attempt has ended, and lists the files that it has created. `what` describes
+    /// how it ended, such as "crashes".
+    ///
+    /// An attempt ends when the worker next sends a request or crashes. Does nothing if no attempt is in progress.
     pub(crate) fn end(&self, worker: ServerId, what: &str) {
         let Some((phase, task)) = self.tasks.lock().remove(&worker) else { return };
         let (mut rows, now) = (self.rows.lock(), micros(sim::elapsed()));
@@ -108,7 +115,7 @@ impl Journal {
         }
     }
 
-    /// Records how far each worker got in its task when the run fails.
+    /// Ends every attempt in progress, so that a failure report shows how far each worker got.
     pub(crate) fn end_all(&self) {
         let workers: Vec<ServerId> = self.tasks.lock().keys().copied().collect();
         for worker in workers {

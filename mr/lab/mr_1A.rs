@@ -83,14 +83,14 @@ fn unusual_inputs() {
     lab("1A", "many tasks, empty files, odd keys").worth(1, &[WORK_IS_SHARED]).run(|world| {
         let mut plan = Plan::new(world, 13, 13, 2);
 
-        // The first input is empty. The application turns `-` into an empty key, and `_` into a space within a key,
-        // whose value then contains spaces and quotes. All of these must survive the intermediate files.
+        // The first input is empty. The application turns `-` into an empty key. It turns `_` into a space inside a
+        // key, and gives that key a value with spaces and quotes. All of these must survive the intermediate files.
         plan.inputs[0].1.clear();
         plan.inputs[1].1 += " - two_words a,b:c";
         plan.inputs[2].1 += " two_words two two_ _two";
         run(world, plan);
 
-        // In a separate job, the input is in a directory. `map` must receive its full name.
+        // Run a separate job whose input file is in a directory. `map` must receive the file's full path.
         crate::paths::expect_whole_name();
     });
 }
@@ -105,7 +105,7 @@ fn generated_runs() {
         // When all tasks take the same time, the workers' requests arrive together.
         let [map_ms, reduce_ms] = [(); 2]
             .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][rng.random_range(0..4)].clone());
-        // Pause any thread that releases a lock and then takes one, so that other requests run in between.
+        // Pause any thread between releasing one lock and acquiring the next, so that other requests run in between.
         labrt::sim::at_gaps("mr/src", |_| labrt::time::sleep(std::time::Duration::from_millis(1)));
         let plan = Plan::new(world, maps, reduces, rng.random_range(1..=6));
         run(world, Plan { map_ms, reduce_ms, demands: &[LONG_TIMEOUT], ..plan });

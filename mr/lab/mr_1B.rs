@@ -1,7 +1,7 @@
 //! Part 1B: workers crash and stall, and their requests arrive late. The output must still be correct.
 //!
-//! The top of `mr_1A.rs` explains points, plans, and the steps and checks of `run`. Here, a task may run again after a
-//! fault, and a pass counts only if at least one does.
+//! The top of `mr_1A.rs` explains points, plans, and the steps and checks of `run`. In this part, a task may run again
+//! after a fault, and a pass counts only if at least one task does.
 //!
 //! `fault(phase, n, when, effect)` hits the worker that starts attempt `n` of that phase. Attempts are numbered from 0
 //! in the order in which they start, and retries count too. The effects are:
@@ -27,13 +27,13 @@ use crate::faults::{Fault, Moment, TASK_IS_TAKEN_OVER, Until, When};
 use crate::job::{LONG_TIMEOUT, WORKERS_EXIT, lab, run};
 use crate::plan::Plan;
 
-/// Inside the application's `map` or `reduce`.
+/// Triggers a fault while the worker is inside the application's `map` or `reduce`.
 const IN_THE_CALL: When = When::At(Moment::Call);
-/// At the worker's next request, which normally reports that the task is finished.
+/// Triggers a fault at the worker's next request, which normally reports that its task is finished.
 const AT_THE_REPORT: When = When::At(Moment::Request);
 const SOON: Duration = Duration::from_secs(1);
 
-/// The length in milliseconds of a task that is slow, but finishes before its timeout.
+/// The duration, in milliseconds, of a task that is slow but still finishes before its timeout.
 const SLOW: RangeInclusive<u64> = 7000..=8000;
 
 #[track_caller]
@@ -50,8 +50,8 @@ fn run_with(world: &World, faults: impl IntoIterator<Item = Fault>) {
     run(world, Plan { faults: faults.into_iter().collect(), ..Plan::new(world, 4, 5, 3) });
 }
 
-/// Picks a file operation for a fault: either the next one of some kind, or the nth. The range of n varies, because
-/// solutions differ widely in how many operations a task takes.
+/// Picks a random file operation at which a fault strikes: either the next operation of a given kind, or the n-th
+/// operation of any kind. The range of n varies, because solutions differ widely in how many operations a task takes.
 fn any_operation(rng: &mut Rng) -> When {
     let kinds = [Action::Create, Action::Write, Action::Rename, Action::Remove, Action::Open];
     match rng.random_range(0..5) {
@@ -85,9 +85,9 @@ fn crash_worker() {
 fn the_last_worker_finishes_the_job() {
     let lab = lab_1b("workers crash, and are not replaced", 2);
     lab.run(|world| {
-        // One worker is lost while mapping, and the rest one by one while reducing. Slow map tasks must not be
-        // reassigned, but lost tasks must be. Counting requests cannot replace a clock here: at first five idle workers
-        // ask for work, and in the end only one does.
+        // One worker is lost during the map phase, and the others one by one during the reduce phase. Lost tasks must
+        // be reassigned, but slow map tasks must not. Counting requests is no substitute for a clock here, because five
+        // idle workers ask for work at first, and only one does at the end.
         let losses = (0..7).map(|task| fault(Reduce, task, IN_THE_CALL, Loss));
         let faults = losses.chain([fault(Map, 2, IN_THE_CALL, Loss)]).collect();
         let plan = Plan { faults, map_ms: SLOW, ..Plan::new(world, 3, 4, 8) };
@@ -122,7 +122,7 @@ fn a_task_is_reported_twice() {
         let mut faults = vec![fault(phase, 0, AT_THE_REPORT, Late(until))];
         faults.extend([1, 3].map(|task| fault(phase, task, IN_THE_CALL, Crash(SOON))));
         let mut plan = Plan { faults, demands: &[LONG_TIMEOUT], ..Plan::new(world, 2, 2, 5) };
-        // The tasks of the other phase are slow, and must run once although idle workers keep asking.
+        // The other phase's tasks are slow. Each must run only once, even though idle workers keep asking for work.
         let other = if phase == Map { &mut plan.reduce_ms } else { &mut plan.map_ms };
         *other = SLOW;
         run(world, plan);
@@ -152,8 +152,9 @@ fn a_slow_worker_damages_nothing() {
     lab_1b("a worker goes on after its task was finished", 3).runs_per_seed(10).run(|world| {
         let mut rng = world.rng("faults");
 
-        // In each phase, one worker stalls at a file operation. It resumes once its phase is over, or just as its
-        // replacement writes, and then crashes at a later file operation. The output must be correct, and stay so.
+        // In each phase, one worker stalls at a file operation. It resumes either when its phase is over or just as its
+        // replacement writes a file, and then crashes at a later file operation. The output must be correct, and must
+        // stay correct.
         let slow = [(Map, Until::Reducing), (Reduce, Until::Done)].map(|(phase, until)| {
             let until = if rng.random_bool(0.3) { Until::RivalWrites } else { until };
             let when = if rng.random() { When::Files(0) } else { any_operation(&mut rng) };
@@ -173,7 +174,7 @@ fn a_fault_at_every_file_operation() {
     lab_1b("a fault at each file operation in turn", 2).runs_per_seed(3).run(|world| {
         let mut rng = world.rng("faults");
         // In each phase, the first attempt crashes or stalls at its first file operation, the second attempt at its
-        // second, and so on, until attempts get through.
+        // second, and so on, until an attempt finishes before it reaches its fault.
         let faults = [Map, Reduce].into_iter().flat_map(|phase| {
             let effect = if rng.random() { Crash(SOON) } else { Stall(Until::TakenOver, None) };
             (0..20).map(move |n| fault(phase, n, When::Files(n), effect))
@@ -206,12 +207,14 @@ fn generated_runs() {
 /// Plans a job whose timeouts race with the requests of idle workers and with late reports.
 fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
     let [maps, reduces, workers] = [1..=3, 1..=3, 3..=5].map(|range| rng.random_range(range));
-    // A crashed worker is replaced just before the timeout. Any earlier, and its requests would only slow the test.
+    // Replace a crashed worker just before its task times out. An earlier replacement would only slow the test down
+    // with its requests.
     let crash = Crash(Duration::from_millis(9500));
     let mut faults = Vec::new();
     for (phase, tasks) in [(Map, maps), (Reduce, reduces)] {
         faults.push(fault(phase, 0, AT_THE_REPORT, Late(Until::Done)));
-        // Counting a task twice only shows while another is unfinished, so other tasks crash too, some repeatedly.
+        // A task that is counted twice goes unnoticed unless another task is still unfinished. So the workers on other
+        // tasks crash too, and some tasks fail repeatedly.
         let crashed = (1..tasks + 3).filter(|_| rng.random_bool(0.7));
         faults.extend(crashed.map(|task| fault(phase, task, IN_THE_CALL, crash)));
     }

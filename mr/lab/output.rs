@@ -9,13 +9,13 @@ use mrapi::{output_name, partition};
 use crate::plan::Plan;
 
 pub(crate) struct Expected {
-    /// The values of each key, each with the file that it comes from.
+    /// For each key, the values that `map` produces, each paired with the input file that it came from.
     values: BTreeMap<String, Vec<(String, String)>>,
-    /// For each reduce task, its keys and their lines.
+    /// The expected output of each reduce task, as a map from key to output line.
     pub(crate) lines: Vec<BTreeMap<String, String>>,
 }
 
-/// How an output file differs from that of a sequential run.
+/// A difference between one of the job's output files and the output of a sequential run.
 pub(crate) struct Difference {
     pub(crate) flaw: Flaw,
     pub(crate) file: String,
@@ -24,9 +24,9 @@ pub(crate) struct Difference {
 
 pub(crate) enum Flaw {
     Absent,
-    /// The file is exactly what results if the pairs of this input are counted twice.
+    /// The file looks exactly as if the key/value pairs from the named input had been counted twice.
     Doubled(String),
-    /// The file is exactly what results if the pairs of this input are missing.
+    /// The file looks exactly as if the key/value pairs from the named input had been left out.
     Omitted(String),
     Incomplete,
     Wrong,
@@ -49,7 +49,8 @@ impl Expected {
         Expected { values, lines }
     }
 
-    /// Describes the first difference. Lines may be in any order, and a task without keys needs no file.
+    /// Returns the first difference between the files on `volume` and the expected output, or `None` if they match.
+    /// Lines may be in any order, and a reduce task without keys need not create a file.
     pub(crate) fn difference(&self, plan: &Plan, volume: &Volume) -> Option<Difference> {
         self.lines.iter().enumerate().find_map(|(reduce, lines)| {
             let file = output_name(reduce);
@@ -92,7 +93,7 @@ impl Expected {
             result.sort_unstable();
             !found.is_empty() && result == found
         };
-        // Blame an input only if no other input would explain the file as well.
+        // Blame an input file only if it is the only one that explains the output.
         let only = |copies| {
             let mut inputs = plan.inputs.iter().filter(|(input, _)| results_from(input, copies));
             inputs.next().filter(|_| inputs.next().is_none()).map(|(input, _)| input.clone())
@@ -134,7 +135,7 @@ impl Expected {
         })
     }
 
-    /// Returns the number of values that a key has.
+    /// Returns the number of values that `reduce` should receive for `key`.
     pub(crate) fn count(&self, key: &str) -> usize {
         self.values.get(key).map_or(0, Vec::len)
     }

@@ -1,8 +1,8 @@
 //! Checks that `map` receives the full path of an input that is in a directory.
 //!
-//! A solution may derive its own file names from the inputs' names, and would then be unable to finish such a job. So
-//! this job runs in a separate simulation, which ends at the first call to `map`. Only that call's file name is
-//! checked.
+//! A solution may derive its own file names from the input names, in which case it cannot finish a job with such an
+//! input. This job therefore runs in a separate simulation, which ends at the first call to `map`. Only the file name
+//! passed to that call is checked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ fn first_name() -> Option<String> {
     names.recv_timeout(PATIENCE).ok()
 }
 
-/// An application that reports the name of its input, and does not return before the run ends.
+/// An application whose `map` sends the input's name to the tester, and then blocks until the run ends.
 struct Reporter(Sender<String>);
 
 impl App for Reporter {

@@ -1,7 +1,8 @@
-//! Pauses threads that hold no lock, so that timeouts race with requests and with late reports.
+//! Pauses the solution's threads at points where they hold no lock, so that task timeouts race with workers' requests
+//! and with late reports of finished tasks.
 //!
-//! There are two kinds of pause. A long one lets idle workers ask for work while the thread is paused. During a short
-//! one, the tester delivers the reports that it has delayed, and pauses no other thread.
+//! There are two kinds of pause. A long pause gives idle workers time to ask for work. During a short pause, the tester
+//! delivers the reports that it has been holding back, and does not pause any other thread.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -18,28 +19,30 @@ use rand::RngExt as _;
 
 use crate::job::Job;
 
-/// The shortest timeout that the lab allows.
+/// The shortest task timeout that the lab allows.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A task may time out this long after its first call, because it was assigned a little earlier.
+/// How long after its first call to `map` or `reduce` a task counts as overdue, meaning that it may have timed out.
+/// This is slightly less than `TIMEOUT`, because the task was assigned a little before that call.
 const OVERDUE: Duration = Duration::from_millis(9900);
 
-/// The limit on the total length of the pauses that overlap any period of [`TIMEOUT`]. It ensures that a healthy worker
-/// finishes in time, however many locks and channels its requests go through.
+/// The maximum total length of the pauses that overlap any window of length [`TIMEOUT`]. This limit ensures that a
+/// healthy worker finishes in time, however many locks and channels its requests pass through.
 const BUDGET: Duration = Duration::from_secs(5);
 
-/// The longest time that an idle worker may sleep between two requests.
+/// The maximum length of a long pause. It equals the longest time that an idle worker may sleep between two requests.
 const LONG: Duration = Duration::from_secs(2);
 
-/// Enough for a delayed report to arrive and be handled.
+/// The length of a short pause, which is enough for a delayed report to arrive and be handled.
 const SHORT: Duration = Duration::from_millis(10);
 
-/// A place where one kind of thread is about to use a lock or a channel.
+/// A place in the solution where a thread is about to use a lock or a channel, and so can be paused. Threads that were
+/// spawned at different source lines count as different sites.
 struct Site {
     spawned_at: &'static Location<'static>,
     opening: Opening,
     visits: u32,
-    /// The visits since a task last became overdue.
+    /// How many times a thread has reached this site since a task last became overdue.
     recent_visits: u32,
 }
 
@@ -55,12 +58,12 @@ struct Pauses {
     sites: Vec<Site>,
     /// The pauses that count towards the [`BUDGET`].
     recent: Vec<Pause>,
-    /// The number of overdue tasks at the latest visit of any site.
+    /// How many tasks were overdue the last time that a thread reached any site.
     overdue: usize,
 }
 
 impl Pauses {
-    /// Counts a visit, and returns the index of its site.
+    /// Records that a thread has reached a site, and returns the site's index in `sites`.
     fn visit(&mut self, spawned_at: &'static Location<'static>, opening: Opening) -> usize {
         let is_same = |site: &Site| (site.opening, site.spawned_at) == (opening, spawned_at);
         let position = self.sites.iter().position(is_same).unwrap_or_else(|| {
@@ -81,12 +84,14 @@ impl Pauses {
         let Site { opening, visits, recent_visits, .. } = self.sites[position];
         let now = sim::elapsed();
         let is_delivering = self.recent.last().is_some_and(|p| p.delivers_reports && now < p.ends);
-        // Every request begins with a wake-up, and most must get through to overtake the paused thread.
+        // Skip most pauses at wake-ups. Every request begins with a wake-up, and most requests must proceed so that
+        // they can overtake the thread that is paused.
         if overdue == 0 || is_delivering || opening.is_wakeup && self.rng.random_bool(0.7) {
             return None;
         }
 
-        // Rarely visited sites are likelier to handle a timeout, and polling loops must not use up the budget.
+        // Prefer sites that are rarely reached. They are more likely to be in the code that handles a timeout, and
+        // polling loops would otherwise use up `BUDGET`.
         let delivers_reports = self.rng.random_range(0..visits) < 3 && self.rng.random_bool(0.8);
         let length = if delivers_reports {
             SHORT
@@ -106,7 +111,8 @@ impl Pauses {
 }
 
 impl Job {
-    /// Pauses the solution's threads, once a task with a fault may have timed out. 1A covers jobs without timeouts.
+    /// Installs the hook that pauses the solution's threads. Pauses begin only once a task that was hit by a fault may
+    /// have timed out, because part 1A already tests races in jobs without timeouts.
     pub(crate) fn pause_threads(self: &Arc<Job>) {
         *self.world.measures().environment.lock() =
             Some("threads are paused between locks; the replay file lists the pauses".to_owned());

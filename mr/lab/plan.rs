@@ -19,19 +19,20 @@ pub(crate) struct Plan {
     pub(crate) inputs: Vec<(String, String)>,
     pub(crate) reduces: usize,
     pub(crate) workers: usize,
-    /// How many milliseconds a call of `map` takes.
+    /// The range of durations for one call to `map`, in milliseconds.
     pub(crate) map_ms: RangeInclusive<u64>,
-    /// How many milliseconds all `reduce` calls in one task take together.
+    /// The range of durations for all `reduce` calls of one task combined, in milliseconds.
     pub(crate) reduce_ms: RangeInclusive<u64>,
     pub(crate) faults: Vec<Fault>,
-    /// `true` if threads are paused between locks once a faulty worker's task is overdue.
+    /// Whether the tester pauses the solution's threads between locks once a task that was hit by a fault may have
+    /// timed out. See `pauses.rs`.
     pub(crate) has_pauses: bool,
     /// The requirements that this test enforces. Violating any other only produces a warning.
     pub(crate) demands: &'static [Requirement],
 }
 
 impl Plan {
-    /// Returns a job without faults. Its tasks are long enough for every worker to get one.
+    /// Creates a plan with random inputs and no faults. Its tasks last long enough for every worker to get one.
     pub(crate) fn new(world: &World, maps: usize, reduces: usize, workers: usize) -> Plan {
         let mut rng = world.rng("inputs");
         let inputs =
@@ -59,7 +60,8 @@ fn text(rng: &mut Rng) -> String {
     text.trim_end().to_owned()
 }
 
-/// An application whose output lists every value, and whose values name their input files.
+/// The default application. `map` tags each word with its input file and a number, and `reduce` lists all of a key's
+/// values.
 ///
 /// The number differs in each run, so a solution can only produce the output by calling the application. A `_` in the
 /// input becomes a space in the key, and a `-` becomes the empty key.

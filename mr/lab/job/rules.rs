@@ -13,8 +13,8 @@ use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
 use crate::journal::{ATTEMPTS, Journal};
 use crate::output::{Difference, Flaw};
 
-/// How long a job may go without activity. This allows for a 10 s timeout that is checked only every 10 s, plus a slow
-/// worker.
+/// How long a job may go without a call or a fault before it counts as stuck. This allows for a 10 s timeout that the
+/// coordinator checks only every 10 s, plus a slow worker.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Job {
@@ -22,7 +22,8 @@ impl Job {
         self.expected.difference(&self.plan, &self.volume)
     }
 
-    /// Checks the output after an `event` on this server.
+    /// Checks that the output matches a sequential run. `event` describes what has just happened on `server`, and is
+    /// quoted in the report.
     pub(super) fn expect_output(&self, event: &str, server: ServerId) {
         let Some(Difference { flaw, file, text }) = self.difference() else { return };
         let title = match &flaw {
@@ -47,7 +48,8 @@ impl Job {
             )
             .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
             .servers(self.hit_and(server));
-        // The other workers may still finish the job.
+        // A worker that exits early only violates `WORKERS_EXIT`, because the other workers may still finish the job.
+        // Any other flaw fails the run immediately.
         let is_early_exit =
             matches!(flaw, Flaw::Absent) && server != COORDINATOR && !self.is_done();
         if !is_early_exit {
@@ -59,8 +61,9 @@ impl Job {
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
-        // The reply that assigned the task may have been paused. Meanwhile, a late report can complete the task, and
-        // its input files may be deleted.
+        // A missing file is not always the worker's fault. The tester may have paused a thread that was handling the
+        // reply that assigned the task. During the pause, a late report can complete the task, after which its input
+        // files may be deleted.
         let is_missing =
             result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let is_outdated = is_missing
@@ -89,8 +92,8 @@ impl Job {
                 .servers(self.hit_and(worker))
                 .raise();
         }
-        // Other workers may have finished its task and removed the files. Treat the error like a crash, and restart the
-        // worker.
+        // A fault or a pause has affected this worker, so other workers may have finished its task and removed the
+        // files that it needed. Treat the error like a crash, and restart the worker.
         let job = Arc::clone(self);
         self.tester.spawn(move || {
             time::sleep(POLL);
@@ -101,7 +104,8 @@ impl Job {
         });
     }
 
-    /// Returns the servers whose faults and messages a report quotes.
+    /// Returns every worker that has had a fault, followed by `server`. A report quotes the faults and messages of
+    /// these servers.
     fn hit_and(&self, server: ServerId) -> Vec<ServerId> {
         self.faults
             .lock()
@@ -120,7 +124,8 @@ impl Job {
     }
 
     pub(super) fn expect_done(&self) {
-        // Each fault can waste a task or two. A reduce task without keys takes time, but makes no call.
+        // Limit the number of attempts, allowing for each fault to waste one or two. Also allow extra idle time for
+        // each reduce task, because one without keys takes time but never calls `reduce`.
         let most = 3 * (self.plan.inputs.len() + self.plan.reduces + 2 * self.plan.faults.len());
         let patience =
             PATIENCE + Duration::from_secs(3) * u32::try_from(self.plan.reduces).expect("a few");
@@ -153,8 +158,8 @@ impl Job {
         }
     }
 
-    /// Waits for the workers to exit, since they can still damage the output. A stalled worker may miss the instruction
-    /// to exit, so exiting is only checked in jobs without faults.
+    /// Waits for the workers to exit, since they can damage the output for as long as they run. A worker that keeps
+    /// running is reported only in a job without faults, because a stalled worker may miss the instruction to exit.
     pub(super) fn expect_exits(&self) {
         let (group, deadline) = (self.group(), sim::elapsed() + PATIENCE);
         let runs =
