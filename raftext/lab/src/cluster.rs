@@ -34,29 +34,30 @@ use crate::{explanations, tracks};
 /// The longest election timeout that a solution may use. Scenarios wait in multiples of this.
 pub const TIMEOUT: Duration = Duration::from_millis(1300);
 
-/// The delay between a server sending a request and a waiting scenario checking its condition. It
-/// is shorter than any message delay.
+/// The delay between a server sending a request and `wait_for` rechecking its condition. It is shorter than any message
+/// delay, so the scenario can act before the request arrives.
 const AFTER_A_REQUEST: Duration = Duration::from_micros(30);
 
-/// How often a waiting scenario checks its condition if no server sends anything.
+/// How often `wait_for` rechecks its condition while no server sends a request.
 const LOOK: Duration = Duration::from_millis(100);
 
 /// A cluster's initial settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Plan {
     pub(crate) servers: usize,
-    /// How many of the servers vote at first; `None` for all.
+    /// The number of servers that are voters initially, or `None` if all of them are.
     pub(crate) voters: Option<usize>,
     pub(crate) max_clock_ratio: Option<f64>,
     pub(crate) snapshots: Snapshots,
 }
 
-/// When services take snapshots.
+/// The policy that decides when each server's service takes a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Snapshots {
     Never,
     Every(u64),
-    /// A hunt or the background faults decide, and install their own hooks on the cluster.
+    /// Snapshots are left to the fuzzer (a hunt) or to the background fault injector, which installs its own hooks on
+    /// the cluster.
     ByFaults,
 }
 
@@ -78,7 +79,8 @@ pub(crate) struct Shared {
     cluster: OnceLock<WeakCluster>,
     /// The latest incarnation of each server.
     incarnations: parking_lot::Mutex<Vec<Option<Incarnation>>>,
-    /// This lock is never held across a simulation step.
+    /// The events that the Lab 6 checks have recorded. This lock is invisible to the scheduler, so it must never be
+    /// held across a simulation step.
     pub(crate) history: Arc<parking_lot::Mutex<History>>,
     relaxes_deadlines: AtomicBool,
     requests: Requests,
@@ -97,24 +99,26 @@ pub(crate) struct Incarnation {
 pub(crate) struct History {
     pub(crate) configurations: Configurations,
     pub(crate) transfers: Vec<Transfer>,
-    /// The newest term in which a transfer was requested, whatever the answer; T0 if none was.
+    /// The highest term in which the tester has requested a leadership transfer, even if the request was refused.
+    /// Term 0 means that no transfer was requested.
     pub(crate) last_transfer_term: Term,
-    /// The tenures of the servers that were leaders when last observed.
+    /// The current period of leadership of each server that was a leader when it was last observed.
     pub(crate) tenures: BTreeMap<ServerId, Tenure>,
     /// The calls of `read_index` that have returned an index. Empty unless the run is recorded.
     pub(crate) reads: Vec<Operation>,
     pub(crate) asked: Asked,
-    /// `true` once a server has refused to change several voters at a time.
+    /// `true` once a server has refused to change several voters at once. The tester then requests one change at a
+    /// time.
     pub(crate) takes_single_steps: bool,
-    /// `true` if the tester does not submit commands to help a change that should complete without
-    /// them.
+    /// `true` if leaders must complete a membership change unprompted. By default, the tester submits occasional
+    /// commands while it waits for a change; see `withhold_commands`.
     pub(crate) withholds_commands: bool,
-    /// The hint to show if a lease read is stale.
+    /// The hint that the report shows if a read served under a lease turns out to be stale. Set by `suspect`.
     pub(crate) suspicion: Option<&'static str>,
 }
 
-/// Wakes the tasks in `wait_for` whenever a server sends a request, which is how its state changes
-/// usually become visible.
+/// Wakes the tasks in `wait_for` whenever a server sends a request, because a change in a server's state usually first
+/// becomes visible as a request.
 #[derive(Default)]
 struct Requests {
     waiting: AtomicUsize,
@@ -222,7 +226,7 @@ impl ExtCluster {
         self.checker().ask(|history| history.applied.highest())
     }
 
-    /// Returns the bound on the ratio of any two clocks, if leases are allowed.
+    /// Returns the maximum ratio between the rates of any two clocks, or `None` if leases are not allowed.
     pub(crate) fn clock_ratio(&self) -> Option<f64> {
         self.shared.options.max_clock_ratio
     }
@@ -238,8 +242,8 @@ impl ExtCluster {
         self.shared.relaxes_deadlines.store(true, Ordering::Relaxed);
     }
 
-    /// Calls a method that must return immediately. Returns `None` if the server is down or paused,
-    /// or crashes meanwhile.
+    /// Calls `method` on a server, and fails the run if it does not return promptly, unless deadlines are relaxed.
+    /// Returns `None` if the server is down or paused, or crashes during the call.
     pub(crate) fn call<T>(
         &self,
         server: ServerId,
@@ -265,7 +269,7 @@ impl ExtCluster {
                 )
                 .raise();
         }
-        // Once `kill` has been called, the answer may be anything.
+        // Discard the answer if the server began to crash during the call: after `kill`, Raft may return anything.
         self.is_running(server).then_some(answer)
     }
 
@@ -310,8 +314,8 @@ impl ExtCluster {
         repeated
     }
 
-    /// Checks that every leader of the run could have been a voter, including those that the
-    /// scenario never observed.
+    /// Checks that every server that was elected during the run could have been a voter at the time. This includes
+    /// leaders that the scenario never observed.
     pub(crate) fn check_all_leaders(&self) {
         for (term, leader, since) in self.checker().ask(|history| history.elections.leaders()) {
             self.check_is_voter(leader, term, since);
@@ -332,7 +336,7 @@ impl Shared {
             Arc::new(Server::start(peers, me.0, persister, apply, self.options.clone(), deliver));
         let earlier =
             self.incarnations.lock()[me.0].replace(Incarnation { node, raft: Arc::clone(&raft) });
-        drop(earlier); // without the lock, since a destructor may be a step of the run
+        drop(earlier); // outside the lock, because a destructor may yield to another task
         raft
     }
 
@@ -344,15 +348,17 @@ impl Shared {
         self.cluster.get()?.upgrade()
     }
 
-    /// Returns `true` if the incarnation that uses this disk has crashed. It keeps running until
-    /// its `kill` returns, and in that time a sole voter can commit entries that its next
-    /// incarnation will not have.
+    /// Returns `true` if the incarnation that uses `disk` has crashed.
+    ///
+    /// A crashed incarnation keeps running until its `kill` returns. If it is the only voter, it can commit entries in
+    /// that time that the next incarnation will not have, so the configurations that it delivers must be ignored.
     fn has_crashed(&self, server: ServerId, disk: &Arc<Persister>) -> bool {
         let is_replaced = || Some(!Arc::ptr_eq(&self.cluster()?.persister(server), disk));
         sim::observe(is_replaced).flatten().unwrap_or(false)
     }
 
-    /// Checks a configuration that a server delivers, and makes it the cluster's if it is new.
+    /// Checks a configuration that a server has delivered as committed. If no server has delivered it before, updates
+    /// the cluster's membership to match.
     fn deliver(&self, server: ServerId, id: EntryId, configuration: &Configuration) {
         let Some(cluster) = self.cluster() else { return };
         let checked =
@@ -364,7 +370,7 @@ impl Shared {
             }
             Ok(false) => {}
             Err(failure) => {
-                // Name the leader of the entry's term too, since it created the entry.
+                // Have the report name the leader of the entry's term as well, since that leader created the entry.
                 let leaders =
                     sim::observe(|| cluster.checker().ask(|history| history.elections.leaders()));
                 let leader = leaders.into_iter().flatten().find(|(term, ..)| *term == id.term);

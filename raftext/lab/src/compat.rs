@@ -3,7 +3,7 @@
 use crate::Lab;
 
 impl Lab {
-    /// Sets the points for passing.
+    /// Sets the number of points awarded for passing the test.
     #[deprecated = "use `worth`, which also declares the test's coverage conditions"]
     #[expect(deprecated, reason = "so is this method")]
     pub const fn points(mut self, points: u32) -> Lab {

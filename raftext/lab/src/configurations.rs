@@ -1,8 +1,8 @@
 //! Records requested and committed configurations, and checks each new one against the rules of
 //! membership change (dissertation 4.1, 4.3).
 //!
-//! This module is plain data. The Lab 3 checker verifies that all servers deliver the same
-//! configurations, just as it does for commands.
+//! This module works on plain data and never calls a server. It does not check that all servers deliver the same
+//! configurations, because the Lab 3 checker does that, just as it does for commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use labtester::{Failure, Quorum};
 use raftapi::{EntryId, LogIndex, ServerId, Term};
 use raftext::{Change, Configuration};
 
-/// Returns the majorities that decide in a configuration: two during joint consensus, else one.
+/// Returns the quorums that a decision needs under `configuration`: two during joint consensus, and otherwise one.
 pub(crate) fn quorums(configuration: &Configuration) -> impl Iterator<Item = Quorum> {
     let sets = [&configuration.voters, &configuration.old_voters].into_iter();
     sets.filter(|set| !set.is_empty()).map(|set| Quorum::of(set.iter().map(|server| server.0)))
@@ -23,7 +23,7 @@ pub(crate) fn can_decide(configuration: &Configuration, servers: &[ServerId]) ->
     quorums(configuration).all(|quorum| quorum.is_reached_by(servers.iter().map(|server| server.0)))
 }
 
-/// Describes a change in the imperative: `add S3 as a learner`.
+/// Describes a change as an imperative phrase, such as `add S3 as a learner`.
 pub(crate) fn describe(change: &Change) -> String {
     match change {
         Change::AddLearner { server, .. } => format!("add {server} as a learner"),
@@ -34,8 +34,9 @@ pub(crate) fn describe(change: &Change) -> String {
     }
 }
 
-/// The intersection (`always`) and union (`ever`) of several voter sets. These also bound every set
-/// reached by single-server steps between them.
+/// Lower and upper bounds on who the voters may be: the intersection (`always`) and the union (`ever`) of several voter
+/// sets. The bounds also cover the intermediate sets that arise when one of these sets is changed into another, one
+/// server at a time.
 pub(crate) struct PossibleVoters {
     pub(crate) always: BTreeSet<ServerId>,
     pub(crate) ever: BTreeSet<ServerId>,
@@ -48,7 +49,7 @@ impl PossibleVoters {
         PossibleVoters { always: ever.iter().copied().filter(is_in_all).collect(), ever }
     }
 
-    /// Returns `true` if these servers include a majority of every set within the bounds.
+    /// Returns `true` if `servers` includes a majority of every voter set between `always` and `ever`.
     pub(crate) fn have_a_majority_in(&self, servers: &BTreeSet<ServerId>) -> bool {
         self.always.intersection(servers).count() > self.ever.difference(servers).count()
     }
@@ -58,30 +59,30 @@ impl PossibleVoters {
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
     pub(crate) server: ServerId,
-    /// The server's term when the call returned. `None` until then, or if the term is unknown.
+    /// The term in which the server accepted the request. `None` until the call returns, or if the term is unknown.
     pub(crate) term: Option<Term>,
     pub(crate) change: Change,
     pub(crate) at: Duration,
-    /// The term of the last entry that any server had applied by then.
+    /// The term of the last entry that any server had applied when the request was made.
     pub(crate) applied_term: Term,
 }
 
-/// A configuration that some server has delivered.
+/// A committed configuration, which at least one server has delivered to its service.
 #[derive(Debug, Clone)]
 pub(crate) struct Committed {
     pub(crate) id: EntryId,
     pub(crate) configuration: Configuration,
-    /// When it was first delivered.
+    /// The virtual time at which a server first delivered the configuration.
     pub(crate) at: Duration,
 }
 
 #[derive(Debug)]
 pub(crate) struct Configurations {
-    /// The number of servers that may ever be members.
+    /// The total number of servers in the cluster, any of which may become a member.
     pool: usize,
-    /// Keyed by log index. The initial configuration is at index 0.
+    /// The committed configurations, keyed by log index. The initial configuration is at index 0.
     committed: BTreeMap<LogIndex, Committed>,
-    /// Keyed by call number.
+    /// The calls to `change_membership` that have not been refused, keyed by the number that `begin_request` returned.
     requests: BTreeMap<u64, Request>,
     calls: u64,
 }
@@ -100,7 +101,7 @@ impl Configurations {
         found.expect("the initial configuration is at index 0").1
     }
 
-    /// Returns the latest configuration that had been delivered at this time.
+    /// Returns the latest configuration that any server had delivered by `time`.
     pub(crate) fn in_force_at(&self, time: Duration) -> &Committed {
         let found = self.committed.values().rev().find(|committed| committed.at <= time);
         found.expect("the initial configuration is from time 0")
@@ -115,7 +116,8 @@ impl Configurations {
         self.committed.range(self.at(index).id.index..).map(|(_, committed)| committed)
     }
 
-    /// Returns the voters that a server may have counted since it applied `index`, committed or not.
+    /// Returns bounds on the voter sets that a server may have used since it applied `index`. This includes sets from
+    /// configurations that are not committed.
     pub(crate) fn possible_voters(&self, index: LogIndex) -> PossibleVoters {
         PossibleVoters::of(&self.voters_since(self.at(index).id))
     }
@@ -126,7 +128,7 @@ impl Configurations {
         let committed = self.since(entry.index).map(|committed| &committed.configuration);
         let committed =
             committed.flat_map(|configuration| [&configuration.voters, &configuration.old_voters]);
-        // An entry of an earlier term cannot follow that entry in a log.
+        // Ignore requests from terms before `entry`'s, because their entries cannot come after it in any log.
         let requests =
             self.requests().filter(|request| request.term.is_none_or(|term| term >= entry.term));
         let requested = requests.filter_map(|request| match &request.change {
@@ -142,7 +144,8 @@ impl Configurations {
         let sets = self.voters_since(entry);
         let possible = PossibleVoters::of(&sets);
         let servers: BTreeSet<_> = servers.iter().copied().collect();
-        // A server that may not know of its vote need not campaign, but could have the longest log.
+        // Each server must be a voter in every possible configuration. One that does not know that it is a voter need
+        // not start an election, yet it could have the longest log and so refuse to vote for the others.
         if !servers.is_subset(&possible.always) {
             return false;
         }
@@ -153,7 +156,7 @@ impl Configurations {
         }
     }
 
-    /// Returns `true` if a joint configuration has changed several voters at a time.
+    /// Returns `true` if any committed joint configuration changes more than one voter at once.
     pub(crate) fn has_a_large_step(&self) -> bool {
         let mut all = self.committed.values().map(|committed| &committed.configuration);
         all.any(|configuration| {
@@ -166,7 +169,7 @@ impl Configurations {
         self.requests.values()
     }
 
-    /// Records that `change_membership` is about to be called. Returns the number of the call.
+    /// Records that `change_membership` is about to be called. Returns a number that identifies the call.
     pub(crate) fn begin_request(&mut self, request: Request) -> u64 {
         self.calls += 1;
         self.requests.insert(self.calls, request);
@@ -180,12 +183,13 @@ impl Configurations {
         }
     }
 
-    /// Records that a call was refused, so that it must have no effect.
+    /// Forgets a call that was refused, since a refused request must have no effect.
     pub(crate) fn refuse_request(&mut self, call: u64) {
         self.requests.remove(&call);
     }
 
-    /// Returns `true` if no log can ever have named this server as a voter.
+    /// Returns `true` if `server` cannot be a voter in any log: it was not a voter initially, and no request has tried
+    /// to make it one, apart from requests that were refused.
     pub(crate) fn was_never_a_voter(&self, server: ServerId) -> bool {
         let promotes = |request: &Request| match &request.change {
             Change::SetVoters(voters) => voters.contains(&server),
@@ -194,7 +198,8 @@ impl Configurations {
         !self.at(LogIndex(0)).configuration.is_voter(server) && !self.requests().any(promotes)
     }
 
-    /// Records that a server delivers a configuration. Returns `true` if it is the first to do so.
+    /// Checks and records a configuration that `server` has delivered. Returns `true` if it is the first server to
+    /// deliver it.
     pub(crate) fn deliver(
         &mut self,
         server: ServerId,
@@ -202,7 +207,7 @@ impl Configurations {
         configuration: &Configuration,
         now: Duration,
     ) -> Result<bool, Failure> {
-        // A different entry at a known index is caught by the Lab 3 checks.
+        // The configuration is not new. If servers deliver different entries at one index, the Lab 3 checks catch it.
         if id.index <= self.latest().id.index {
             return Ok(false);
         }
@@ -242,8 +247,8 @@ impl Configurations {
             ))
     }
 
-    /// Checks that every difference from the latest configuration was requested of the leader of
-    /// `term`.
+    /// Checks that every difference between the latest configuration and `new` comes from a request that the leader of
+    /// `term` accepted.
     fn check_requested(&self, term: Term, new: &Configuration, step: &str) -> Result<(), Failure> {
         let old = &self.latest().configuration;
         let in_term = self
@@ -311,8 +316,8 @@ impl Configurations {
     }
 }
 
-/// Returns `true` if a server has the same role in both configurations, or these requests explain
-/// its new one.
+/// Returns `true` if `server` has the same role in `old` and `new`, or if one of the requests in `asked` accounts for
+/// its new role.
 fn is_explained(
     server: ServerId,
     old: &Configuration,
@@ -353,8 +358,10 @@ mod tests {
         Configuration { old_voters: ids(old), ..Configuration::of_voters(ids(new)) }
     }
 
-    /// Starts with the voters S0 to S2, lets the leader of T1 accept `asked` as the voters, and
-    /// delivers the `steps` in their terms. Returns the title of the failure, if there is one.
+    /// Simulates a membership change, and returns the title of the resulting failure, if any.
+    ///
+    /// The initial voters are S0 to S2. The leader of term 1 accepts a request to change the voters to `asked`. Each of
+    /// `steps`, a term and a configuration, is then delivered in order.
     fn failure(asked: &[usize], steps: &[(u64, Configuration)]) -> Option<String> {
         let mut history = Configurations::new(5, joint(&[], &[0, 1, 2]));
         let call = history.begin_request(Request {

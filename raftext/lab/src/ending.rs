@@ -1,8 +1,8 @@
-//! The final checks of every scripted graded test: requests must succeed once the faults are over,
-//! and no server may be indispensable.
+//! The final checks of every scripted graded test: requests must succeed once the faults are over, and the cluster must
+//! not depend on any single server.
 //!
-//! A server may refuse any request under faults, so a scenario alone cannot tell a cautious Raft
-//! from one that refuses everything.
+//! A server may refuse any request while faults are active. Without these checks, a scenario could not tell a cautious
+//! Raft from one that refuses everything.
 
 use labrpc::Conditions;
 use labrt::time::Duration;
@@ -60,7 +60,7 @@ pub(crate) fn play(cluster: &ExtCluster) {
     }
 }
 
-/// Isolates the leader, and checks that the others make progress, provided that they form a
+/// Isolates the leader, and checks that the other servers make progress without it. Does nothing if they do not form a
 /// majority.
 fn replace(cluster: &ExtCluster, leader: ServerId, asked: Asked) {
     if !cluster.is_majority(&cluster.all_but(&[leader])) {

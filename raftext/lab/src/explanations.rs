@@ -1,4 +1,4 @@
-//! Adds Lab 6 causes to the reports of Lab 3's checks. A Raft that reaches this lab has already
+//! Adds likely Lab 6 causes to the report when one of Lab 3's checks fails. A Raft that reaches this lab has already
 //! passed Lab 3, so its new features are the first suspects.
 
 use labtester::text::at;
@@ -8,7 +8,7 @@ use raftext::Change;
 use crate::cluster::Shared;
 use crate::configurations::{Configurations, Request, describe};
 
-/// How many of the last requests a report lists.
+/// The maximum number of voter changes that a report lists. It shows the most recent ones.
 const SHOWN: usize = 4;
 
 const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has committed an \
@@ -18,7 +18,7 @@ const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has co
 const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous \
      configuration is committed and is not joint";
 
-/// Adds the latest voter changes to the report of a disagreement between servers.
+/// Adds the most recent voter changes to `failure` if it is a safety violation that involves several servers.
 pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
     let is_disagreement = failure.verdict == Verdict::Safety && failure.subject.servers.len() > 1;
     if !is_disagreement {
@@ -64,7 +64,8 @@ fn changes_of_voters(configurations: &Configurations) -> Vec<&Request> {
     changes
 }
 
-/// Returns `true` if a leader accepted a request although no server had delivered the result of its previous one.
+/// Returns `true` if a leader accepted `request` too early: it had accepted `previous` in the same term, and no server
+/// had delivered the final configuration of that change yet.
 fn follows_too_soon(
     configurations: &Configurations,
     previous: &Request,
