@@ -1,4 +1,4 @@
-//! Partitions, delayed messages and clock drift that Lab 6's scenarios share.
+//! The faults that Lab 6's scenarios have in common: partitions, delayed messages and clock drift.
 
 use labrpc::{DelayRange, Outgoing};
 use labrt::time::Duration;
@@ -9,14 +9,14 @@ use raftapi::ServerId;
 
 use crate::ExtCluster;
 
-/// The rate of a slow clock when drift is unbounded. A leader with such a clock still believes that
-/// it leads for seconds after losing its majority.
+/// The rate of a slow clock when the test sets no bound on clock drift. With such a clock, a leader that loses its
+/// majority takes seconds to notice.
 const UNBOUNDED_SLOW: f64 = 0.1;
 
 /// The longest time that the network keeps a caller waiting, as in Lab 3.
 pub(crate) const LONGEST_CALL: Duration = Duration::from_secs(7);
 
-/// A message that is held back can be released this long after it was sent.
+/// How long a scenario waits after a held-back message was sent, to be sure that the message can be released.
 pub(crate) const IN_TRANSIT: Duration = Duration::from_millis(11);
 
 /// A guard for clock drift. Dropping it restores the normal clock rates.
@@ -28,7 +28,7 @@ pub struct Drift {
 
 impl Drop for Drift {
     fn drop(&mut self) {
-        // The clocks are gone once the run has ended.
+        // A panic means that the run has ended, so there are no clocks left to restore.
         if std::thread::panicking() {
             return;
         }
@@ -41,7 +41,7 @@ impl Drop for Drift {
 }
 
 impl ExtCluster {
-    /// Partitions the servers into these and the others.
+    /// Partitions the cluster into two groups: `side`, and all other servers.
     pub fn split_off(&self, side: &[ServerId]) {
         self.group().split_off(side);
     }
@@ -57,8 +57,8 @@ impl ExtCluster {
         self.lose_messages_on(links.collect())
     }
 
-    /// Holds back the messages on every link for which `is_held(from, to)` returns `true`. They
-    /// stay delayed after the scenario's faults end, unless it [releases](Self::release) them.
+    /// Holds back the messages on every link for which `is_held(from, to)` returns `true`. Messages that are already
+    /// held stay delayed even after the scenario's faults end, unless the scenario [releases](Self::release) them.
     pub(crate) fn hold_messages(
         &self,
         is_held: impl Fn(ServerId, ServerId) -> bool,
@@ -69,7 +69,7 @@ impl ExtCluster {
         self.group().hold_back_messages_on(links.collect(), by)
     }
 
-    /// Delivers the chosen late messages immediately, in the order in which they were sent.
+    /// Immediately delivers the delayed messages for which `is_chosen` returns `true`, in the order they were sent.
     pub(crate) fn release(&self, mut is_chosen: impl FnMut(&Outgoing<'_>) -> bool) {
         let mut delay = Duration::ZERO;
         labrpc::harness::deliver_early(self.network(), |message| {
@@ -80,13 +80,12 @@ impl ExtCluster {
         });
     }
 
-    /// Crashes a server if it is up, starts it, and connects it.
+    /// Restarts a server and connects it. If the server is running, it is crashed first.
     pub fn reboot(&self, server: ServerId) {
         self.group().reboot(server);
     }
 
-    /// Sets the rates of these clocks, where 1.0 is accurate. A server that restarts has an
-    /// accurate clock again.
+    /// Sets the clock rate of each listed server, where 1.0 is accurate. Restarting a server resets its rate to 1.0.
     pub fn set_clocks(&self, rates: &[(ServerId, f64)]) -> Drift {
         self.relax_deadlines();
         let mut servers = Vec::new();
@@ -103,18 +102,19 @@ impl ExtCluster {
         Drift { cluster: self.clone(), servers }
     }
 
-    /// Makes one clock as slow, and all others as fast, as the options of the servers permit.
+    /// Slows down the clock of `slow` and speeds up all the others, as far as `max_clock_ratio` permits. If no ratio is
+    /// set, runs `slow` at a tenth of the normal rate and leaves the others unchanged.
     pub fn slow_down(&self, slow: ServerId) -> Drift {
         let Some(ratio) = self.clock_ratio() else {
             return self.set_clocks(&[(slow, UNBOUNDED_SLOW)]);
         };
-        // A little less than the bound, so that a server may round its lease to milliseconds.
+        // Stay slightly below the bound, so that a solution can round its lease duration to milliseconds.
         let fast = (0.98 * ratio).sqrt().max(1.0);
         let rate = |server| (server, if server == slow { 1.0 / fast } else { fast });
         self.set_clocks(&self.servers().map(rate).collect::<Vec<_>>())
     }
 
-    /// Submits a command to the newest leader after each `interval`, until the result is dropped.
+    /// Submits a command to the newest leader every `interval`, until the returned guard is dropped.
     pub fn keep_writing(&self, interval: Duration) -> crate::Repeated {
         self.repeat("commands", interval, |cluster| {
             if let Some((_, leader)) = cluster.leaders().last() {

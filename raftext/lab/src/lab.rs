@@ -35,16 +35,17 @@ enum ChosenBy {
     Hunt,
 }
 
-/// Creates a test with the given part (such as `6A`) and title. By default, it is worth no points
-/// and has three servers, all voters, without leases or snapshots. Calls over a dead link fail
-/// within 100 ms.
+/// Creates a test with the given part (such as `6A`) and title.
+///
+/// By default, the test is worth no points and has three servers, all voters, without leases or snapshots. Calls over a
+/// disconnected link fail within 100 ms.
 #[track_caller]
 pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     let test = Test::new(part, title).solution(&["raft"]).guarded().kit(&labrunner::RAFT);
     let test = test.time_limit(TIME_LIMIT).virtual_time_only();
     let plan =
         Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
-    // Every part except 6C changes the rules for when a leader steps down.
+    // Every part except 6C changes the rules for when a leader steps down, so those parts enforce `TENURE`.
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
     Lab { test, plan, chosen_by: ChosenBy::Scenario, has_premises: false, is_about_leaders }
 }
@@ -59,33 +60,33 @@ impl Lab {
         Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
     }
 
-    /// Sets the number of servers that may ever be members.
+    /// Sets the total number of servers, including those that are not members at the start.
     pub const fn servers(self, servers: usize) -> Lab {
         Lab { plan: Plan { servers, ..self.plan }, ..self }
     }
 
-    /// Makes only the first `voters` servers members at first.
+    /// Limits the initial configuration to the first `voters` servers. The others start as non-members.
     pub const fn voters(self, voters: usize) -> Lab {
         Lab { plan: Plan { voters: Some(voters), ..self.plan }, ..self }
     }
 
-    /// Allows leases: no clock runs more than `ratio` times as fast as another.
+    /// Allows leases, by promising the servers that no clock runs more than `ratio` times as fast as another.
     pub const fn leases(self, ratio: f64) -> Lab {
         Lab { plan: Plan { max_clock_ratio: Some(ratio), ..self.plan }, ..self }
     }
 
-    /// Makes every service take a snapshot after each `entries` entries.
+    /// Makes each server's service take a snapshot every `entries` log entries.
     pub const fn snapshot_every(self, entries: u64) -> Lab {
         Lab { plan: Plan { snapshots: Snapshots::Every(entries), ..self.plan }, ..self }
     }
 
-    /// Expands each seed into `runs` runs, each with a derived seed that determines its cluster.
-    /// The scenario must be [`play`](crate::generated::play) with the same part.
+    /// Makes this a generated test. Each seed is expanded into `runs` runs, and each run's derived seed determines its
+    /// cluster settings. The scenario must call [`play`](crate::generated::play) with the same `part`.
     pub const fn generated(self, part: Part, runs: u64) -> Lab {
         Lab { test: self.test.runs_per_seed(runs), chosen_by: ChosenBy::Generator(part), ..self }
     }
 
-    /// Lets a hunt choose seeds and force choices. The scenario must be
+    /// Makes this test a hunt, in which the fuzzer chooses the seeds and forces faults. The scenario must call
     /// [`hunt`](crate::generated::hunt).
     pub const fn hunted(self) -> Lab {
         Lab { test: self.test.hunted(HuntTarget::Servers), chosen_by: ChosenBy::Hunt, ..self }
@@ -115,7 +116,7 @@ impl Lab {
             }
             let cluster = ExtCluster::start_in(world, plan);
             scenario(&cluster);
-            // Generated runs have their own ending.
+            // Only scripted tests need these final checks. Generated runs make theirs in `generated::ending`.
             if self.has_premises && matches!(self.chosen_by, ChosenBy::Scenario) {
                 ending::play(&cluster);
             }
@@ -124,8 +125,10 @@ impl Lab {
     }
 }
 
-/// Chooses the cluster for a hunt. All servers start as voters, because a hunt starts copies of
-/// them that assume this.
+/// Chooses the cluster settings for a hunt.
+///
+/// All servers start as voters. A hunt checks durability by starting extra servers from copies of the disks, and those
+/// always have every server as a voter in their initial configuration.
 fn plan_of_hunt(seed: u64) -> Plan {
     let mut rng = Stream::new(seed, "hunt/lab 6").fixed_rng();
     Plan {

@@ -22,8 +22,10 @@ pub const HEARTBEAT: Duration = Duration::from_millis(300);
 pub(crate) const DEPOSED: &str = "a working leader lost its leadership";
 
 impl ExtCluster {
-    /// Waits until the connected members have a leader, have applied a new command, and have all
-    /// heard from the leader since. Returns the leader. All faults must be over.
+    /// Waits for the cluster to settle, and returns the leader. All faults must have ended.
+    ///
+    /// On return, the connected members have a leader, have applied a new command, and have heard from the leader again
+    /// since then.
     pub fn expect_calm(&self) -> ServerId {
         self.expect_quiet_recovery();
         self.expect_agreement_of(1);
@@ -31,7 +33,7 @@ impl ExtCluster {
         self.expect_quiet_recovery()
     }
 
-    /// Returns every server that believes it leads, with its term. The newest term is last.
+    /// Returns every server that believes it is the leader, with its term, in ascending order of term.
     pub fn leaders(&self) -> Vec<(Term, ServerId)> {
         let leads =
             |server| self.look(server).filter(|(_, leads)| *leads).map(|state| (state.0, server));
@@ -43,13 +45,15 @@ impl ExtCluster {
         leaders
     }
 
-    /// Returns the term of a server; T0 if it is down or paused.
+    /// Returns a server's current term, or term 0 if the server is down or paused.
     pub fn term_of(&self, server: ServerId) -> Term {
         self.look(server).map_or(Term(0), |(term, _)| term)
     }
 
-    /// Waits until one of these servers leads the newest term among them. Returns as soon as it
-    /// does, so usually before its first heartbeats have arrived.
+    /// Waits until one of these servers is the leader of the newest term that any of them is in, and returns that
+    /// server. Returns `None` if this takes longer than `patience`.
+    ///
+    /// It returns as soon as the leader is elected, which is usually before the first heartbeats have arrived.
     pub fn wait_for_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId> {
         self.wait_for(patience, || {
             let state = |server: &ServerId| Some((self.look(*server)?, *server));
@@ -63,10 +67,9 @@ impl ExtCluster {
 
     /// Probes whether the servers use pre-vote. All faults must be over.
     ///
-    /// Disconnects a follower until it asks for votes, and then reconnects it. If it kept its term
-    /// and its return caused no election, the coverage condition [`PRE_VOTE`] is met. Otherwise
-    /// this method does not fail, but a test that requires the condition does not pass unless it is
-    /// met elsewhere.
+    /// Disconnects a follower until it asks for votes, and then reconnects it. If the follower kept its term and its
+    /// return caused no election, the coverage condition [`PRE_VOTE`] is met. If not, this method still returns
+    /// normally, but a test that requires the condition cannot pass unless it is met elsewhere.
     pub fn look_for_pre_vote(&self) {
         let leader = self.expect_calm();
         let (term, follower) = (self.term_of(leader), self.after(leader, 1));
@@ -102,7 +105,8 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that a server still leads `term`. `situation` completes "while".
+    /// Checks that a server is still the leader of `term`. The failure report prints `situation` after the word
+    /// "while".
     pub(crate) fn expect_still_leads(&self, leader: ServerId, term: Term, situation: &str) {
         self.expect_to_lead(leader, term, situation, "");
     }
@@ -172,7 +176,8 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that a candidate does not lead while no other server has even reached its term.
+    /// Checks that `candidate` has not become the leader of a term that no other server has reached. Nobody could have
+    /// voted for it in such a term.
     pub fn expect_no_leader_without_votes(&self, candidate: ServerId) {
         let hint = "how a candidate distinguishes a vote from a late pre-vote reply";
         self.expect_votes(candidate, hint);
@@ -197,8 +202,10 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that a leader stops accepting commands in time. The caller must ensure that only the
-    /// servers in `side` can reply to the leader, and that they are not a majority of the voters.
+    /// Checks that a leader that has lost its majority stops accepting commands within three election timeouts.
+    ///
+    /// The caller must ensure that only the servers in `side` can reply to the leader, and that they are not a majority
+    /// of the voters.
     pub fn expect_to_give_up(&self, leader: ServerId, side: &[ServerId]) {
         let _checking = self.recorder().check(&format!("{leader} stops accepting commands"));
         let since = sim::elapsed();
@@ -244,13 +251,14 @@ impl ExtCluster {
         self.expect_progress_within(AGREEMENT, situation, hint);
     }
 
-    /// Like [`expect_progress`](Self::expect_progress), without a hint. Many mistakes can stop progress, and the report
-    /// shows what each server has done instead.
+    /// Like [`expect_progress`](Self::expect_progress), but without a hint. Many different bugs can stop progress, so
+    /// the report shows what each server has done rather than suggesting a cause.
     pub fn expect_progress_while(&self, situation: &str) {
         self.expect_progress_within(AGREEMENT, situation, "");
     }
 
-    /// Checks that some server applies a new command after faults whose effects may last for a while.
+    /// Checks that some server applies a new command once the faults have ended. The deadline is longer than usual,
+    /// because the effects of the faults may last for a while.
     pub(crate) fn expect_recovery(&self) {
         self.expect_progress_within(
             PROGRESS + self.repairs(),
@@ -262,8 +270,8 @@ impl ExtCluster {
     fn expect_progress_within(&self, patience: Duration, situation: &str, hint: &str) {
         let _checking = self.recorder().check("progress");
         let Err(failure) = self.try_agreement_on(&self.command(), 1, patience) else { return };
-        // A leader may have a reason to refuse commands. Prefer the scenario's hint, since the
-        // scenario knows the situation.
+        // If the leader refused the command in a term with a transfer, the transfer is the likely cause. A hint from
+        // the scenario still takes precedence, because the scenario knows the situation better.
         let transfer = self.history().transfers.last().map(|last| last.term.0);
         let follows_a_transfer = transfer.is_some() && transfer == failure.subject.term;
         let of_refusal = if hint.is_empty() && follows_a_transfer { TRANSFER_ENDS } else { hint };

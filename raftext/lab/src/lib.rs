@@ -21,14 +21,15 @@
 //! - The cluster's methods are grouped by part: `leaders` (6A), `transfers` (6B), `reads` and
 //!   `service` (6C), and `membership`, `configurations` and `majorities` (6D). All parts use
 //!   `faults`.
-//! - `tenure` checks in every scenario that a leader steps down only for a valid reason, based on
-//!   the RPCs recorded by `round_trips`.
+//! - `tenure` checks in every scenario that a leader steps down only for a valid reason. It relies on the RPC timings
+//!   that `round_trips` records.
 //! - [`premises`] lists the coverage conditions: what a graded test must observe for a pass to
 //!   count. `ending` runs the final checks after each graded scenario.
 //! - `explanations` adds causes specific to Lab 6 to the Lab 3 failure reports, and `tracks` draws
 //!   membership and leases in the timeline.
 //! - [`generated`] builds random runs from a seed.
-//! - Out of scope: the names and contents of messages, and the internals of any Raft.
+//!
+//! The tester does not depend on the names or contents of messages, or on the internals of the Raft under test.
 
 mod cluster;
 mod compat;

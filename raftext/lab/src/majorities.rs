@@ -22,9 +22,8 @@ const WHO_CAMPAIGNS: &str = "which servers start an election on a timeout or on 
      yet";
 
 impl ExtCluster {
-    /// Submits a command to a server, and checks that it is not committed unless this `side` of a
-    /// partition is a majority. The partition must last throughout the call, and no server may
-    /// crash.
+    /// Submits a command to a server, and checks that it is not committed unless `side`, the server's side of a
+    /// partition, is a majority. The partition must last throughout the call, and no server may crash.
     pub fn expect_no_commit_by_a_minority(&self, server: ServerId, side: &[ServerId]) {
         let applied = self.checker().ask(|history| history.applied.progress(server));
         let Some(id) = self.propose(server) else { return };
@@ -32,9 +31,8 @@ impl ExtCluster {
         self.check_committed_by(side, id, applied.unwrap_or_default());
     }
 
-    /// Checks that this `side` of a partition has not committed a configuration after `index`
-    /// without a majority. The partition must have begun before any such configuration was
-    /// appended, and must still be in place.
+    /// Checks that `side`, one side of a partition, has not committed a configuration after `index` unless it is a
+    /// majority. The partition must have begun before any such configuration was appended, and must still be in place.
     pub fn expect_no_change_by_a_minority(&self, index: LogIndex, side: &[ServerId]) {
         let ids: Vec<_> =
             self.history().configurations.since(index).map(|entry| entry.id).collect();
@@ -43,9 +41,10 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that, if this `side` applied an entry that can have reached no other server, the side
-    /// is a majority. The entry's leader had applied everything up to `applied` when it appended
-    /// the entry.
+    /// Fails the run if a server in `side` was the first to apply the entry `id`, even though `side` is not a majority.
+    ///
+    /// The caller must ensure that the entry cannot have reached any server outside `side`. `applied` is an index that
+    /// the leader had already applied when it appended the entry.
     fn check_committed_by(&self, side: &[ServerId], id: EntryId, applied: LogIndex) {
         let first = self.checker().ask(|history| {
             let applied = &history.applied;
@@ -57,8 +56,8 @@ impl ExtCluster {
             return;
         };
 
-        // Any of these may have governed the entry, depending on when the solution's configurations
-        // take effect.
+        // Solutions differ in when a configuration takes effect, so the entry may have been committed under any of
+        // these configurations.
         let possible: Vec<Configuration> = {
             let history = self.history();
             let since = history.configurations.since(applied);
@@ -86,9 +85,11 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that the servers on this `side` of a partition apply an entry after `highest`, or else
-    /// stop accepting commands. That holds whichever configuration they act on: a majority that
-    /// elects a leader, or keeps it in power, also commits.
+    /// Checks that the servers in `side`, one side of a partition, either apply an entry after `highest` or stop
+    /// accepting commands.
+    ///
+    /// This must hold whichever configuration they use: servers that can elect a leader, or keep it from stepping down,
+    /// are a majority and so can also commit.
     pub(crate) fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
         let began = sim::elapsed();
         let has_committed = || {
@@ -151,12 +152,12 @@ impl ExtCluster {
         self.expect_progress_of(&voters[..needed]);
     }
 
-    /// Checks that a change really takes effect: bare majorities of the new voters must make
+    /// Changes the voters, and checks that the change really takes effect: bare majorities of the new voters must make
     /// progress, with and without the leader. All servers must be up and connected.
     ///
-    /// The new voters are the leader and the last two servers, so that a majority of them is too few
-    /// for a Raft that counts all peers, or the initial voters. In a small pool, the last server
-    /// becomes the only voter.
+    /// The new voters are the leader and the last two other servers. A majority of these is too small for a Raft that
+    /// still counts all peers, or the initial voters. If there are at most three servers, the last one becomes the only
+    /// voter.
     pub(crate) fn expect_new_voters_to_decide(&self) {
         let voters = if self.len() > 3 {
             let leader = self.expect_quiet_recovery();
@@ -180,7 +181,7 @@ impl ExtCluster {
         self.heal();
     }
 
-    /// Checks for two election timeouts that this minority elects no leader in a term after `term`.
+    /// Waits for two election timeouts, and checks that the minority `side` elects no leader in a term after `term`.
     fn expect_no_leader_among(&self, side: &[ServerId], term: Term) {
         let is_new = |(led, leader): &(Term, ServerId)| *led > term && side.contains(leader);
         let found = self.wait_for(2 * TIMEOUT, || self.leaders().into_iter().find(is_new));
@@ -203,7 +204,7 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that no server moves past `term` for `length`. The caller must ensure that no voter
+    /// Waits for `length`, and checks that no server's term rises above `term`. The caller must ensure that no voter
     /// can reach a majority.
     pub fn expect_no_campaign(&self, term: Term, length: Duration) {
         let is_ahead = |server: &ServerId| self.term_of(*server) > term;
@@ -231,8 +232,8 @@ impl ExtCluster {
         );
     }
 
-    /// Checks for `length` that a learner, which has applied its configuration, is not the first to
-    /// enter a term. All servers must be up.
+    /// Waits for `length`, and checks that `learner` starts no election, meaning that its term never exceeds all the
+    /// others. It must already have applied the configuration that makes it a learner, and all servers must be up.
     pub(crate) fn expect_no_campaign_of(&self, learner: ServerId, length: Duration) {
         let others = self.all_but(&[learner]);
         let own_term = || {
@@ -256,7 +257,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that a leader's own log could list it as a voter.
+    /// Checks that a leader could be a voter according to its own log: either it was an initial voter, or the test has
+    /// requested a change that makes it one.
     pub(crate) fn check_is_voter(&self, leader: ServerId, term: Term, when: Duration) {
         if !self.history().configurations.was_never_a_voter(leader) {
             return;

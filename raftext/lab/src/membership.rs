@@ -16,7 +16,7 @@ use crate::leaders::STEPS_DOWN;
 use crate::premises::{LEADER_REMOVED, LEARNER_FOLLOWS};
 use crate::{ExtCluster, SLOW_TRANSFER, TIMEOUT};
 
-/// How often a request is repeated until its change is complete.
+/// The interval between retries of a membership request while the change is incomplete.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
 /// Returns the configuration with these voters and these learners.
@@ -46,11 +46,12 @@ impl ExtCluster {
         self.voters().into_iter().filter(|voter| *voter != server).collect()
     }
 
-    /// Asks a server for a change, once. Returns whether it accepted the request.
+    /// Asks a server for a membership change, without retrying. Returns whether the server accepted the request.
     pub fn change(&self, server: ServerId, change: &Change) -> bool {
         let Some(step) = self.choices().command(Verb::Operation) else { return false };
         let is_accepted = self.request(server, change) == Some(Ok(()));
-        // A refusal may have an effect as well, such as a no-op.
+        // Record the request even if it was refused, because a refusal can have side effects, such as appending a
+        // no-op.
         let outcome = if is_accepted { "" } else { ", but refuses" };
         self.choices()
             .given(step, || format!("{server} is asked to {}{outcome}", describe(change)));
@@ -65,14 +66,15 @@ impl ExtCluster {
         if self.change(server, &self.small_enough(server, change.clone())) {
             return true;
         }
-        // This refusal may have just revealed that the solution takes single steps. If so, retry
-        // with one.
+        // This refusal may be the first sign that the solution changes only one voter at a time. If so, retry with just
+        // the first step.
         !asked
             && self.history().takes_single_steps
             && self.change(server, &self.small_enough(server, change))
     }
 
-    /// Returns the request, or its first step if the servers change only one voter at a time.
+    /// Returns the first single-voter step of `change` if the solution changes only one voter at a time. Otherwise
+    /// returns `change` unmodified.
     fn small_enough(&self, leader: ServerId, change: Change) -> Change {
         let (Change::SetVoters(target), true) = (&change, self.history().takes_single_steps) else {
             return change;
@@ -126,12 +128,12 @@ impl ExtCluster {
         Some(answer)
     }
 
-    /// Asks the leader for the next change on the way to `target`, as an operator would, until a
-    /// server has delivered `target`.
+    /// Moves the cluster to the configuration `target`. Like an operator, it keeps asking the leader for the next
+    /// change until some server has delivered `target`.
     ///
     /// # Errors
     ///
-    /// If `patience` runs out, returns a clause that describes what happened to the last request.
+    /// If `patience` runs out, returns a phrase for the failure report that says what happened to the last request.
     pub fn reconfigure(&self, target: &Configuration, patience: Duration) -> Result<(), String> {
         let Some(step) = self.choices().command(Verb::Agree) else { return Ok(()) };
         self.choices().given(step, || format!("the configuration {target}"));
@@ -151,7 +153,8 @@ impl ExtCluster {
                     Some(Err(why)) => last = format!("{asked} refused by {leader}: {why}"),
                     None => {}
                 }
-                // A leader that appends no no-op commits an inherited change only with a command.
+                // A leader that does not append a no-op needs a new command before it can commit a change from an
+                // earlier term.
                 if attempt % 10 == 0 {
                     self.help(leader);
                 }
@@ -163,8 +166,8 @@ impl ExtCluster {
         Err(last)
     }
 
-    /// Stops the tester from submitting commands that help a change complete, for the rest of the
-    /// run.
+    /// Stops the tester from submitting extra commands to help membership changes complete. This lasts for the rest of
+    /// the run.
     ///
     /// Normally, the tester submits an occasional command while it waits for a change. After this
     /// call, it does so only if the leader has not committed an entry in its term, so any other
@@ -173,7 +176,8 @@ impl ExtCluster {
         self.history().withholds_commands = true;
     }
 
-    /// Submits a command to a leader, unless commands are [withheld](Self::withhold_commands).
+    /// Submits a command to a leader, so that it can commit its earlier entries. Does nothing if commands are
+    /// [withheld](Self::withhold_commands) and the leader has already committed an entry in its term.
     fn help(&self, leader: ServerId) {
         let has_committed = || {
             let term =
@@ -186,8 +190,8 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that the cluster changes to these voters and learners, and that all its connected
-    /// members apply a command afterwards. Returns the leader then.
+    /// Changes the cluster to these voters and learners, and checks that all connected members then apply a new
+    /// command. Returns the leader after the change.
     pub fn expect_members(&self, voters: &[ServerId], learners: &[ServerId]) -> ServerId {
         self.expect_change_to(voters, learners);
         self.expect_removed_leader_to_yield();
@@ -195,13 +199,14 @@ impl ExtCluster {
         self.expect_calm()
     }
 
-    /// Checks that any change begun under faults completes. The faults must be over.
+    /// Checks that any membership change that began during the faults completes. The faults must have ended.
     pub(crate) fn expect_changes_to_end(&self) {
         let Configuration { voters, learners, .. } = self.configuration();
         self.expect_members(&Vec::from_iter(voters), &Vec::from_iter(learners));
     }
 
-    /// Checks that a server delivers the configuration with these voters and learners within 30 s.
+    /// Requests changes until a server delivers the configuration with these voters and learners. Fails the run if this
+    /// takes more than 30 s.
     pub fn expect_change_to(&self, voters: &[ServerId], learners: &[ServerId]) {
         let target = configuration(voters, learners);
         let _checking = self.recorder().check(&format!("the configuration {target}"));
@@ -232,10 +237,11 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that a voter knows the latest configuration. Only a leader reveals its configuration,
-    /// so this makes the voter the leader, then requests a small change and reverts it. The
-    /// delivered configurations must not differ in any other way. All members must be up and
-    /// connected.
+    /// Checks that a voter knows the latest configuration. All members must be up and connected.
+    ///
+    /// The tester can only observe a server's configuration while that server is the leader. This method therefore
+    /// makes the voter the leader, then requests a small change and reverts it. The delivered configurations must
+    /// contain no other changes.
     pub fn expect_to_know_the_members(&self, voter: ServerId) {
         let leader = self.expect_calm();
         if leader != voter && !self.try_transfer(leader, voter, 2 * SLOW_TRANSFER) {
@@ -267,7 +273,7 @@ impl ExtCluster {
         self.expect_change_to(&voters, &learners);
     }
 
-    /// Checks that no server outside the voters keeps leading the newest term.
+    /// Checks that a leader that is no longer a voter steps down in time, unless a voter has moved on to a newer term.
     fn expect_removed_leader_to_yield(&self) {
         let (voters, began) = (self.voters(), sim::elapsed());
         let outsider = || {
@@ -319,7 +325,7 @@ impl ExtCluster {
                 }
                 continue;
             }
-            // A leader may have queued its removal.
+            // The server may have been removed during the wait, because a leader is allowed to queue requests.
             if !self.configuration().is_member(server) {
                 continue;
             }
@@ -343,13 +349,13 @@ impl ExtCluster {
         }
     }
 
-    /// Waits until a server has applied this index, and returns whether it has by the deadline.
+    /// Waits until a server has applied `index`. Returns `false` if the deadline passes or the server is removed first.
     fn reaches(&self, server: ServerId, index: LogIndex, deadline: Duration) -> bool {
         while !self.wait_until_applied(server, index, TIMEOUT) {
             if sim::elapsed() >= deadline || !self.configuration().is_member(server) {
                 return false;
             }
-            // A new leader that appends no no-op learns the commit index only with a command.
+            // A new leader that does not append a no-op needs a new command before it can learn the commit index.
             if let Some((_, leader)) = self.leaders().pop() {
                 self.help(leader);
             }
@@ -361,12 +367,12 @@ impl ExtCluster {
 /// Returns the next request needed to get from `current` to `target`, or `None` if they are the
 /// same.
 pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Option<Change> {
-    // Some leaders complete an inherited change only when they are asked again.
+    // In some solutions, a new leader completes its predecessor's change only if the request is repeated.
     if current.is_joint() {
         return Some(Change::SetVoters(current.voters.clone()));
     }
     let first = |servers: BTreeSet<ServerId>| servers.first().copied();
-    // A voter that is to become a learner is removed first, and then added here.
+    // This also handles demotion: the voter is first removed below, and a later call adds it back here as a learner.
     if let Some(server) = first(&target.members() - &current.members()) {
         return Some(add_learner(server));
     }

@@ -4,54 +4,54 @@
 pub use labtester::premises::{SNAPSHOT_INSTALLED, TWO_LEADERS_COMMIT};
 use labworld::Premise;
 
-/// 6A. Met in [`look_for_pre_vote`](crate::ExtCluster::look_for_pre_vote), if an isolated follower
-/// keeps its term.
+/// A coverage condition of part 6A, met when the follower that
+/// [`look_for_pre_vote`](crate::ExtCluster::look_for_pre_vote) isolates keeps its term.
 pub const PRE_VOTE: Premise = Premise::new(
     "a follower that is cut off asks for votes, keeps its term, and returns without an election",
     "that a server asks for pre-votes within 1.3 s of its last heartbeat, and raises its term only \
      after a majority has said yes (dissertation 9.6)",
 );
 
-/// 6A. Met in [`expect_to_give_up`](crate::ExtCluster::expect_to_give_up), if the leader accepts
-/// commands at first and then stops.
+/// A coverage condition of part 6A, met when the leader in [`expect_to_give_up`](crate::ExtCluster::expect_to_give_up)
+/// accepts commands at first and then stops.
 pub const LEADER_GIVES_UP: Premise = Premise::new(
     "a leader accepts commands, and stops after it has lost its majority",
     "that a leader accepts commands until no majority has answered it for an election timeout \
      (dissertation 6.2)",
 );
 
-/// 6A. Met when two servers advance by several terms without the third.
+/// A coverage condition of part 6A, met when two servers advance by several terms while the third is cut off.
 pub const TERMS_APART: Premise =
     Premise::that("two servers hold several elections while the third is away");
 
-/// 6A. Met when a server becomes a candidate while one of its pre-vote replies is delayed.
+/// A coverage condition of part 6A, met when a server becomes a candidate while a reply to its pre-vote is delayed.
 pub const CANDIDATE_CUT_OFF: Premise =
     Premise::that("a server begins an election while a reply to its pre-vote is late");
 
-/// 6B. Met in [`expect_transfer`](crate::ExtCluster::expect_transfer), if the transfer takes at
-/// most 300 ms.
+/// A coverage condition of part 6B, met when a transfer in [`expect_transfer`](crate::ExtCluster::expect_transfer)
+/// takes at most 300 ms.
 pub const PROMPT_TAKEOVER: Premise =
     Premise::that("the target of a transfer takes over within 300 ms");
 
-/// 6B. Met when a leader accepts a transfer to a server that has just crashed.
+/// A coverage condition of parts 6B and 6C, met when a leader accepts a transfer to a server that has just crashed.
 pub const FUTILE_TRANSFER: Premise = Premise::new(
     "a leader accepts a transfer to a target that has just failed",
     "when transfer_leadership refuses: the leader cannot know yet that the target has failed",
 );
 
-/// 6B. Met when the target of a transfer raises its term within 300 ms.
+/// A coverage condition of part 6B, met when the target of a transfer raises its term within 300 ms.
 pub const TARGET_CAMPAIGNS: Premise =
     Premise::that("the target of a transfer begins an election within 300 ms");
 
-/// 6C. Met at the end of a test that reads, if reads add no log entries.
+/// A coverage condition of part 6C, met when the reads that the tester makes at the end of a test add no log entries.
 pub const READS_OUTSIDE_THE_LOG: Premise = Premise::new(
     "a leader answers reads, and its log does not grow",
     "that heartbeats confirm a read, and not a new entry: a leader needs only one entry of its \
      term (dissertation 6.4)",
 );
 
-/// 6C. Met when a [`read_index`](crate::ExtCluster::read_index) call returns an index within 350
-/// ms.
+/// A coverage condition of part 6C, met when a [`read_index`](crate::ExtCluster::read_index) call returns an index
+/// within 350 ms.
 ///
 /// Without this condition, a leader could avoid stale reads just by delaying each answer until it
 /// would have been deposed.
@@ -61,48 +61,51 @@ pub const PROMPT_READ: Premise = Premise::new(
      read arrived, and does not wait for time to pass (dissertation 6.4)",
 );
 
-/// 6C. Met when a new leader answers a read before it has been given a command.
+/// A coverage condition of part 6C, met when a new leader answers a read before it has been given a command.
 pub const NEW_LEADER_READS: Premise = Premise::new(
     "a new leader answers a read before it gets a command",
     "that a leader commits a no-op if it has no entry of its term, and answers reads from then on \
      (dissertation 6.4)",
 );
 
-/// 6C. Met when [`write_behind`](crate::ExtCluster::write_behind) gets as far as reading at the old
-/// leader.
+/// A coverage condition of part 6C, met when [`write_behind`](crate::ExtCluster::write_behind) commits a command at a
+/// new leader and then starts a read at the old one.
 pub const READ_AT_OLD_LEADER: Premise =
     Premise::that("a new leader commits a command, and the old one is then asked for a read");
 
-/// 6C. Met when [`read_index`](crate::ExtCluster::read_index) returns an index without its server
-/// receiving any message.
+/// A coverage condition of part 6C, met when [`read_index`](crate::ExtCluster::read_index) returns an index even though
+/// its server received no message during the call.
 pub const READ_FROM_LEASE: Premise = Premise::new(
     "a leader answers a read from its lease, without waiting for a message",
     "that a leader uses a lease if max_clock_ratio is set, and that the replies of a majority \
      renew it (dissertation 6.4.1)",
 );
 
-/// 6C and 6D. Met when one of the [clients](crate::Clients) reads a written value.
+/// A coverage condition of parts 6C and 6D, met when one of the [clients](crate::Clients) reads a value that a client
+/// has written.
 pub const CLIENTS_SERVED: Premise =
     Premise::that("a client of the tester's service reads a value that a client has written");
 
-/// 6D. Met at the end of a test that requests a change, when the new voters commit on their own.
+/// A coverage condition of part 6D. At the end of a test that requests a membership change, the tester changes the
+/// voters once more. The condition is met when the new voters commit without any other server.
 pub const NEW_VOTERS_DECIDE: Premise =
     Premise::that("the voters change, and a bare majority of the new ones commits");
 
-/// 6D. Met when [`expect_change_to`](crate::ExtCluster::expect_change_to) removes the leader.
+/// A coverage condition of part 6D, met when [`expect_change_to`](crate::ExtCluster::expect_change_to) removes the
+/// leader from the voters.
 pub const LEADER_REMOVED: Premise = Premise::new(
     "the server that leads is removed from the voters",
     "what a leader does if the new voters do not include it (dissertation 4.2.2)",
 );
 
-/// 6D. Met in [`expect_members_to_follow`](crate::ExtCluster::expect_members_to_follow), if a
-/// learner applies the command.
+/// A coverage condition of part 6D, met when a learner applies the command that
+/// [`expect_members_to_follow`](crate::ExtCluster::expect_members_to_follow) submits.
 pub const LEARNER_FOLLOWS: Premise = Premise::new(
     "a learner applies a command",
     "that a leader sends its log to learners as well (dissertation 4.2.1)",
 );
 
-/// 6D. Met when a promotion is committed before the promoted learner has applied it.
+/// A coverage condition of part 6D, met when a learner's promotion is committed before that learner has applied it.
 pub const PROMOTION_MISSED: Premise = Premise::new(
     "a promotion is delivered before the promoted learner has applied it",
     "that a change is complete once majorities have stored it, without waiting for all members",

@@ -1,5 +1,5 @@
-//! Part 6C: reads outside the log (dissertation 6.4). Every index that `read_index` returns is
-//! checked, in every test.
+//! Part 6C: reads that bypass the log (dissertation 6.4). Whichever test makes a read, this module checks that the
+//! index returned by `read_index` is not stale.
 
 mod reports;
 
@@ -24,11 +24,12 @@ use crate::{ExtCluster, TIMEOUT};
 /// How long a `read_index` call may block, measured by its server's clock.
 const READ_RETURNS: Duration = Duration::from_secs(10);
 
-/// Long enough for a read to wait for two heartbeat intervals of at most 150 ms each.
+/// The time within which a read must return to meet `PROMPT_READ`. It allows the read to wait for two heartbeat
+/// intervals of at most 150 ms each.
 const PROMPTLY: Duration = Duration::from_millis(350);
 
-/// Shorter than any message delay, so a read that returns within this time cannot have consulted
-/// another server.
+/// A duration shorter than any message delay. A read that returns within this time cannot have contacted another
+/// server.
 pub const INSTANTLY: Duration = Duration::from_micros(100);
 
 impl ExtCluster {
@@ -46,7 +47,7 @@ impl ExtCluster {
         self.measures().count_direct_call();
         let answer = incarnation.node.run(|| incarnation.raft.read_index()).ok()?.ok();
         let missed = write.filter(|write| answer.is_some_and(|index| index < write.id.index));
-        // Once `kill` has been called, the answer may be anything.
+        // Ignore the answer if the server crashed during the call. After `kill`, it is allowed to return anything.
         if self.incarnation(server).is_none_or(|now| now.node != incarnation.node) {
             return None;
         }
@@ -63,7 +64,9 @@ impl ExtCluster {
         if sim::elapsed() <= began + PROMPTLY {
             self.witness(PROMPT_READ);
         }
-        // With fewer than three voters, a server may know that no other can be elected without it.
+        // A server that answers without receiving a message must be relying on a lease. That does not follow if there
+        // may be fewer than three voters, since the server may then know that no other leader can be elected without
+        // its vote.
         let can_be_outvoted = self.len() > 2 && !self.allows(Extension::Membership);
         if can_be_outvoted && self.traffic(server).received == received {
             if self.clock_ratio().is_none() {
@@ -80,7 +83,7 @@ impl ExtCluster {
         task::start("read", move || _ = cluster.read_index(server));
     }
 
-    /// Begins a read at this server after each `interval`, until the result is dropped.
+    /// Begins a read at this server every `interval`, until the returned guard is dropped.
     pub fn keep_reading(&self, server: ServerId, interval: Duration) -> crate::Repeated {
         self.repeat("reads", interval, move |cluster| cluster.begin_read(server))
     }
@@ -174,12 +177,13 @@ impl ExtCluster {
         answered.recv_timeout(patience).or(Err(StillWaits))
     }
 
-    /// Commits a command without the knowledge of the leader `old`, and issues the reads that are
+    /// Commits a command while the leader `old` is unaware of its replacement, and then issues the reads that are most
+    /// likely to be stale.
     /// most likely to be stale.
     ///
-    /// Waits for another server to become the leader, and reads there immediately. As soon as that
-    /// leader's command is applied, reads at every other server. Returns early, without failing, if
-    /// no leader is elected or the command is not applied.
+    /// Waits for another server to become the leader, immediately starts a read there, and submits a command. As soon
+    /// as the command is applied, starts a read at every other server. Returns early, without failing, if no leader is
+    /// elected or the command is not applied.
     pub fn write_behind(&self, old: ServerId) {
         let others = self.all_but(&[old]);
         let Some(new) = self.wait_for_leader(&others, 3 * TIMEOUT) else { return };
@@ -248,5 +252,5 @@ pub(crate) fn never_returned(server: ServerId, began: Duration) -> Failure {
         .hint("what ends a waiting read when its leader steps down, or when no reply comes")
 }
 
-/// A read has not returned in time.
+/// The error for a read that has not returned in time.
 pub(crate) struct StillWaits;

@@ -9,13 +9,14 @@ use labrt::time::Duration;
 use labtester::nemesis::server;
 use raftapi::ServerId;
 
-/// A call that takes longer counts as failed. Every leader must tolerate round trips of 40 ms.
+/// The longest round trip that counts as prompt. A slower call counts as failed. The limit is just above the 40 ms that
+/// every leader must tolerate.
 const PROMPT: Duration = Duration::from_millis(41);
 
 pub(crate) struct RoundTrips {
-    /// The calls that may still be answered promptly, the oldest first.
+    /// The unanswered calls that were sent at most `PROMPT` ago, oldest first.
     open: VecDeque<Call>,
-    /// Indexed by caller, and then by callee.
+    /// The state of each link, indexed as `links[caller][callee]`.
     links: Vec<Vec<Link>>,
 }
 
@@ -28,9 +29,9 @@ struct Call {
 
 #[derive(Clone, Default)]
 struct Link {
-    /// When the most recent failed call was sent.
+    /// When the most recent failed call was sent, or `None` if no call has failed.
     last_failure: Option<Duration>,
-    /// When the first prompt reply arrived, since the last `forget_answers_to`.
+    /// When the first prompt reply since the last `forget_answers_to` arrived, or `None` if there has been none.
     first_answer: Option<Duration>,
 }
 
@@ -53,16 +54,16 @@ impl RoundTrips {
         }
     }
 
-    /// Discards the record of replies to `caller`, so that only future ones count.
+    /// Forgets the replies that `caller` has received so far, so that `are_prompt` counts only later ones.
     pub(crate) fn forget_answers_to(&mut self, caller: ServerId) {
         for link in &mut self.links[caller.0] {
             link.first_answer = None;
         }
     }
 
-    /// Returns `true` if `caller` has had time to handle a reply from `other`, and no call between
-    /// the two has failed since `since`. Both directions count, because a solution may send its
-    /// answers as separate calls.
+    /// Returns `true` if `caller` has received a reply from `other` and had time to handle it, and no call between the
+    /// two has failed since `since`. Failures in both directions count, because a solution may send its answers as
+    /// separate calls.
     pub(crate) fn are_prompt(
         &mut self,
         caller: ServerId,

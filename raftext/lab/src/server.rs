@@ -1,4 +1,4 @@
-//! Connects the Raft under test to the tester. No other file names the crate `raft`.
+//! Connects the Raft under test to the tester. This is the only file that refers to the `raft` crate.
 
 use std::sync::Arc;
 
@@ -14,22 +14,22 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 use raftext::Extensions as _;
 use raftext::{Applied, Change, Configuration, ExtendedView, Options, Refused};
 
-/// Starts servers outside a run, to decode what their disks hold.
+/// Tells the tester how to start a server outside the run, which it does to find out what a disk contains.
 pub(crate) const SYSTEM: System = System::of_raft(|peers, me, persister, apply| {
     let options = Options::new(peers.len());
     Arc::new(Server::start(peers, me, persister, apply, options, |_, _| {}))
 });
 
-// One incarnation of a server created by `Raft::with_options`.
+// `Server` is one incarnation of a server, created by `Raft::with_options`.
 labtester::adapt_raft!(pub(crate) Server, Guarded<OurRaft>);
 labtester::adapt_raft!(pub(crate) OurRaft, Raft);
 
 impl Server {
-    /// Starts a server on the current node. `on_configuration` is called for each configuration
-    /// that it delivers.
+    /// Starts a server on the current node. `on_configuration` is called for each configuration that the server
+    /// delivers.
     ///
-    /// No-ops and configurations reach `apply` as commands of a special form, so that the rules of
-    /// Lab 3 are checked for every entry.
+    /// No-ops and configurations are sent to `apply` as placeholder commands, so that the Lab 3 checks cover every
+    /// entry.
     pub(crate) fn start(
         peers: Vec<ClientEnd>,
         me: usize,

@@ -1,7 +1,8 @@
-//! The tester's own key/value service: writes go through the log, and reads use `read_index`.
+//! A key/value service that the tester runs on top of the Raft under test, to check that reads are linearizable. Writes
+//! go through the log, and reads use `read_index`.
 //!
-//! A server's state consists of the commands that it has applied. Clients run on the servers
-//! themselves, so they are affected only by faults between servers.
+//! A server's state consists of the commands that it has applied. Clients call the servers directly rather than over
+//! the network, so they are affected only by faults between servers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,19 +23,21 @@ use crate::leaders::HEARTBEAT;
 use crate::premises::CLIENTS_SERVED;
 use crate::{ExtCluster, TIMEOUT};
 
-/// The clients of the service, which work until they are [ended](Self::expect_linearizable).
+/// A handle to the clients of the tester's key/value service. They keep running until they are
+/// [stopped and checked](Self::expect_linearizable).
 #[must_use = "their history has to be checked"]
 pub struct Clients {
     phase: Phase,
     history: Recorder,
-    /// `true` once a get has returned the value of a put.
+    /// Whether any get has returned a value that a put wrote.
     are_served: Arc<AtomicBool>,
 }
 
 impl Clients {
-    /// Stops the clients and checks that their history is linearizable. A history without replies
-    /// proves nothing, so the clients first keep running for up to 10 s until they are
-    /// [served](CLIENTS_SERVED).
+    /// Stops the clients and checks that their history is linearizable.
+    ///
+    /// A history without replies proves nothing, so this first waits up to 10 s for a client to
+    /// [read a written value](CLIENTS_SERVED).
     pub fn expect_linearizable(self) {
         poll(AGREEMENT, HEARTBEAT / 6, || self.are_served.load(Ordering::Relaxed));
         self.phase.end();
@@ -70,7 +73,7 @@ impl ExtCluster {
         clients
     }
 
-    /// Waits until a server has applied this index, and returns whether it has within `patience`.
+    /// Waits until a server has applied `index`. Returns `false` if this takes longer than `patience`.
     pub fn wait_until_applied(
         &self,
         server: ServerId,
@@ -82,7 +85,8 @@ impl ExtCluster {
             .wait_until(deadline, |history| history.applied.progress(server) >= Some(index))
     }
 
-    /// Returns the value of a key in the state of a server, if it has applied at least `index`.
+    /// Returns a key's current value on a server, or `None` if the server has not yet applied `index`. A key that was
+    /// never written has an empty value.
     fn value_at(&self, server: ServerId, index: LogIndex, key: &str) -> Option<String> {
         let prefix = format!("{key}=");
         self.checker().ask(|history| {
@@ -114,7 +118,7 @@ impl Client {
             let op = if writes { KvOp::put(key, value.as_str()) } else { KvOp::get(key) };
             let call = self.history.call(self.name.as_str(), sim::elapsed(), op);
 
-            // If the phase ends first, the operation's outcome stays unknown.
+            // Retry until the operation succeeds. If the clients are stopped first, its outcome stays unknown.
             while !self.phase.is_over() {
                 let output = if writes { self.try_put(key, &value) } else { self.try_get(key) };
                 if let Some(output) = output {
@@ -126,15 +130,17 @@ impl Client {
         }
     }
 
-    /// Returns `None` only if the write can no longer take effect, or the phase is over.
+    /// Makes one attempt at a put. Returns `None` only if the attempt can no longer take effect, so that a retry is
+    /// safe, or if the clients have been stopped.
     fn try_put(&mut self, key: &str, value: &str) -> Option<KvOutput> {
         let cluster = &self.cluster;
         let (_, leader) = *cluster.leaders().last()?;
         let command = Bytes::from(format!("{key}={value}").into_bytes());
         let incarnation = cluster.incarnation(leader)?;
         let Some(id) = cluster.start(leader, &command) else {
-            // A server that crashes in `start` may have accepted the command.
-            // Its node is dead immediately, before the cluster has learned of the crash.
+            // A server that crashed during `start` may still have accepted the command, so a retry could apply it
+            // twice. In that case, wait until the clients are stopped. Check the node too, since it dies before the
+            // cluster notices the crash.
             let has_crashed = !incarnation.node.is_alive() || !cluster.is_running(leader);
             while has_crashed && self.phase.sleep(TIMEOUT) {}
             return None;

@@ -1,9 +1,8 @@
-//! Checks in every run that a leader steps down only for a reason (dissertation 4.2.3, 6.2, 9.6).
+//! Checks in every run that a leader steps down only for a valid reason (dissertation 4.2.3, 6.2, 9.6).
 //!
-//! When a server stops leading, the check looks for a cause: a crash, a pause, a transfer, its
-//! removal, a newer term elsewhere, or failed calls. Any possible cause is accepted, so scenarios
-//! that know more make stricter checks themselves. The check is disabled while tasks may be paused
-//! or clocks may be inaccurate.
+//! When a server stops leading, the check looks for a cause: a crash, a pause, a transfer, its removal, a newer term on
+//! another server, or failed calls. The check is lenient and accepts any possible cause, so scenarios that know more
+//! about the situation add stricter checks. It is disabled while tasks may be paused or clocks may be inaccurate.
 
 use std::collections::BTreeSet;
 
@@ -19,23 +18,25 @@ use crate::cluster::Shared;
 use crate::faults::LONGEST_CALL;
 use crate::leaders::DEPOSED;
 
-/// Shorter than any election timeout, so a leader this new cannot have timed out yet.
+/// A duration shorter than any election timeout. A leader that was elected less than this long ago cannot have timed
+/// out yet.
 const JUST_ELECTED: Duration = Duration::from_millis(100);
 
-/// The period during which one server leads one term.
+/// The period during which a server is the leader of one term.
 pub(crate) struct Tenure {
     leader: ServerId,
     node: Node,
     term: Term,
     since: Duration,
-    /// The leader's configuration is at least as new as the one at this index.
+    /// An index that had taken effect on the leader when it was elected. The leader's configuration is at least as new
+    /// as the one at this index.
     applied: LogIndex,
 }
 
 /// The requirement that a leader does not step down without a reason.
 pub(crate) const TENURE: Requirement = Requirement::new("a leader stays", "6A");
 
-/// Records a change in a server's term or role, and checks any tenure that it ends.
+/// Records a change in a server's term or role. If the server was a leader, checks that it had a reason to step down.
 pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term, bool)) {
     let (Some(cluster), Some(incarnation)) = (shared.cluster(), shared.latest_incarnation(server))
     else {
@@ -48,7 +49,7 @@ pub(crate) fn on_change(shared: &Shared, server: ServerId, (term, leads): (Term,
     if leads {
         let delivered =
             sim::observe(|| cluster.checker().ask(|history| history.applied.progress(server)));
-        // The last entry that was delivered may not have taken effect yet.
+        // Subtract one, because the last delivered entry may not have taken effect on the server yet.
         let applied = LogIndex(delivered.flatten().unwrap_or_default().0.saturating_sub(1));
         let since = sim::elapsed();
         let tenure = Tenure { leader: server, node: incarnation.node, term, since, applied };
@@ -110,7 +111,8 @@ impl Tenure {
 
     /// Returns the leader, and the servers that have answered all its calls promptly.
     fn answering(&self, cluster: &Cluster, shared: &Shared) -> BTreeSet<ServerId> {
-        // One of the leader's tasks may still have been blocked in a call from before the election.
+        // Also count failures from shortly before the election, because such a call may still have been blocking one of
+        // the leader's tasks.
         let since = self.since.saturating_sub(LONGEST_CALL);
         let mut round_trips = shared.round_trips.lock();
         let answers = |server: &ServerId| {

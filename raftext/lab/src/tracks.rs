@@ -1,8 +1,7 @@
 //! Draws voters, learners and leases in the timeline.
 //!
-//! Each server's role comes from its own `extended_view`. If the solution provides no view, roles
-//! come from the latest committed configuration, and leases are not shown. Nothing here takes a
-//! simulation step.
+//! Each server's role comes from its `extended_view`. If the solution provides no view, roles come from the latest
+//! committed configuration, and leases are not shown. This module only observes, so it does not affect the run.
 
 use std::sync::Arc;
 
@@ -26,7 +25,8 @@ struct Sample {
     view: ExtendedView,
 }
 
-/// Samples each server whenever it sends a message, and adds the tracks when the run has ended.
+/// Samples a server's view whenever it sends a message or receives a reply. When the run ends, adds the Lab 6 tracks to
+/// the timeline.
 pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
     let samples = Arc::new(Mutex::new(Vec::new()));
     let (sampled, observed) = (Arc::clone(&samples), Arc::clone(shared));
@@ -37,14 +37,14 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
             _ => None,
         };
         let Some(sender) = sender else { return };
-        // A server has not yet acted on a reply that was just delivered, so a lease renewal only
-        // shows at the next message.
+        // When a reply is delivered, the server has not handled it yet. If the reply renews the lease, this shows only
+        // in the next sample.
         let view =
             sim::observe(|| observed.latest_incarnation(sender)?.raft.extended_view()).flatten();
         sampled.lock().extend(view.map(|view| Sample { server: sender, at: event.at, view }));
     });
 
-    // The servers must not outlive the run, so only the history is kept for afterwards.
+    // This callback outlives the run and the servers must not, so capture the history rather than all of `shared`.
     let history = Arc::clone(&shared.history);
     cluster.world().record(move |run| {
         let samples = samples.lock();
@@ -56,8 +56,8 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
             let text = format!("{} is asked to hand over to {}", transfer.leader, transfer.target);
             run.track("transfers").mark(micros(transfer.at), text);
         }
-        // A requested change adds the extension to the recording only after this callback, so check
-        // for requests too.
+        // If membership changes were enabled by a request during the run, `run.extensions` lists them only after this
+        // callback. So check for requests too.
         let has_changes = history.configurations.requests().next().is_some();
         if has_changes || run.extensions.contains(&Extension::Membership) {
             draw_members(run, &history.configurations, &samples);
@@ -84,7 +84,7 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
         let text = format!("the test asks {} to {}", request.server, describe(&request.change));
         run.track("requests").mark(micros(request.at), text);
     }
-    // A view lasts until its server crashes.
+    // A sampled role is drawn until the next sample, or until its server crashes.
     let crashes = run.events.iter().filter(|event| event.what == EventKind::Crashed);
     let crashes: Vec<_> = crashes.filter_map(|event| Some((event.at, event.server?))).collect();
     let mut crashes = crashes.into_iter().filter(|_| has_views).peekable();
@@ -99,8 +99,8 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
     }
 }
 
-/// Marks the last snapshot that a server loaded, if the server ends up with the wrong
-/// configuration. Without a view, its configuration is unknown, so the snapshot is always marked.
+/// Adds a timeline marker for the last snapshot that a server loaded, if the server ends up with the wrong
+/// configuration. If the solution provides no view, the configuration is unknown, so the marker is always added.
 fn mark_snapshot(
     run: &mut Run,
     server: ServerId,

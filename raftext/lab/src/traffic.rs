@@ -1,19 +1,19 @@
-//! Counts the messages that each server sends and receives. This lets the tester detect a timeout,
-//! or a read that consulted nobody, without knowing message names or contents.
+//! Counts the messages that each server sends and receives. This lets the tester detect an election timeout, or a read
+//! that was answered without contacting other servers, without knowing message names or contents.
 
 use labrpc::{NetEvent, NetEventKind};
 use labtester::nemesis::server;
 use parking_lot::Mutex;
 use raftapi::ServerId;
 
-/// The counts for each server, summed over its incarnations.
+/// The message counts for each server, summed over its incarnations.
 pub(crate) struct Traffic(Mutex<Vec<Counts>>);
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Counts {
-    /// Calls that the server has begun, even over a dead link.
+    /// The number of calls that the server has started, including those over a disconnected link.
     pub(crate) calls: u64,
-    /// Requests and replies that have reached it.
+    /// The number of requests and replies that the server has received.
     pub(crate) received: u64,
 }
 

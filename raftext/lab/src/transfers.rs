@@ -1,4 +1,4 @@
-//! Part 6B: leadership transfer (dissertation 3.10).
+//! Part 6B: requests leadership transfers, and checks that they succeed (dissertation 3.10).
 
 use labrt::sim;
 use labrt::time::Duration;
@@ -15,7 +15,7 @@ use crate::{ExtCluster, TIMEOUT};
 /// leaders send only at their next heartbeat.
 pub const PROMPT_TRANSFER: Duration = HEARTBEAT;
 
-/// How long a transfer to a target that has to catch up may take.
+/// How long a transfer may take if the target has to catch up first.
 pub const SLOW_TRANSFER: Duration = TIMEOUT.saturating_mul(2);
 
 /// A transfer that a leader has accepted.
@@ -79,8 +79,8 @@ impl ExtCluster {
         false
     }
 
-    /// Checks that a transfer makes `target` the leader of the next term within `patience`, and
-    /// that it then commits a command. Both must be in a majority that loses no message.
+    /// Requests a transfer, and checks that `target` becomes the leader of the next term within `patience` and then
+    /// commits a command. `leader` and `target` must both belong to a majority whose messages are not being lost.
     pub fn expect_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) {
         let _checking = self.recorder().check(&format!("{target} takes over from {leader}"));
         let (term, began) = (self.term_of(leader), sim::elapsed());

@@ -1,5 +1,5 @@
-//! Adds Lab 6 requests to Lab 3's [chained scenes](Chain), and checks that they complete without a
-//! further command to drive them.
+//! Adds Lab 6 requests to Lab 3's [chained scenes](Chain), and checks that the requests complete even if no further
+//! command arrives.
 
 use labrt::channel::{self, Receiver, RecvTimeoutError};
 use labrt::rand::Rng;
@@ -19,15 +19,15 @@ use crate::{ExtCluster, HEARTBEAT, add_learner, reads};
 struct Read {
     server: ServerId,
     began: Duration,
-    /// Closes when the call returns, or its server crashes.
+    /// A channel that is closed when the call returns or its server crashes.
     ended: Receiver<()>,
 }
 
-/// Makes the kinds of request that the part under test supports.
+/// Makes Lab 6 requests on behalf of Lab 3's scenes, using only the kinds that the part under test supports.
 pub(super) struct Visitor<'a> {
     pub(super) cluster: &'a ExtCluster,
     pub(super) part: Part,
-    /// `true` if the run has the faults of Lab 3 as well.
+    /// `true` if Lab 3's faults run in the background.
     pub(super) is_rough: bool,
     pub(super) traps: Option<Traps>,
     reads: Vec<Read>,
@@ -84,7 +84,8 @@ impl<'a> Visitor<'a> {
         self.reads.push(Read { server, began: sim::elapsed(), ended });
     }
 
-    /// Asks a leader for a change that gives a server another role.
+    /// Asks a leader to change a server's role: a non-member becomes a learner, a learner is promoted, and a voter is
+    /// removed.
     fn change_role(&self, leader: ServerId, server: ServerId, rng: &mut Rng) {
         let (cluster, current) = (self.cluster, self.cluster.configuration());
         if !current.is_member(server) {
@@ -93,7 +94,7 @@ impl<'a> Visitor<'a> {
         }
         let mut voters = cluster.other_voters(server);
         if !current.is_voter(server) {
-            // It joins the voters, or takes the place of one.
+            // Promote the learner. Sometimes it replaces one of the current voters.
             if rng.random_bool(0.3) {
                 voters.remove(rng.random_range(0..voters.len()));
             }
@@ -118,7 +119,7 @@ impl Requests for Visitor<'_> {
         if self.part >= Part::Reads && rng.random_bool(0.7) {
             self.read(server);
         }
-        // A deposed leader may get the request as well.
+        // This includes deposed leaders that still believe they lead.
         for (_, leader) in self.cluster.leaders() {
             match rng.random_range(0..10) {
                 0 if self.part >= Part::Transfer => _ = self.cluster.transfer(leader, server),

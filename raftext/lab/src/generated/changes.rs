@@ -1,5 +1,5 @@
-//! A scene in which one leader makes many changes in a row, often with a bare majority. No change
-//! removes it or takes away its majority, so it must stay the leader (dissertation 4.2.3, 6.2).
+//! A scene in which one leader makes many membership changes in a row, often with a bare majority. No change removes
+//! the leader or takes away its majority, so it must not step down (dissertation 4.2.3, 6.2).
 
 use labrpc::{Conditions, DelayRange};
 use labrt::rand::Rng;
@@ -25,11 +25,11 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         let delay = DelayRange::millis(18, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
     }
-    // Wait until the leader's information from its election, and about the disconnected servers, is
-    // out of date.
+    // Wait for an election timeout, so that the leader can no longer count the votes from its election or the last
+    // replies from the disconnected servers.
     cluster.sleep(TIMEOUT);
 
-    // The other servers stay removed, and keep running.
+    // Limit the number of learners. The remaining non-voters stay outside the configuration, but keep running.
     let most_learners = pick(rng, &[(3, 1), (1, 3)]);
     for _ in 0..rng.random_range(26..40) {
         let Some(voters) = draw_voters(cluster, leader, &present, rng) else { break };
@@ -58,8 +58,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     cluster.expect_still_leads(leader, term, "all servers are connected after changes");
 }
 
-/// Picks a new voter set that the `present` servers can change to on their own. It prefers sets in
-/// which their majority is narrowest.
+/// Picks a new voter set that the `present` servers can change to without the others. Prefers sets in which they have
+/// the narrowest majority. Returns `None` if it finds no suitable set.
 fn draw_voters(
     cluster: &ExtCluster,
     leader: ServerId,
@@ -70,7 +70,7 @@ fn draw_voters(
     let takes_large_steps = cluster.history().configurations.has_a_large_step();
     let is_possible = |voters: &Vec<ServerId>| {
         let next = Configuration::of_voters(voters.iter().copied());
-        // Single steps may be taken in any order.
+        // A solution that changes one voter at a time may do so in any order, so consider every intermediate voter set.
         let between = PossibleVoters::of(&[&current.voters, &next.voters]);
         let keeps_majority = between.have_a_majority_in(&present.iter().copied().collect())
             || takes_large_steps && can_decide(&next, present);

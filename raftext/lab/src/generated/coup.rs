@@ -50,7 +50,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     cluster.sleep(moment.mul_f64(rng.random()));
     drop((reads, delayed));
 
-    // A soft cut still delivers the messages that are in flight, whereas a partition drops them.
+    // Cut the old leader off in one of two ways. Cutting its links (`soft_cut`) still delivers the messages in flight,
+    // whereas a partition drops them.
     let side =
         if others.len() > 3 && rng.random_bool(0.3) { vec![old, others[1]] } else { vec![old] };
     let soft_cut = rng.random_bool(0.5).then(|| {

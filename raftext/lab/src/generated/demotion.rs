@@ -1,6 +1,6 @@
-//! A scene in which a voter is removed and returns as a learner. The messages that it sent and was
-//! sent as a voter, including those of a transfer, arrive only afterwards (dissertation 3.10,
-//! 4.2.1).
+//! A scene in which a voter is removed and then added back as a learner. The messages to and from it while it was a
+//! voter, including those of a transfer, arrive only afterwards. They must not make it start an election (dissertation
+//! 3.10, 4.2.1).
 
 use labrt::rand::Rng;
 use rand::seq::IndexedRandom as _;

@@ -17,14 +17,14 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     if part >= Part::Membership {
         cluster.expect_changes_to_end();
     }
-    // Interruption scenes have already tested bare majorities and many leaders.
+    // Skip the remaining checks, because `Interruption` scenes have already tested bare majorities and many leaders.
     if setting.scenes.contains(&Scene::Interruption) {
         return;
     }
     let has_aftermath =
         setting.is_rough || setting.is_chain() || setting.scenes.contains(&Scene::Coup);
     if has_aftermath && part != Part::PreVote {
-        // A late TimeoutNow could still replace the leader.
+        // Wait for delayed messages to arrive, because a late TimeoutNow could still replace the leader.
         cluster.sleep(LATEST);
     }
 
@@ -36,8 +36,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
             cluster.expect_to_give_up(leader, &[leader]);
         }
         Part::Transfer => {
-            // State that the scenes left on a server matters only once it leads, so rotate the
-            // leadership.
+            // Rotate the leadership, because leftover state on a server has no visible effect until that server leads.
             let mut leader = cluster.expect_calm();
             for _ in 0..cluster.len().min(4) - 1 {
                 cluster.expect_transfer(leader, cluster.after(leader, 1), SLOW_TRANSFER);
@@ -70,7 +69,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     }
 }
 
-/// In half of the runs, disconnects as many servers as a majority can spare, but none that is `needed`.
+/// In half of the runs, disconnects servers until only a bare majority is left. The servers in `needed` stay connected.
 fn maybe_leave_a_bare_majority(cluster: &ExtCluster, needed: &[ServerId], rng: &mut Rng) {
     if rng.random_bool(0.5) {
         let spare = cluster.len() - cluster.quorum().needed();

@@ -1,7 +1,6 @@
-//! A scene in which a leader is asked for several transfers whose targets fail, before or during
-//! the transfer, and stay unreachable. Each transfer must end on its own. During the last one, the
-//! leader is cut off and the delayed requests of all the transfers arrive (dissertation 3.10,
-//! 6.4.1).
+//! A scene in which several leadership transfers fail. Each target becomes unreachable before or during its transfer,
+//! and the leader must abandon the transfer by itself. During the last transfer, the leader is cut off and the delayed
+//! requests of all the transfers arrive (dissertation 3.10, 6.4.1).
 
 use labrpc::DelayRange;
 use labrt::rand::Rng;
@@ -35,8 +34,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         if !cluster.is_majority(&others) {
             return;
         }
-        // Only an up-to-date target is sent a TimeoutNow, which can then arrive during a later
-        // transfer.
+        // The last target usually lags, and the earlier ones usually do not. Only an up-to-date target is sent a
+        // TimeoutNow, which can then be delayed until a later transfer.
         let lags = rng.random_bool(if left > 0 { 0.35 } else { 0.75 });
         let (links, situation) = begin(cluster, leader, target, lags, rng);
         if left > 0 || rng.random_bool(0.5) {
@@ -101,7 +100,7 @@ fn begin(
         }
     }
     cluster.transfer(leader, target);
-    // Let up to a few of the transfer's messages through.
+    // Wait a moment, so that some of the transfer's messages may get through if the fault has not been injected yet.
     cluster.sleep(Duration::from_millis(2).mul_f64(rng.random()));
     let (links, state) = early.unwrap_or_else(strike);
     (links, format!("{target}, the target of a transfer, {state}"))

@@ -1,6 +1,6 @@
-//! A scene in which a leader begins a change while it reaches a majority of only the old voters, or
-//! only the new ones. Commits, elections, check-quorum, reads and leases must all agree on whether
-//! that is enough.
+//! A scene in which a leader begins a membership change while it can reach a majority of the old voters or of the new
+//! ones, but not both. The solution must be consistent about whether that is a quorum, across commits, elections,
+//! check-quorum, reads and leases.
 
 use labrt::rand::Rng;
 use raftapi::ServerId;
@@ -18,7 +18,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let (is_leaving, has_old_voters) = (rng.random_bool(0.35), rng.random_bool(0.4));
     let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         if is_leaving {
-            // The side would be a majority if the leader kept its vote.
+            // The change removes only the leader. Its side must be one vote short of a majority of the new voters, so
+            // that it would commit only if the leader still counted itself.
             let votes = side.iter().filter(|server| new.is_voter(**server)).count();
             return (&old.voters ^ &new.voters) == [leader].into() && votes == new.voters.len() / 2;
         }
@@ -31,7 +32,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         cluster.expect_recovery();
     }
 
-    // With three voters, a leader and the learners can outnumber those that replace it.
+    // Use three voters. The other two can then replace the leader, while it and the learners form a majority of a new
+    // voter set.
     let servers = cluster.all_but(&[]);
     let mut leader = cluster.expect_members(&servers[..3], &servers[3..]);
     let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
@@ -77,8 +79,8 @@ fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
     cluster.heal();
 }
 
-/// Picks new voters and a side of a partition that satisfy `fits`. Cuts the leader off with that
-/// side, requests the change, and returns the side.
+/// Picks new voters and a partition side that satisfy `fits`. Then partitions the cluster with the leader on that side,
+/// and requests the change. Returns the side, or `None` if it finds no suitable combination.
 fn begin_change(
     cluster: &ExtCluster,
     leader: ServerId,

@@ -19,14 +19,15 @@ use crate::{add_learner, configuration};
 impl Visitor<'_> {
     pub(super) fn interrupt(&mut self, rng: &mut Rng) {
         let cluster = self.cluster;
-        // Leaders' clocks jump too, so a leader may step down at any time.
+        // This scene makes clocks jump forward, including the leader's, so a leader may step down at any time.
         cluster.relax_deadlines();
         if self.part >= Part::Membership {
             // Add removed servers back as learners, so that there is always one to promote.
             try_to_add_learners(cluster);
         }
         let subject = Interruption::play(cluster, self.means(), self, rng);
-        // Only a leader shows which configuration it has.
+        // A server's configuration can only be observed while it leads, so try to make the interrupted server the
+        // leader.
         if let Some(subject) = subject.filter(|_| self.part >= Part::Membership) {
             if !cluster.leads(subject) {
                 self.promote(subject);
@@ -87,7 +88,8 @@ impl Majorities for Visitor<'_> {
 
     fn expect_commit(&mut self, majority: &[ServerId]) {
         let cluster = self.cluster;
-        // The last entry that was delivered may not have taken effect yet.
+        // Find an entry that has taken effect on all of these servers. Subtract one from the index, because the last
+        // delivered entry may not have taken effect yet.
         let known = cluster.checker().ask(|history| {
             let least = majority.iter().map(|server| history.applied.progress(*server)).min();
             let index = LogIndex(least.flatten().unwrap_or_default().0.saturating_sub(1));

@@ -35,7 +35,7 @@ impl Cut {
         !self.0.contains(&(one, other)) && !self.0.contains(&(other, one))
     }
 
-    /// Returns the servers that answer this one, itself included.
+    /// Returns the servers that can exchange messages with `server` in both directions, including `server` itself.
     fn side_of(&self, cluster: &ExtCluster, server: ServerId) -> Vec<ServerId> {
         cluster.servers().filter(|other| self.connects(server, *other)).collect()
     }

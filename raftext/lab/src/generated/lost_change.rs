@@ -1,5 +1,5 @@
-//! A scene in which an isolated leader accepts a change among its commands. The others continue
-//! without it, and later repair its log with entries or a snapshot. It must then forget the change
+//! A scene in which an isolated leader accepts some commands and a membership change. The other servers continue
+//! without it, and later repair its log with entries or a snapshot. The old leader must then discard the change
 //! (dissertation 4.1).
 
 use labrt::rand::Rng;

@@ -20,9 +20,9 @@
 //! A scene does not target one particular bug. It steers the cluster towards a kind of situation,
 //! and does nothing if the servers behave differently.
 //!
-//! `coup`, `rivals`, `chain` and `random` rely on the invariants that are checked in every run. The
-//! other scenes have additional expectations, so they run without the Lab 3 faults. The exception
-//! is `interruption`, which runs either way but expects progress only when those faults are off.
+//! `coup`, `rivals`, `chain` and `random` rely only on the invariants that are checked in every run. The other scenes
+//! have additional expectations, so they run without the Lab 3 faults. The exception is `interruption`, which runs with
+//! or without those faults, but expects progress only when they are off.
 
 mod chain;
 mod changes;
@@ -110,8 +110,8 @@ fn random_faults(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     }
 }
 
-/// Runs one scenario of a hunt. Every leader gets random requests of all kinds, and all faults are
-/// forced choices.
+/// Runs one scenario of a hunt. Every leader gets random requests of all kinds. The scenario injects no faults itself,
+/// because the hunt forces them at the events it chooses.
 pub fn hunt(cluster: &ExtCluster) {
     hunt::with_requests(cluster, |leader, rng| {
         requests::make_any(cluster, leader, Part::Membership, rng);

@@ -24,8 +24,8 @@ pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, rng: 
     }
 }
 
-/// Asks a leader for a transfer to a server and for its removal, in either order, so that one
-/// request finds the other in progress.
+/// Asks a leader both to transfer leadership to a server and to remove that server. The order is random, and the second
+/// request arrives while the first is in progress.
 fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId, rng: &mut Rng) {
     let others = cluster.other_voters(server);
     let transfers_first = rng.random_bool(0.5);
@@ -40,7 +40,7 @@ fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId,
     }
 }
 
-/// Asks a leader to add or remove a learner, or for other voters.
+/// Asks a leader for a random membership change: adding a learner, removing a learner, or changing the voters.
 pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, rng: &mut Rng) {
     let configuration = cluster.configuration();
     let server = ServerId(rng.random_range(0..cluster.len()));
@@ -59,13 +59,14 @@ pub(super) fn add_all_as_learners(cluster: &ExtCluster) -> ServerId {
     cluster.expect_members(&voters, &cluster.all_but(&voters))
 }
 
-/// Like [`add_all_as_learners`], but expects nothing. Under faults, it may add only some.
+/// Like [`add_all_as_learners`], but does not require success. Under faults, it may add only some of the servers.
 pub(super) fn try_to_add_learners(cluster: &ExtCluster) {
     let voters = cluster.voters();
     let _ = cluster.reconfigure(&configuration(&voters, &cluster.all_but(&voters)), 3 * TIMEOUT);
 }
 
-/// Returns the voters of a configuration, with one or more members added or removed.
+/// Returns a random variation of a configuration's voters, in which a few learners are promoted or voters removed. The
+/// result is never empty.
 pub(super) fn other_voters(configuration: &Configuration, rng: &mut Rng) -> Vec<ServerId> {
     let members = Vec::from_iter(configuration.members());
     let mut voters = configuration.voters.clone();

@@ -14,15 +14,15 @@ use super::{Part, Setting};
 use crate::configurations::can_decide;
 use crate::{ExtCluster, TIMEOUT, configuration};
 
-/// Time for a few round trips on a reliable network.
+/// Enough time for a few round trips on a reliable network.
 const MOMENT: Duration = Duration::from_millis(3);
 
-/// The partition and the change that one leader was given.
+/// The partition and the membership change that the scene gave to one leader.
 #[derive(Default)]
 struct Reign {
-    /// The servers that it reached, itself first.
+    /// The servers on the leader's side of the partition, starting with the leader.
     side: Vec<ServerId>,
-    /// The voters that it was asked for.
+    /// The voter set that the leader was asked to change to.
     voters: Vec<ServerId>,
 }
 
@@ -75,7 +75,8 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
         if part != Part::Rivals {
             requests::make_any(cluster, leader, part, rng);
         }
-        // Wait long enough for part of a change, or for everything that this side can do.
+        // Vary the wait, so that this side sometimes gets through only part of the change, and sometimes as far as it
+        // can.
         cluster
             .sleep(pick(rng, &[(1, MOMENT), (2, 10 * MOMENT)]).mul_f64(rng.random_range(0.1..1.0)));
     }
@@ -85,9 +86,10 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
     Reign { side, voters }
 }
 
-/// Picks a change and a side. It often looks for the smallest change that could split the cluster:
-/// this side is a majority of the new voters, while the other side is a majority of those that the
-/// previous leader was asked for.
+/// Picks a membership change for `leader`, and its side of the partition.
+///
+/// It often looks for the smallest change that could cause a split brain: the leader's side is a majority of the new
+/// voters, while the other side is a majority of the voters that the previous leader was asked to change to.
 fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, rng: &mut Rng) -> Reign {
     let current = cluster.configuration();
     let attempts = pick(rng, &[(1, 0), (2, 20)]);
@@ -111,7 +113,7 @@ fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, rng: &mut
     found.unwrap_or_else(draw)
 }
 
-/// Returns the leader and some other servers: often none, or just enough for a majority of `voters`.
+/// Picks the leader's side of a partition: often the leader alone, or just enough servers for a majority of `voters`.
 fn choose_side(
     cluster: &ExtCluster,
     leader: ServerId,

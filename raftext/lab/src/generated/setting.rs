@@ -13,46 +13,46 @@ use crate::cluster::{Plan, Snapshots};
 /// earlier parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
-    /// 6A: commands only.
+    /// The runs for part 6A, whose only requests are commands.
     PreVote,
-    /// 6B: transfers.
+    /// The runs for part 6B, which add leadership transfers.
     Transfer,
-    /// 6C: reads, and leases.
+    /// The runs for part 6C, which add reads and leases.
     Reads,
-    /// 6D: changes of membership.
+    /// The runs for part 6D, which add membership changes.
     Membership,
-    /// Also 6D, but only with competing leaders, on a reliable network. Two changes can only
-    /// conflict if little else goes wrong.
+    /// The runs for part 6D in which competing leaders begin different membership changes. They use a reliable network,
+    /// because two changes can only conflict if little else goes wrong.
     Rivals,
 }
 
-/// A kind of situation.
+/// A kind of situation that a generated run tries to create, using a short sequence of faults and requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scene {
     /// Random links are cut for some seconds, in one direction or both.
     Links,
     /// Messages are held back for longer than an election timeout.
     SlowElection,
-    /// One leader makes many changes, often with a bare majority.
+    /// One leader makes many membership changes, often with a bare majority.
     Changes,
-    /// A change is begun with a majority of only the old voters, or only the new ones.
+    /// A leader begins a membership change while it can reach a majority of the old voters or of the new ones, but not
+    /// both.
     HalfChange,
     /// A voter becomes a learner while its messages are held back.
     Demotion,
-    /// An isolated leader begins a change, which the others overwrite.
+    /// An isolated leader begins a membership change, which the other servers later overwrite.
     LostChange,
-    /// A server is in the middle of an exchange when its term, role or configuration changes.
+    /// A server's term, role or configuration changes in the middle of an RPC exchange.
     Interruption,
-    /// The targets of several transfers fail, and stay away.
+    /// Several transfers fail because their targets become unreachable.
     FailedTransfers,
     /// A leader is replaced, possibly without knowing it.
     Coup,
-    /// Short-lived leaders on the two sides of partitions.
+    /// A series of short-lived leaders is elected on opposite sides of changing partitions.
     Rivals,
-    /// The random faults of Lab 3, and random requests.
+    /// Leaders get random requests while Lab 3's random faults are active.
     RandomFaults,
-    /// Requests of all kinds during Lab 3's scenes, each of which starts in the state that the
-    /// previous one left.
+    /// Lab 3's scenes run back to back, with no recovery in between, while the servers get requests of all kinds.
     Chain,
 }
 
@@ -77,7 +77,7 @@ impl Setting {
         let mut servers = pick(rng, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
         let mut voters = servers;
         if part >= Part::Membership {
-            // With an even number of voters, a change of one server alters the most majorities.
+            // Favour an even number of voters, where adding or removing one server affects the most majorities.
             voters = pick(rng, &[(1, 1), (2, 2), (4, 3), (8, 4), (1, 5)]);
             servers = (voters + pick(rng, &[(2, 0), (2, 1), (3, 2)])).clamp(3, 6);
         }
@@ -109,8 +109,8 @@ impl Setting {
             part,
             plan,
             is_rough,
-            // Clients' commands would hide bugs in which something completes only when a command
-            // arrives.
+            // Some runs have no clients, because a steady stream of commands would hide bugs in which work stalls until
+            // the next command arrives.
             has_clients: if is_chain {
                 false
             } else if part == Part::Membership {
@@ -122,7 +122,8 @@ impl Setting {
         }
     }
 
-    /// Returns the setting of a run that consists of interruptions, if the seed chooses one.
+    /// Returns the settings for a run that consists only of `Interruption` scenes, or `None` if the seed chooses
+    /// another kind of run.
     fn of_interruptions(seed: u64, part: Part) -> Option<Setting> {
         let rng = &mut Stream::new(seed, "generated/interruptions").fixed_rng();
         let (share, count) = match part {
@@ -130,7 +131,7 @@ impl Setting {
             Part::Membership => (0.25, 8),
             Part::PreVote | Part::Transfer | Part::Reads => (0.2, 4),
         };
-        // Two majorities of an odd number of voters may share a single one.
+        // Use an odd number of voters, so that two majorities can overlap in just one server.
         let (servers, voters) = match part {
             Part::Membership => pick(rng, &[(3, (4, 3)), (1, (5, 3))]),
             _ => pick(rng, &[(3, (3, 3)), (1, (5, 5))]),
@@ -153,17 +154,16 @@ impl Setting {
         })
     }
 
-    /// Returns `true` if the run uses Lab 3's scenes, each of which starts in the state that the
-    /// previous one left.
+    /// Returns `true` if the run plays Lab 3's scenes back to back, with no recovery in between.
     pub(crate) fn is_chain(&self) -> bool {
         matches!(self.scenes[0], Scene::Chain | Scene::Interruption)
     }
 }
 
-/// Returns the scenes of a run, and whether it is [rough](Setting::is_rough).
+/// Chooses the scenes of a run, and whether [Lab 3's faults](Setting::is_rough) run in the background.
 ///
-/// Each coverage condition of a test must be met by about half of the runs. Otherwise, all runs of
-/// a seed could miss it by chance.
+/// The weights must let about half of the runs meet each of the test's coverage conditions. Otherwise, all the runs of
+/// a seed could miss a condition by chance.
 fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
         Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,

@@ -1,6 +1,5 @@
-//! A scene in which all messages are held back, and only those of one campaign at a time get
-//! through. The rest arrive after their receivers have changed roles, and must not depose a leader
-//! that is working by then.
+//! A scene in which all messages are held back, and only one candidate's messages are let through at a time. The rest
+//! arrive after their receivers have changed roles, and must not depose the leader that has been elected by then.
 
 use labrpc::{MessageKind, Outgoing};
 use labrt::rand::Rng;
@@ -15,21 +14,21 @@ use super::{Part, requests};
 use crate::faults::IN_TRANSIT;
 use crate::{ExtCluster, HEARTBEAT, TIMEOUT};
 
-/// Time for a server to handle a message.
+/// Enough time for a server to handle a message.
 const MOMENT: Duration = Duration::from_micros(200);
 
 /// How far the election gets before the network recovers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// The replies to a pre-vote are under way.
+    /// A server has asked for pre-votes, and the replies are in flight.
     Poll,
-    /// The requests of a candidate are under way. It stays cut off.
+    /// A candidate's vote requests are in flight. The candidate stays cut off when the network recovers.
     Candidacy,
-    /// The leader has given up.
+    /// The old leader has stepped down, and no successor has been elected.
     Vacancy,
-    /// A candidate has won, perhaps with votes that took longer than its timeout.
+    /// A candidate has won, possibly with votes that arrived after its election timeout.
     Victory,
-    /// After that, the requests of an earlier candidate have arrived.
+    /// A candidate has won, and the delayed requests of an earlier candidate have arrived afterwards.
     Rivalry,
 }
 
@@ -81,7 +80,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         _ => cluster.sleep(HEARTBEAT),
     }
     if let Some(outcast) = outcast.filter(|_| part == Part::PreVote) {
-        // The late replies may have allowed it one more election.
+        // The late replies may have let the isolated candidate start one more election, so allow one more term.
         let last = cluster.term_of(outcast).next();
         cluster.sleep(2 * TIMEOUT);
         cluster.expect_terms_at_most(last, &[outcast]);
@@ -119,7 +118,8 @@ fn advance(
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
             let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, rng);
-            // In quick runs, the timeouts of the others expire before that of the early candidate.
+            // If `is_quick`, advance the other servers' clocks, so that their timeouts expire before the early
+            // candidate's does.
             let share = if part == Part::PreVote { 0.8 } else { 0.5 };
             let is_quick = cluster.clock_ratio().is_none() && rng.random_bool(share);
             let hurry_out = |leader| {
@@ -144,12 +144,12 @@ fn advance(
     }
 }
 
-/// One server's attempts to win a term after `term`.
+/// One server's attempts to become the leader of a term after `term`.
 struct Campaign<'a> {
     cluster: &'a ExtCluster,
     server: ServerId,
     term: Term,
-    /// The servers whose replies get through.
+    /// The servers whose replies are delivered to the candidate.
     heard: Vec<ServerId>,
 }
 
@@ -174,7 +174,8 @@ impl<'a> Campaign<'a> {
         self.has_begun() && self.cluster.leads(self.server)
     }
 
-    /// Delivers its messages one by one, until the goal is reached or seems out of reach.
+    /// Delivers the candidate's messages one by one, until `is_reached` returns `true` or two election timeouts have
+    /// passed.
     fn run_until(&self, is_reached: fn(&Self) -> bool) {
         let deadline = sim::elapsed() + 2 * TIMEOUT;
         while !is_reached(self) && sim::elapsed() < deadline {
@@ -190,14 +191,15 @@ impl<'a> Campaign<'a> {
         }
     }
 
-    /// Delivers the requests that it has sent, but no reply.
+    /// Delivers the requests that the candidate has sent, but not their replies.
     fn deliver_requests(&self) {
         self.cluster.sleep(IN_TRANSIT);
         self.cluster.release(|message| self.is_request(message));
         self.cluster.sleep(IN_TRANSIT);
     }
 
-    /// Delivers the oldest of its requests and their replies. Returns `false` if there is none.
+    /// Delivers the oldest held message that is either a request from the candidate or a reply to it from a server in
+    /// `heard`. Returns `false` if there is no such message.
     fn deliver_next(&self) -> bool {
         let mut is_found = false;
         self.cluster.release(|message| {
@@ -222,9 +224,10 @@ impl<'a> Campaign<'a> {
     }
 }
 
-/// Waits until one of these servers begins a call, as it does when it times out, and returns it.
+/// Waits until one of these servers starts a call, which indicates that it has timed out, and returns that server.
+/// Returns `None` if none does within an election timeout.
 fn wait_for_call(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
-    // Calls that were about to begin do not count.
+    // Wait first, so that calls that were about to start anyway are not mistaken for a timeout.
     cluster.sleep(IN_TRANSIT);
     let before: Vec<_> = cluster.servers().map(|server| cluster.traffic(server).calls).collect();
     let has_called = |server: &ServerId| cluster.traffic(*server).calls > before[server.0];
@@ -238,7 +241,7 @@ fn time_out(cluster: &ExtCluster, servers: &[ServerId]) {
     }
 }
 
-/// Advances a leader's clock one heartbeat at a time, until it notices that nobody answers.
+/// Advances a leader's clock one heartbeat at a time, until it notices that it gets no replies and steps down.
 fn hurry_until_given_up(cluster: &ExtCluster, leader: ServerId) {
     cluster.relax_deadlines();
     for _ in (0..40).take_while(|_| cluster.leads(leader)) {

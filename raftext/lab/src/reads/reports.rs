@@ -9,7 +9,7 @@ use raftapi::{EntryId, LogIndex, ServerId, Term};
 
 use crate::{ExtCluster, INSTANTLY};
 
-/// The last command that was applied when a read began, which the read must see.
+/// The last command that any server had applied when a read began. The read's index must cover it.
 pub(super) struct Write {
     pub(super) id: EntryId,
     pub(super) by: ServerId,
@@ -19,14 +19,14 @@ pub(super) struct Write {
 /// A call of `read_index` that has returned an index.
 pub(super) struct Read {
     pub(super) server: ServerId,
-    /// The server's term before the call, and whether it led; `None` if it could not be observed.
+    /// The server's term before the call, and whether it was the leader. `None` if its state could not be observed.
     pub(super) state: Option<(Term, bool)>,
     pub(super) began: Duration,
     pub(super) index: LogIndex,
 }
 
-/// Reports a read that was answered without a lease, although its server received no message
-/// meanwhile.
+/// Returns the failure for a read that was answered while leases were disabled, even though its server received no
+/// message during the call.
 pub(super) fn unconfirmed(read: &Read) -> Failure {
     let Read { server, state, began, index } = *read;
     let is_follower = state.is_some_and(|(_, leads)| !leads);
@@ -44,7 +44,7 @@ pub(super) fn unconfirmed(read: &Read) -> Failure {
         .hint(if is_follower { FOLLOWER } else { NO_LEASE })
 }
 
-/// Returns the name under which the reads of a server are recorded.
+/// Returns the client name under which a server's reads appear in the recording.
 pub(super) fn reader(server: ServerId) -> String {
     format!("on {server}")
 }
@@ -114,12 +114,14 @@ impl ExtCluster {
             .hint(hint)
     }
 
-    /// Returns a clause that gives the circumstances of a stale read, and a hint.
+    /// Explains a stale read. Returns a phrase about its circumstances to append to the report, and a hint. Either may
+    /// be empty.
     fn explain_stale(&self, read: &Read, write: &Write, took: Duration) -> (String, String) {
         let plain = |hint: &str| (String::new(), hint.to_owned());
         let Some((term, leads)) = read.state else { return plain("") };
         if !leads {
-            // The index may be the follower's own, or a stale one from its leader.
+            // Give no hint, because there are two possible causes: the follower used its own commit index, or its
+            // leader sent it a stale one.
             return plain("");
         }
         if term == write.id.term {
@@ -145,7 +147,8 @@ impl ExtCluster {
             return (accepted, AFTER_TRANSFER.to_owned());
         }
         let bound = format!("; no clock ran more than {ratio} times as fast as another");
-        // The leader or any voter may have broken the lease, and the read does not show which.
+        // Either the leader or a voter may have violated the lease, and the read does not show which. Use the
+        // scenario's hint, if it has set one.
         (bound, history.suspicion.unwrap_or_default().to_owned())
     }
 }

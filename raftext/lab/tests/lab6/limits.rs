@@ -1,8 +1,9 @@
 use raftext_lab::lab;
 
-/// Once a removal is delivered, the removed server may be stopped, even if the leader is lost at
-/// that instant. A Raft whose configurations take effect when they are applied cannot promise that:
-/// its followers may not know of the commit, and still need three of four votes (4.1).
+/// Once a server's removal has been delivered, that server can be stopped, even if the leader crashes at the same time.
+///
+/// A Raft whose configurations take effect only when they are applied cannot guarantee this. Its followers may not know
+/// that the removal is committed, so they would still need three of the four old votes (4.1).
 #[test]
 fn a_removed_server_may_be_stopped_immediately() {
     lab("limits", "a server is stopped right after its removal").servers(4).run(|cluster| {

@@ -4,10 +4,10 @@
 //! tester must observe for a pass to count, so that a Raft cannot pass by avoiding what the test is
 //! about. `raftext_lab::premises` describes them.
 //!
-//! Every scripted test of this lab has an ending that its body does not show. All faults end, and
-//! the cluster must commit a command. If the test requested transfers or reads, one more must
-//! succeed. Finally, the leader is isolated, and the others must make progress if they are a
-//! majority. Tests that change the membership have a different last step: see `raftext_6D.rs`.
+//! Every scripted test of this lab is followed by an *ending*: final checks that its body does not show. The tester
+//! ends all faults, and the cluster must commit a command. If the test requested transfers or reads, one more of each
+//! must succeed. Finally, the leader is isolated, and the others must make progress if they are a majority. Tests that
+//! change the membership have a different last step: see `raftext_6D.rs`.
 //!
 //! Clusters have three servers unless a test says otherwise, and `TIMEOUT` is the longest election
 //! timeout allowed. Two steps appear in most tests:
@@ -26,8 +26,8 @@ use raftext_lab::premises::{
 };
 use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
-/// The servers elect a leader, and replace it when it is lost: a server that has not
-/// heard from its leader for an election timeout no longer protects it (9.6).
+/// The servers elect a leader, and replace it when it becomes unreachable. A server that has not heard from its leader
+/// for an election timeout stops refusing pre-votes (9.6).
 #[test]
 fn a_lost_leader_is_replaced() {
     lab("6A", "a lost leader is replaced").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
@@ -43,8 +43,8 @@ fn a_lost_leader_is_replaced() {
     });
 }
 
-/// An isolated server does not raise its term, so it disturbs nobody when it returns; nor do two
-/// that reach only each other (9.6).
+/// An isolated server does not raise its term, so it causes no election when it returns. The same holds for two servers
+/// that can reach only each other (9.6).
 #[test]
 fn an_isolated_server_keeps_its_term() {
     lab("6A", "an isolated server returns").worth(2, &[PRE_VOTE]).servers(5).run(|cluster| {
@@ -67,8 +67,8 @@ fn an_isolated_server_keeps_its_term() {
     });
 }
 
-/// A follower whose link to the leader is cut gets no pre-vote from the third server, even though
-/// its log is up to date. Neither does one that still reaches the leader itself (4.2.3, 9.6).
+/// A follower that stops hearing from a working leader gets no pre-votes, even though its log is up to date. The third
+/// server refuses, and so does the leader if the follower can still reach it (4.2.3, 9.6).
 #[test]
 fn a_working_leader_is_protected() {
     lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]).run(|cluster| {
@@ -91,8 +91,8 @@ fn a_working_leader_is_protected() {
     });
 }
 
-/// A leader stops accepting commands if it is isolated, if only a minority answers it, or if it can
-/// send but not receive. In the last case, its heartbeats end as well (6.2).
+/// A leader stops accepting commands if it is isolated, if only a minority answers it, or if it can send but not
+/// receive. In the last case, it must also stop sending heartbeats (6.2).
 #[test]
 fn a_leader_without_a_majority_steps_down() {
     lab("6A", "check-quorum").worth(3, &[LEADER_GIVES_UP]).servers(4).run(|cluster| {
@@ -122,8 +122,8 @@ fn a_leader_without_a_majority_steps_down() {
     });
 }
 
-/// A leader stays as long as any majority answers it, even a bare one on a slow network, and no
-/// longer (6.2).
+/// A leader keeps its role as long as any majority answers it, even a bare majority on a slow network. It steps down
+/// once that is no longer the case (6.2).
 #[test]
 fn a_leader_with_a_bare_majority_stays() {
     lab("6A", "a bare majority is enough").worth(1, &[LEADER_GIVES_UP]).servers(5).run(|cluster| {
@@ -150,8 +150,8 @@ fn a_leader_with_a_bare_majority_stays() {
     });
 }
 
-/// If some majority is fully connected, it makes progress, although one of its servers still
-/// hears a leader that can commit nothing (6.2, 9.6).
+/// A fully connected majority makes progress, even if one of its servers still hears from an old leader that cannot
+/// commit anything (6.2, 9.6).
 #[test]
 fn a_connected_majority_makes_progress() {
     let lab = lab("6A", "partial partitions").worth(2, &[PRE_VOTE, LEADER_GIVES_UP]);
@@ -181,16 +181,16 @@ fn a_connected_majority_makes_progress() {
             cluster.expect_leader_stays(leader, 2 * TIMEOUT, "two servers reach only a few");
         }
 
-        // A Raft that does not protect its leader survives those cuts without check-quorum, so test
-        // check-quorum directly as well.
+        // A Raft that grants pre-votes while it still hears from a leader passes the steps above without check-quorum,
+        // so test check-quorum directly as well.
         let leader = cluster.expect_calm();
         cluster.disconnect(leader);
         cluster.expect_to_give_up(leader, &[leader]);
     });
 }
 
-/// A server that keeps asking, and cannot win, delays no election: granting a pre-vote resets no
-/// timer, is no sign of a leader, and is no promise to refuse others (9.6).
+/// A server that keeps asking for pre-votes but cannot win does not delay an election. Granting a pre-vote does not
+/// reset the election timer, count as hearing from a leader, or prevent granting other pre-votes (9.6).
 #[test]
 fn a_server_that_cannot_win_delays_no_election() {
     lab("6A", "pre-votes change nothing").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
@@ -228,8 +228,8 @@ fn a_short_log_gets_no_pre_vote() {
         cluster.expect_agreement_of(2);
         cluster.crash(leader);
 
-        // Drop the requests of `ahead`, so that only `behind` can ask for pre-votes. `ahead` must
-        // refuse because of the shorter log, so the term of `behind` must not pass its own.
+        // Drop the requests that `ahead` sends, so that only `behind` can ask for pre-votes. `ahead` must refuse
+        // because `behind` has the shorter log, so `behind` must not reach a higher term than `ahead`.
         let mute = cluster.lose_requests_of(&[ahead]);
         cluster.sleep(HEARTBEAT);
         let term = cluster.term_of(ahead);
@@ -243,8 +243,8 @@ fn a_short_log_gets_no_pre_vote() {
     });
 }
 
-/// Two servers elect a leader although their terms are far apart, whichever has the longer log. A
-/// yes counts even if the voter's term is old, and a refusal tells the asker of a newer term (9.6).
+/// Two servers elect a leader even if their terms are far apart, whichever has the longer log. A granted pre-vote
+/// counts even if the voter's term is old, and a refusal tells the requester about a newer term (9.6).
 #[test]
 fn servers_in_different_terms_elect_a_leader() {
     lab("6A", "different terms and logs").worth(2, &[PRE_VOTE, TERMS_APART]).run(|cluster| {
@@ -298,7 +298,7 @@ fn raise_terms(cluster: &ExtCluster, one: ServerId, other: ServerId) {
     }
 }
 
-/// A pre-vote that arrives when its asker has become a candidate is not a vote (9.6).
+/// A pre-vote that arrives after the requester has become a candidate does not count as a vote (9.6).
 #[test]
 fn a_late_pre_vote_is_not_a_vote() {
     const LATE: DelayRange = DelayRange::millis(60, 60);
@@ -331,7 +331,7 @@ fn a_late_pre_vote_is_not_a_vote() {
     });
 }
 
-/// Pre-votes of different rounds do not add up to a majority (9.6).
+/// Pre-votes from different rounds do not add up to a majority (9.6).
 #[test]
 fn pre_votes_do_not_add_up() {
     lab("6A", "one voter at a time").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
@@ -351,16 +351,16 @@ fn pre_votes_do_not_add_up() {
     });
 }
 
-/// Whichever links are cut, in one direction or both, a leader stays if it has a majority and gives
-/// up if not, and a connected majority makes progress. Late messages depose no working leader, and
-/// Raft's properties hold under the faults of Lab 3 (6.2, 9.6).
+/// Whichever links are cut, in one direction or both, a leader keeps its role if it has a majority and steps down if
+/// not, and a connected majority makes progress. Late messages do not depose a working leader, and Raft's properties
+/// hold under the faults of Lab 3 (6.2, 9.6).
 ///
 /// The seed chooses a cluster of two to seven servers, and some of these situations:
 ///
 /// - Random links are cut, and the outcome must match which servers can still reach each other.
 /// - All messages are held back, and those of one election at a time get through. The rest arrive
 ///   after their receivers have changed roles.
-/// - Leaders are partitioned with a few servers soon after they are elected.
+/// - Each leader is cut off with a few servers soon after it is elected.
 /// - A server's term or role changes in the middle of an RPC exchange.
 /// - The faults of Lab 3 strike at random, or in a chain of situations with no recovery in between.
 ///

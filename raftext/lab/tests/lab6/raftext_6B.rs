@@ -10,8 +10,8 @@ use raftext_lab::generated::{self, Part};
 use raftext_lab::premises::{FUTILE_TRANSFER, PRE_VOTE, PROMPT_TAKEOVER, TARGET_CAMPAIGNS};
 use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 
-/// An up-to-date target leads the next term long before an election timeout has passed, and a
-/// server that has handed its leadership on can take it back (3.10).
+/// An up-to-date target becomes the leader of the next term well within an election timeout. A server that has
+/// transferred its leadership away can be the target of a later transfer (3.10).
 #[test]
 fn leadership_goes_round() {
     lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
@@ -24,7 +24,7 @@ fn leadership_goes_round() {
     });
 }
 
-/// A target that lacks entries, or even the snapshot, gets them before it campaigns (3.10).
+/// A target that is missing entries, or even needs a snapshot, catches up before it starts its election (3.10).
 #[test]
 fn a_lagging_target_catches_up_first() {
     lab("6B", "a lagging target").worth(3, &[PROMPT_TAKEOVER]).snapshot_every(20).run(|cluster| {
@@ -45,8 +45,8 @@ fn a_lagging_target_catches_up_first() {
     });
 }
 
-/// Transfers succeed in a stream of commands, because the leader refuses those that would make the
-/// target's log fall behind again (3.10).
+/// Transfers succeed while commands keep arriving, because the leader refuses the commands that would make the target's
+/// log fall behind again (3.10).
 #[test]
 fn transfers_succeed_under_load() {
     let lab = lab("6B", "transfers under load").worth(3, &[PROMPT_TAKEOVER]);
@@ -65,8 +65,8 @@ fn transfers_succeed_under_load() {
     });
 }
 
-/// Commands are committed again after a transfer to a server that is down, or that cannot ask for
-/// votes (3.10).
+/// The cluster resumes committing commands after a transfer to a server that is down, or that cannot ask for votes
+/// (3.10).
 #[test]
 fn a_failed_transfer_ends() {
     lab("6B", "a transfer fails").worth(2, &[FUTILE_TRANSFER]).run(|cluster| {
@@ -119,7 +119,7 @@ fn a_target_skips_only_one_pre_vote() {
     });
 }
 
-/// A TimeoutNow of an earlier term starts no election (3.10; Raft 5.1).
+/// A TimeoutNow from an earlier term does not start an election (3.10; Raft 5.1).
 #[test]
 fn an_old_request_starts_no_election() {
     lab("6B", "TimeoutNow arrives twice").worth(1, &[PROMPT_TAKEOVER]).run(|cluster| {
@@ -144,8 +144,8 @@ fn an_old_request_starts_no_election() {
     });
 }
 
-/// A transfer to the leader itself, or to a server that does not exist, changes nothing. Two
-/// requests together leave a cluster that works (3.10).
+/// A transfer to the leader itself, or to a server that does not exist, changes nothing. The cluster also keeps working
+/// if two transfers are requested at the same time (3.10).
 #[test]
 fn odd_requests_do_no_harm() {
     const HINT: &str = "that a transfer to the leader itself, or to a server that is not a voter, \

@@ -1,4 +1,4 @@
-//! Part 6C: reads outside the log (6.4).
+//! Part 6C: reads that bypass the log (6.4).
 //!
 //! The tester checks every index that `read_index` returns: it must cover every command that any
 //! server had applied when the read began. Many tests therefore have no explicit check, and only
@@ -22,7 +22,7 @@ use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
 mod costs;
 mod leases;
 
-/// A leader answers reads, even if it is new and nobody writes (6.4).
+/// A leader answers reads, even if it was just elected and has received no command (6.4).
 #[test]
 fn a_leader_answers_reads() {
     lab("6C", "reads at the leader").worth(2, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
@@ -40,8 +40,8 @@ fn a_leader_answers_reads() {
     });
 }
 
-/// A new leader may not know that its predecessor's last entry is committed. It answers only after
-/// an entry of its own term is (6.4, step 1).
+/// A new leader may not know that its predecessor's last entry is committed. It answers reads only after it has
+/// committed an entry in its own term (6.4, step 1).
 #[test]
 fn a_new_leader_knows_the_last_write() {
     let lab = lab("6C", "reads at a new leader");
@@ -81,8 +81,8 @@ fn a_new_leader_knows_the_last_write() {
     });
 }
 
-/// A leader that has been replaced answers no read, however sure of itself its clock makes it, and
-/// even if a minority still follows it (6.4, step 3).
+/// A leader that has been replaced does not answer reads, even if its slow clock keeps it from timing out, and even if
+/// a minority still follows it (6.4, step 3).
 #[test]
 fn a_replaced_leader_answers_no_read() {
     let lab = lab("6C", "reads at a replaced leader");
@@ -108,7 +108,7 @@ fn a_replaced_leader_answers_no_read() {
     });
 }
 
-/// Replies to requests that were sent before a read arrived do not confirm it (6.4, step 3).
+/// A read is not confirmed by replies to requests that were sent before the read arrived (6.4, step 3).
 #[test]
 fn old_replies_confirm_no_new_read() {
     const HELD: DelayRange = DelayRange::millis(2500, 2500);
@@ -121,8 +121,7 @@ fn old_replies_confirm_no_new_read() {
             let hold = |follower| cluster.delay_replies(follower, old_leader, HELD);
             let held: Vec<_> = cluster.all_but(&[old_leader]).into_iter().map(hold).collect();
 
-            // Collect replies in flight: those to a heartbeat, and those to any requests that the
-            // earlier reads cause.
+            // Let delayed replies accumulate: replies to a heartbeat, and to any requests that the reads below cause.
             cluster.sleep(Duration::from_millis(110));
             let _slow = cluster.slow_down(old_leader);
             for _ in 0..earlier_reads {
@@ -141,8 +140,8 @@ fn old_replies_confirm_no_new_read() {
     });
 }
 
-/// A follower answers with an index that the leader has confirmed for this very read: even if the
-/// follower lags, or has an earlier read under way (6.4).
+/// A follower answers each read with an index that the leader has confirmed for that particular read. This holds even
+/// if the follower lags behind, or has an earlier read in progress (6.4).
 #[test]
 fn followers_answer_fresh_reads() {
     const HELD: DelayRange = DelayRange::millis(50, 50);
@@ -163,8 +162,8 @@ fn followers_answer_fresh_reads() {
             cluster.read_index(follower);
         }
 
-        // Delay the leader's replies, so that reads overlap with writes in between. A later read
-        // must not reuse the answer to an earlier one.
+        // Delay the leader's replies, so that several reads are pending at once, with writes in between them.
+        // A later read must not reuse the answer to an earlier one.
         let held = cluster.delay_replies(leader, follower, HELD);
         for _ in 0..5 {
             cluster.begin_read(follower);
@@ -181,8 +180,8 @@ fn followers_answer_fresh_reads() {
     });
 }
 
-/// A read that cannot be confirmed is refused in the end, and reads do not keep a failed transfer
-/// from ending (6.4, 3.10).
+/// A read that cannot be confirmed is eventually refused, and reads do not prevent a leader from abandoning a failed
+/// transfer (6.4, 3.10).
 #[test]
 fn reads_block_nothing() {
     let lab = lab("6C", "reads that cannot succeed");

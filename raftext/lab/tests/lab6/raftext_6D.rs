@@ -31,8 +31,8 @@ mod partitions;
 const S: [ServerId; 6] =
     [ServerId(0), ServerId(1), ServerId(2), ServerId(3), ServerId(4), ServerId(5)];
 
-/// A cluster grows from one voter to five and shrinks again, while clients use it. At each size,
-/// exactly the majorities of the voters decide (4.1, 4.2).
+/// A cluster grows from one voter to five and shrinks again, while clients use it. At each size, a majority of the
+/// voters is both necessary and sufficient for progress (4.1, 4.2).
 #[test]
 fn a_cluster_grows_and_shrinks() {
     let lab = lab("6D", "from one voter to five, and back");
@@ -53,7 +53,7 @@ fn a_cluster_grows_and_shrinks() {
     });
 }
 
-/// A server that is gone for good is replaced, and then the cluster survives the loss of another (4.2).
+/// A permanently failed server is replaced, and the cluster then survives the loss of another server (4.2).
 #[test]
 fn a_dead_server_is_replaced() {
     let lab = lab("6D", "a dead server is replaced").worth(1, &[NEW_VOTERS_DECIDE]);
@@ -69,8 +69,8 @@ fn a_dead_server_is_replaced() {
     });
 }
 
-/// All voters are replaced, under load and with snapshots. The new ones need none of the old, even
-/// after a restart (4.3).
+/// All voters are replaced, under load and with snapshots. The new voters keep working without any of the old ones,
+/// even after a restart (4.3).
 #[test]
 fn every_server_is_replaced() {
     let lab = lab("6D", "every server is replaced").worth(2, &[LEADER_REMOVED, CLIENTS_SERVED]);
@@ -93,7 +93,7 @@ fn every_server_is_replaced() {
     });
 }
 
-/// A leader removes itself while reads are waiting, and gives way to one of the others (4.2.2).
+/// A leader removes itself while reads are pending, and one of the remaining voters takes over (4.2.2).
 #[test]
 fn a_leader_removes_itself() {
     lab("6D", "the leader is removed").worth(2, &[LEADER_REMOVED]).servers(4).run(|cluster| {
@@ -118,8 +118,8 @@ fn a_leader_removes_itself() {
     });
 }
 
-/// Removed servers that keep running disturb no leader, whether or not they know of their
-/// removal (4.2.3).
+/// Removed servers that keep running do not disrupt the leader, whether or not they know that they were removed
+/// (4.2.3).
 #[test]
 fn removed_servers_do_not_disturb() {
     let lab = lab("6D", "removed servers keep running").worth(2, &[NEW_VOTERS_DECIDE]);
@@ -132,17 +132,17 @@ fn removed_servers_do_not_disturb() {
         cluster.expect_members(&cluster.all_but(&[unaware, aware]), &[]);
         let leader = cluster.expect_calm();
 
-        // It returns and gets no heartbeats, so it keeps timing out. The leader must stay.
+        // `unaware` returns but gets no heartbeats, so it keeps timing out. The leader must stay.
         cluster.connect(unaware);
         cluster.expect_leader_stays(leader, 6 * TIMEOUT, "removed servers keep running");
 
-        // Both must be able to rejoin with their existing state.
+        // Both removed servers must be able to rejoin with their existing state.
         cluster.expect_members(&S[..5], &[]);
     });
 }
 
-/// A server that has missed changes follows a leader that it does not know as a member, and votes
-/// for one (4.1).
+/// A server whose configuration is out of date will still vote for, and follow, a leader that this configuration does
+/// not list (4.1).
 #[test]
 fn a_server_follows_a_stranger() {
     let lab = lab("6D", "a server has missed changes").worth(1, &[NEW_VOTERS_DECIDE]);
@@ -165,8 +165,8 @@ fn a_server_follows_a_stranger() {
     });
 }
 
-/// A configuration survives in snapshots: a server that has installed one, or restarted from one,
-/// knows the members when it leads (4.1; Raft 7).
+/// Snapshots preserve the configuration. A server that has installed a snapshot, or restarted from one, knows the
+/// members when it becomes the leader (4.1; Raft 7).
 #[test]
 fn snapshots_keep_the_configuration() {
     let lab = lab("6D", "configurations in snapshots");
@@ -198,8 +198,8 @@ fn snapshots_keep_the_configuration() {
 
 /// Commits enough entries that a disconnected server will need a snapshot.
 ///
-/// A solution may keep some entries that its snapshot covers: a few on disk, or many in memory. The
-/// commands outrun the former, and the restarts discard the latter.
+/// A solution may keep some entries that its snapshot covers: a few on disk, or many in memory. Committing 20 commands
+/// pushes the needed entries off the disk, and restarting the connected servers clears their memory.
 fn outrun_absent_servers(cluster: &ExtCluster) {
     for _ in 0..20 {
         cluster.expect_agreement_on(&cluster.command_of(200), 1, AGREEMENT);
@@ -210,7 +210,7 @@ fn outrun_absent_servers(cluster: &ExtCluster) {
     }
 }
 
-/// A membership change completes even if the leader crashes, at whichever step (4.3).
+/// A membership change completes even if the leader crashes at any step of it (4.3).
 #[test]
 fn a_change_survives_its_leader() {
     let lab = lab("6D", "the leader crashes during a change").worth(2, &[NEW_VOTERS_DECIDE]);
@@ -235,7 +235,7 @@ fn a_change_survives_its_leader() {
             cluster.change_voters(leader, &voters);
             cluster.sleep(Duration::from_millis(2 + 5 * trips));
             cluster.crash(leader);
-            // The next leader must complete the change before a client's command can prompt it to.
+            // The next leader must complete the change by itself, rather than waiting for a client's command.
             cluster.expect_change_to(&voters, &[]);
             cluster.expect_progress_while("the leader has crashed during a change");
             cluster.expect_members(&voters, &[]);
@@ -244,8 +244,8 @@ fn a_change_survives_its_leader() {
     });
 }
 
-/// A leader of two removes itself, and restarts before the change is complete. Its log may be the
-/// longer one, so it may have to campaign although its configuration gives it no vote (4.2.2).
+/// In a cluster of two, the leader removes itself and restarts before the change is complete. It may have the longer
+/// log, so it may have to campaign even though it is not a voter in its latest configuration (4.2.2).
 #[test]
 fn a_removed_server_may_have_to_campaign() {
     lab("6D", "a removed leader restarts").worth(1, &[LEADER_REMOVED]).servers(2).run(|cluster| {
@@ -316,15 +316,15 @@ fn a_snapshot_may_end_in_the_middle_of_a_change() {
     });
 }
 
-/// Requests that make no sense, or that ask for what is already so, do no harm.
+/// Invalid requests, and requests that would not change the configuration, do no harm.
 #[test]
 fn odd_requests_do_no_harm() {
     lab("6D", "odd requests").worth(1, &[NEW_VOTERS_DECIDE]).servers(5).voters(3).run(|cluster| {
         let leader = cluster.expect_members(&S[..3], &[S[3]]);
         let nobody = ServerId(cluster.len());
 
-        // In order: no voters, an unknown voter, the current voters, an unknown learner, adding a
-        // voter or a learner as a learner, and removing a voter or a spare server as a learner.
+        // The requests are, in order: an empty voter set, an unknown voter, the current voters, an unknown learner,
+        // adding a voter or an existing learner as a learner, and `RemoveLearner` for a voter or a spare server.
         let requests = [
             Change::SetVoters([].into()),
             Change::SetVoters([S[0], S[1], S[2], nobody].into()),
@@ -347,9 +347,9 @@ fn odd_requests_do_no_harm() {
     });
 }
 
-/// Raft's properties hold, no read is stale, and the service is linearizable, while rival leaders
-/// change the membership, with crashes, snapshots, transfers and leases. A leader that keeps its
-/// majority stays during changes (4).
+/// Raft's properties hold, no read is stale, and the service is linearizable, while rival leaders change the
+/// membership, with crashes, snapshots, transfers and leases. A leader that keeps its majority does not step down
+/// during changes (4).
 ///
 /// The seed chooses the pool, the initial voters, and some of these situations:
 ///
@@ -369,12 +369,12 @@ fn generated_runs() {
     lab.generated(Part::Membership, 17).run(|cluster| generated::play(cluster, Part::Membership));
 }
 
-/// No two leaders commit different entries, whichever changes short-lived leaders begin on the two
-/// sides of a partition (4.1, with its correction of 2015; 4.3).
+/// No two leaders commit different entries, even if short-lived leaders begin conflicting membership changes on
+/// opposite sides of a partition (4.1, including its 2015 correction; 4.3).
 ///
-/// Each run has up to six leaders in a row. Each is cut off with a few servers soon after its
-/// election, and is given a change and a command. The other side then elects the next leader. The
-/// tester favors changes that could give both sides a majority.
+/// Each run has up to six leaders in a row. Each is cut off with a few servers soon after its election, and is given a
+/// change and a command. The other side then elects the next leader. The tester favours changes that could give both
+/// sides a majority.
 ///
 /// In the end the partition heals, and the cluster must commit a command and complete any
 /// unfinished change. In most runs, bare majorities must also commit after one more change.

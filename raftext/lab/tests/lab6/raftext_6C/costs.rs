@@ -11,7 +11,7 @@ use raftext_lab::{HEARTBEAT, INSTANTLY, lab};
 /// A network on which a round trip takes 10 ms.
 const SLOW: Conditions = Conditions { delay: DelayRange::millis(5, 5), ..Conditions::reliable() };
 
-/// Reads append no entries, and change no disk (6.4).
+/// Reads do not append log entries or change any server's persistent state (6.4).
 #[test]
 fn reads_write_nothing() {
     lab("6C", "reads write nothing").worth(1, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
@@ -63,7 +63,7 @@ fn a_read_takes_one_round_trip() {
     });
 }
 
-/// Reads that wait together share their messages, and all are answered (6.4).
+/// Concurrent reads share the messages that confirm them, and every read is answered (6.4).
 #[test]
 fn concurrent_reads_share_messages() {
     const READS: u32 = 200;
@@ -100,7 +100,7 @@ fn concurrent_reads_share_messages() {
     });
 }
 
-/// A leader with a lease answers without asking anybody (6.4.1).
+/// A leader with a lease answers reads without contacting other servers (6.4.1).
 #[test]
 fn a_lease_saves_the_round_trip() {
     const READS: u64 = 40;
@@ -108,8 +108,8 @@ fn a_lease_saves_the_round_trip() {
         let leader = cluster.expect_calm();
         let mut waited = 0;
 
-        // Spread the reads over many heartbeat intervals, and count those that take long enough to
-        // have sent a message. At most a quarter may, so the lease must keep being renewed.
+        // Spread the reads over many heartbeat intervals, and count those that take long enough to have sent a message.
+        // At most a quarter of them may take that long, so the lease must keep being renewed.
         for _ in 0..READS {
             cluster.sleep(Duration::from_millis(37));
             let began = sim::elapsed();

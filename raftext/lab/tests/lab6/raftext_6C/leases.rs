@@ -12,14 +12,14 @@ use raftext_lab::premises::{READ_AT_OLD_LEADER, READ_FROM_LEASE};
 use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
 use rand::RngExt as _;
 
-/// How many times as fast as the leader's clock the others may run.
+/// The `max_clock_ratio` in these tests: other clocks may run up to this many times as fast as the leader's.
 const RATIO: f64 = 2.0;
 
-/// The coverage conditions of these tests. A Raft that never uses a lease, or never replaces its
-/// leader, could not fail them.
+/// The coverage conditions of these tests. Without them, a Raft could pass by never using a lease, or by never
+/// replacing its leader.
 const PREMISES: &[Premise] = &[READ_FROM_LEASE, READ_AT_OLD_LEADER];
 
-/// The lease of an isolated leader allows for the difference between clocks.
+/// An isolated leader's lease expires before another leader can commit, even if the clocks run at different rates.
 #[test]
 fn a_lease_allows_for_drift() {
     let lab = lab("6C", "a lease and slow clocks").worth(1, PREMISES);
@@ -62,7 +62,8 @@ fn a_lease_starts_with_the_request() {
     });
 }
 
-/// A leader that was paused looks at its clock before it answers, even if its timer has not run yet.
+/// A leader that resumes after a pause checks whether its lease has expired before it answers a read, even if its timer
+/// has not fired yet.
 #[test]
 fn a_lease_expires_during_a_pause() {
     lab("6C", "a lease and a pause").worth(1, PREMISES).leases(RATIO).run(|cluster| {
@@ -88,8 +89,8 @@ fn a_lease_expires_during_a_pause() {
     });
 }
 
-/// A follower that has renewed a lease grants no vote, even to a candidate whose pre-vote it has
-/// granted before.
+/// A follower that has just renewed the leader's lease refuses to vote, even for a candidate to which it granted a
+/// pre-vote earlier.
 #[test]
 fn voters_respect_the_lease() {
     lab("6C", "a lease and a candidate").worth(1, PREMISES).leases(RATIO).run(|cluster| {
@@ -103,8 +104,7 @@ fn voters_respect_the_lease() {
             let _cut = cluster.cut_between(&[(old_leader, rival)]);
             let slow = cluster.delay_requests(rival, voter, DelayRange::millis(millis, millis));
 
-            // Keep the leader's messages from `voter` too, until `rival` has won its pre-vote and
-            // become a candidate.
+            // Drop the leader's messages to `voter` too, until `rival` has won its pre-vote and become a candidate.
             let silence = cluster.lose_messages_on(vec![(old_leader, voter)]);
             cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
 
@@ -121,7 +121,7 @@ fn voters_respect_the_lease() {
     });
 }
 
-/// A server that restarts may have renewed a lease just before, so it grants no vote at first.
+/// A restarted server refuses to vote at first, because it may have renewed the leader's lease just before it crashed.
 #[test]
 fn a_restarted_voter_respects_the_lease() {
     lab("6C", "a lease and a restart").worth(1, PREMISES).leases(RATIO).run(|cluster| {
@@ -146,8 +146,8 @@ fn a_restarted_voter_respects_the_lease() {
     });
 }
 
-/// The target of a transfer does not wait for the lease, so the lease ends with the request. It
-/// does not return if the transfer seems to fail, since TimeoutNow may only be late (3.10).
+/// A leader gives up its lease as soon as a transfer is requested, because the target does not wait for the lease to
+/// expire. The lease does not resume if the transfer seems to fail, since TimeoutNow may just be delayed (3.10).
 #[test]
 fn a_transfer_ends_the_lease() {
     const LATE: DelayRange = DelayRange::millis(3000, 3000);

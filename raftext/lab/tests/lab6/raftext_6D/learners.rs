@@ -8,8 +8,8 @@ use raftext_lab::{ExtCluster, HEARTBEAT, SLOW_TRANSFER, TIMEOUT, add_learner, la
 
 use super::S;
 
-/// Learners get the log from every leader. They help no leader to commit, to stay in power, to
-/// confirm a read, or to keep a lease.
+/// Every leader replicates its log to the learners. Their replies do not count towards committing an entry, passing
+/// check-quorum, confirming a read or renewing a lease.
 #[test]
 fn learners_follow_but_do_not_count() {
     let lab = lab("6D", "learners").worth(2, &[LEARNER_FOLLOWS]);
@@ -23,8 +23,8 @@ fn learners_follow_but_do_not_count() {
         // A leader that reaches only the learners must commit nothing, and must step down.
         cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut cluster.rng("majorities"));
 
-        // Cut a leader with a slow clock off with both learners, while the other voters replace it.
-        // The learners' replies must not confirm a read or renew its lease.
+        // Slow the leader's clock, and partition it with both learners so that the other voters replace it. The
+        // learners' replies must not confirm a read or renew its lease.
         let old_leader = cluster.expect_calm();
         let _slow = cluster.slow_down(old_leader);
         cluster.split_off(&[old_leader, S[3], S[4]]);
@@ -33,7 +33,7 @@ fn learners_follow_but_do_not_count() {
     });
 }
 
-/// A sole voter needs neither of its learners, for commands or for reads.
+/// A sole voter commits commands and answers reads even if both of its learners are unreachable.
 #[test]
 fn learners_block_nothing() {
     lab("6D", "learners are away").worth(1, &[LEARNER_FOLLOWS]).voters(1).run(|cluster| {
@@ -53,8 +53,8 @@ fn learners_block_nothing() {
     });
 }
 
-/// A learner or a spare server starts no election: not as the target of a transfer, and not even if
-/// it has the longest log, and is the only server that reaches a majority (3.10).
+/// A learner or a spare server never starts an election. This holds even if it is the target of a transfer, or if it
+/// has the longest log and is the only server that can reach a majority (3.10).
 #[test]
 fn only_voters_campaign() {
     let lab = lab("6D", "learners do not campaign").worth(2, &[LEARNER_FOLLOWS]);
@@ -111,14 +111,14 @@ fn a_learner_may_not_know_that_it_votes() {
     });
 }
 
-/// Promotes the learner S2 to be the third voter, and hides that from S2 as far as the leader
-/// allows.
+/// Promotes the learner S2 to be the third voter, while keeping S2 unaware of its promotion if the solution allows it.
 fn promote_unawares(cluster: &ExtCluster, leader: ServerId) {
     cluster.change_voters(leader, &S[..3]);
     cluster.disconnect(S[2]);
     let is_promoted =
         || (cluster.voters() == S[..3] && !cluster.configuration().is_joint()).then_some(());
-    // Some leaders exchange messages with a learner before they promote it.
+    // Some solutions exchange messages with a learner before promoting it. If the promotion has stalled, reconnect S2,
+    // but delay the leader's requests to it.
     if cluster.wait_for(2 * HEARTBEAT, is_promoted).is_none() {
         cluster.connect(S[2]);
         let _late = cluster.delay_requests(leader, S[2], DelayRange::millis(40, 40));

@@ -8,8 +8,8 @@ use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
 use super::{S, remove_the_leader};
 
-/// A leader in a minority cannot make itself a majority by removing the others one by one: it begins a
-/// change only when the previous one is committed (4.1).
+/// A leader in a minority partition cannot gain a majority by removing the other servers one by one, because it begins
+/// a change only after the previous one is committed (4.1).
 #[test]
 fn an_isolated_leader_cannot_shrink_its_cluster() {
     let lab = lab("6D", "a leader removes the others").worth(2, &[NEW_VOTERS_DECIDE]);
@@ -50,8 +50,8 @@ fn a_removed_leader_does_not_count() {
     lab.servers(4).run(|cluster| {
         let leader = cluster.expect_calm();
 
-        // The leader removes itself while it reaches one follower. The two are not a majority of
-        // the four old voters, and would be one of the three new voters only if the leader counted.
+        // The leader removes itself while it can reach only one follower. The two are not a majority of the four old
+        // voters. They would be a majority of the three new voters only if the leader counted itself.
         change_on_one_side(
             cluster,
             leader,
@@ -70,8 +70,8 @@ fn a_removed_leader_does_not_count() {
     });
 }
 
-/// Neither the old voters alone complete a change, nor the new ones, even if one of the sets has a
-/// single server (4.1, 4.3).
+/// Neither the old voters nor the new voters can complete a change alone, even if one of the two sets has only a single
+/// server (4.1, 4.3).
 #[test]
 fn a_change_needs_the_old_and_the_new_voters() {
     let lab = lab("6D", "old voters against new ones").worth(3, &[NEW_VOTERS_DECIDE]);
@@ -129,8 +129,8 @@ fn change_on_one_side(
     cluster.expect_progress_while("a partition has ended, during which a change was begun");
 }
 
-/// If a configuration is deleted from a log, the previous one applies again. A snapshot that was
-/// taken meanwhile has that one as well (4.1).
+/// If a configuration entry is deleted from a log, the previous configuration applies again. A snapshot taken while the
+/// entry was in the log also contains the previous configuration (4.1).
 #[test]
 fn an_overwritten_change_is_forgotten() {
     let lab = lab("6D", "a change is overwritten").worth(2, &[NEW_VOTERS_DECIDE]);
@@ -183,8 +183,8 @@ fn an_overwritten_change_is_forgotten() {
     });
 }
 
-/// Servers whose services are slow do not elect a leader by a configuration that is two changes
-/// old (4.1).
+/// Servers whose services are slow to apply entries do not elect a leader using a configuration that is two changes out
+/// of date (4.1).
 #[test]
 fn slow_services_elect_no_second_leader() {
     let lab = lab("6D", "slow services during changes").worth(1, &[NEW_VOTERS_DECIDE]);
@@ -205,8 +205,8 @@ fn slow_services_elect_no_second_leader() {
         cluster.expect_change_to(&S[..5], &[]);
         cluster.sleep(HEARTBEAT);
 
-        // These two are a majority of the original three voters, but not of any later
-        // configuration. While the other three commit a command, they must not commit another.
+        // `slow` and `behind` are a majority of the original three voters, but not of any later configuration. While
+        // the other three commit a command, these two must not commit a different one.
         cluster.split_off(&[slow, behind]);
         cluster.connect(behind);
         cluster.expect_agreement_of(3);
