@@ -27,15 +27,15 @@ use crate::servers::{self, Server, Shape};
 /// The time limit for anything that a connected majority has to do, including an election.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The hint for a call of `submit` that outlasts its server's leadership.
+/// The hint for a `submit` call that keeps waiting after its server has lost leadership.
 pub(crate) const AFTER_STEPPING_DOWN: &str = "how submit detects that its server lost leadership: it is possible that no entry is ever \
      applied at its index";
 
-/// The hint for a call of `submit` that misses its output.
+/// The hint for a `submit` call that does not return its output, even though its server executed the operation.
 const MISSED_OUTPUT: &str = "what happens if the entry is applied before submit has begun to wait \
                              for it, and that the apply loop wakes the right caller";
 
-/// A cluster of replicated counters. It dereferences to the underlying cluster, and clones are handles to the same one.
+/// A cluster of replicated counters. It dereferences to the underlying `KvCluster`. Clones refer to the same cluster.
 #[derive(Clone)]
 pub(crate) struct Counters {
     cluster: KvCluster,
@@ -52,9 +52,10 @@ struct Incarnation {
 /// A call to `submit`, running in a task on its server.
 pub(crate) struct Submit {
     op: Increment,
-    /// Whether its server was the leader at the time, if that could be observed. Only reports use this.
+    /// Whether the server was the leader when the call began, or `None` if that could not be observed. This is used
+    /// only in failure reports.
     was_leader: Option<bool>,
-    /// Disconnected once the call has returned, or its server has crashed.
+    /// A channel that is closed when the call returns or its server crashes.
     ended: Receiver<()>,
 }
 
@@ -75,7 +76,7 @@ impl Deref for Counters {
 }
 
 impl Counters {
-    /// Runs a scenario on a new cluster, followed by the standard ending.
+    /// Runs a scenario on a new cluster, followed by the *ending*: the standard final checks.
     ///
     /// In the ending, minorities are disconnected one after another, and the remaining servers must execute an
     /// operation each time. The disconnected servers get calls too, so an old leader returns with an entry that will be
@@ -89,8 +90,8 @@ impl Counters {
         });
     }
 
-    /// Runs the ending of [`play`](Self::play). Calls `visit` for each disconnected server just before it is
-    /// reconnected.
+    /// Runs the final checks described in [`play`](Self::play). Calls `visit` for each disconnected server just before
+    /// it is reconnected.
     pub(crate) fn end(&self, visit: impl Fn(ServerId)) {
         self.expect_no_indispensable_server(|present, ballast| {
             self.submit_until_success(ballast);
@@ -190,8 +191,8 @@ impl Counters {
         }
     }
 
-    /// Increments the counter until every server has taken a new snapshot, and checks that no log grows too large
-    /// first.
+    /// Increments the counter until every server has taken a new snapshot, and checks that no log grows too large in
+    /// the meantime.
     pub(crate) fn expect_new_snapshots(&self, incarnations: Incarnations) {
         self.expect_compaction(incarnations, &mut || {
             self.increment();
@@ -208,7 +209,7 @@ impl Counters {
         self.increment_in_a_term().0
     }
 
-    /// Like [`increment`](Self::increment), and also returns the term of that leader.
+    /// Like [`increment`](Self::increment), but also returns the term of the leader whose call succeeded.
     fn increment_in_a_term(&self) -> (usize, Term) {
         let deadline = Instant::now() + PATIENCE;
         let mut last = "no connected server led".to_owned();
@@ -234,10 +235,11 @@ impl Counters {
             .raise()
     }
 
-    /// Checks a call that returned an error. It is a bug if the output was ready well before that, and the server was
-    /// the leader of `term` throughout.
+    /// Checks that a call had a reason to return an error. Fails the run if the server executed the operation well
+    /// before the call returned, and was the leader of `term` throughout.
     fn expect_no_missed_output(&self, submit: &Submit, term: Term) {
-        /// A call may time out just as its entry is applied.
+        /// The grace period after an entry is applied during which its call may still time out, because the two can
+        /// race.
         const RACE: Duration = Duration::from_millis(50);
         let Record { server, executed_here: Some(executed), returned: Some(returned), .. } =
             self.record(submit)
@@ -277,7 +279,8 @@ impl Counters {
         self.expect_returns(submits, limit, when, "");
     }
 
-    /// Like [`expect_all_return`](Self::expect_all_return), with a hint for a call that its server has not executed.
+    /// Like [`expect_all_return`](Self::expect_all_return), but with a hint. The report shows it if the server has not
+    /// executed the pending call's operation, unless the server was not the leader when the call began.
     pub(crate) fn expect_returns(
         &self,
         submits: &[Submit],
@@ -311,7 +314,7 @@ impl Counters {
             .raise()
     }
 
-    /// Increments the counter, and checks that every connected server gets that far.
+    /// Increments the counter, and checks that every connected server's counter reaches the new value.
     pub(crate) fn expect_agreement(&self) {
         let (count, mut term) = self.increment_in_a_term();
         let _check = self.world().check(&format!("all connected counters reach {count}"));
@@ -322,7 +325,8 @@ impl Counters {
                     self.falls_behind(server, count).raise();
                 }
                 self.sleep(Duration::from_millis(10));
-                // A new leader may not know what is committed until it has an entry of its own (Raft 5.4.2).
+                // A new leader may not know what is committed until it commits an entry in its own term (Raft 5.4.2),
+                // so submit another operation.
                 if self.leader_now().is_some_and(|(newest, _)| newest > term) {
                     term = self.increment_in_a_term().1;
                     deadline = Instant::now() + PATIENCE;
@@ -333,8 +337,8 @@ impl Counters {
 
     /// Checks that each server's `kill`, which must have been called already, has stopped its Raft.
     ///
-    /// This is a requirement on the `rsm` layer only. If the Rafts keep sending even after the tester kills them
-    /// directly, the layer is not to blame, and the check passes.
+    /// This check is about the `rsm` layer only. If the Raft instances keep sending requests even after the tester
+    /// kills them directly, the bug is not in `rsm`, and the check passes.
     pub(crate) fn expect_rafts_to_stop(&self) {
         let killed = sim::elapsed();
         if self.falls_silent() {
@@ -360,7 +364,7 @@ impl Counters {
 
     /// Gives tasks time to end, and returns `true` if no server sends a request after that.
     fn falls_silent(&self) -> bool {
-        /// Longer than any election timeout.
+        /// How long to watch for requests. This is longer than any election timeout, so a running Raft would send one.
         const SILENCE: Duration = Duration::from_secs(3);
         self.sleep(PATIENCE);
         let sent = self.stats().requests;

@@ -1,5 +1,5 @@
-//! Generated runs that consist of one campaign round, with a cluster and faults chosen by the seed. This module also
-//! pauses the solution's tasks, to expose races.
+//! Generated runs that consist of one campaign round (client operations under faults), with the cluster and the faults
+//! chosen by the seed. This module also pauses the solution's tasks, to expose races.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use rand::RngExt as _;
 
 use crate::servers::{LIMIT, RELIABLE, Shape};
 
-/// A fast network on which many requests arrive twice, or after their callers have moved on.
+/// A fast network on which many requests arrive twice, or arrive late.
 const ECHOING: Conditions = Conditions {
     duplicate: 0.2,
     duplicate_delay: DelayRange::millis(0, 1000),
@@ -72,14 +72,14 @@ pub(crate) fn hold_up_new_tasks(world: &World) {
     });
 }
 
-/// A pause of at most this length is too short to make a call to `submit` time out.
+/// The longest task pause that is considered harmless, because it is too short to make a call to `submit` time out.
 const MOMENT: Duration = Duration::from_millis(10);
 
-/// The time at which the last pause longer than a [`MOMENT`] ends.
+/// The latest end time of any task pause longer than [`MOMENT`], or zero if there has been no such pause.
 #[derive(Default)]
 struct HeldUntil(Mutex<Duration>);
 
-/// Returns `true` if a pause longer than a moment was in progress at any time after `since`.
+/// Returns `true` if a task pause longer than `MOMENT` was in progress at any time after `since`.
 pub(crate) fn has_held_up_since(world: &World, since: Duration) -> bool {
     *world.singleton(Arc::<HeldUntil>::default).0.lock() > since
 }

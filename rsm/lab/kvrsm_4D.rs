@@ -3,7 +3,7 @@
 //! In every test, the clients' history must be linearizable. That check covers every result, including those that a
 //! test discards with `let _`. The top of `rsm_4C.rs` explains `worth` and coverage conditions.
 //!
-//! [`Service::play`] adds an ending that the test's body does not show. All servers crash and restart, and then one
+//! [`Service::play`] adds final checks that the test's body does not show. All servers crash and restart, and then one
 //! minority after another is disconnected. Each time, the remaining servers must serve two new clients, which put at
 //! the same version and read the first key that the test wrote.
 //!
@@ -35,8 +35,8 @@ use crate::visitors::Visitors;
 
 const FIVE: Shape = Shape::of(5);
 
-/// The time limit for an operation on a majority that has lost its leader. On an unreliable network, that can take
-/// several elections.
+/// The time limit for an operation on a majority that has lost its leader. It is generous because choosing a new leader
+/// can take several elections on an unreliable network.
 const WITH_ELECTIONS: Duration = Duration::from_secs(30);
 
 #[track_caller]
@@ -44,7 +44,7 @@ const fn lab_4d(title: &'static str) -> Test {
     lab("4D", title, &["raft", "rsm", "kvrsm"])
 }
 
-/// Runs a campaign (rounds of client operations under faults) on `keys` keys, requiring no more than MIT's Go tests.
+/// Runs a campaign (rounds of client operations under faults) on `keys` keys. It is no stricter than MIT's Go tests.
 ///
 /// `Campaign::of(n)` has `n` clients. Each repeatedly gets a key and puts a new value at the version that it read.
 /// Every second client uses only the first key, so that puts conflict. A round has these steps:
@@ -97,16 +97,17 @@ fn speed() {
 /// on average. Only the total time is limited, so one election along the way does no harm.
 fn expect_speed(service: &Service) {
     const PUTS: u32 = 1000;
-    /// Three operations in each heartbeat interval of 100 ms, as in the Go tests.
+    /// The limit on the mean time per put: a third of a 100 ms heartbeat interval, as in the Go tests.
     const MEAN: Duration = Duration::from_micros(33_334);
 
-    // This get finds the leader before the clock starts.
+    // Do a get first, so that the time spent finding the leader is not measured.
     let client = service.client().with(Client::unshrinkable);
     client.expect_get("k", None);
 
     let began = Instant::now();
     for n in 0..PUTS {
-        // If the leader changes, the result may be `Maybe`; the get below counts the puts.
+        // Ignore the result, which may be `Maybe` if the leader changes. The get below checks that every put took
+        // effect.
         let _ = client.put("k", &n.to_string(), Version(n.into()));
     }
     let took = began.elapsed();
@@ -143,8 +144,8 @@ fn unreliable() {
     });
 }
 
-/// During a partition, the majority executes operations and the minority executes none. When it ends,
-/// the clients that waited are served (Raft 8).
+/// During a partition, the majority executes operations and the minority executes none. When the partition ends, the
+/// clients that were waiting on the minority are served (Raft 8).
 #[test]
 fn one_partition() {
     let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
@@ -208,12 +209,12 @@ fn expect_waiting(world: &World, begun: &Begun<()>, what: &str) {
     }
 }
 
-/// Creates a client that reaches only a majority, which must serve it despite the faults.
+/// Creates a client that can reach only the servers in `majority`. Its operations must complete despite the faults.
 fn client_of_majority(service: &Service, majority: &[ServerId]) -> KvClient {
     service.client_of(majority).with(|client| client.with_promise(WITH_ELECTIONS))
 }
 
-/// No put of a single client is lost while partitions change every second (Raft 8).
+/// A single client's puts are not lost while the partitions change every second (Raft 8).
 #[test]
 fn many_partitions_one_client() {
     let lab = lab_4d("partitions, one client").worth(2, &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER]);
@@ -398,7 +399,7 @@ fn snapshot_unreliable() {
     });
 }
 
-/// A put takes effect at most once, even if its first attempt is in a snapshot by now (Raft 7, 8).
+/// A put takes effect at most once, even if its first attempt has already been compacted into a snapshot (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover() {
     let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, ANSWERED_DESPITE_LOSS];
@@ -438,14 +439,15 @@ fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
     });
 }
 
-/// Gets and puts have the results that they have on one server, including for absent keys and for
-/// versions that do not match.
+/// Gets and puts return the same results as they would on a single server, including for absent keys and mismatched
+/// versions.
 #[test]
 fn results_are_those_of_one_server() {
     let lab = lab_4d("absent keys and wrong versions").worth(2, &[PUT_ACKNOWLEDGED, PUT_REJECTED]);
     lab.run(|world| {
         Service::play(world, Shape::of(3), |service| {
-            // The clerk tries the leader first, so it need not resend, and `Maybe` cannot hide the server's answers.
+            // Make the clerk try the leader first. It then never resends, so it cannot return `Maybe` in place of the
+            // server's answer.
             let leader = service.expect_settled_leader();
             let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
             let client = service.client_with(&servers).with(Client::unshrinkable);
@@ -469,8 +471,8 @@ fn results_are_those_of_one_server() {
     });
 }
 
-/// A put that its leader could not commit may be committed by the next, so a clerk must not report it
-/// as rejected, although no message to or from the client was lost (Raft 5.4.2, 8).
+/// A put that one leader could not commit may still be committed by the next leader. The clerk must therefore not
+/// report it as rejected, even though no message to or from the client was lost (Raft 5.4.2, 8).
 #[test]
 fn the_next_leader_commits_a_put_that_was_given_up() {
     let premises = &[PUT_OUTLIVES_LEADER, TWO_LEADERS_ANSWER];
@@ -480,7 +482,7 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             let old_leader = service.expect_settled_leader();
             client.expect_get("k", None);
 
-            // The followers store the put, but the leader never hears that.
+            // The followers store the put, but their replies to the leader are lost.
             world.disturb();
             let followers = service.all_but(&[old_leader]);
             let lost: Vec<_> =
@@ -506,7 +508,7 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
     });
 }
 
-/// A clerk finds the new leader if the one that it knows never answers again (Raft 8).
+/// A clerk finds the new leader if the leader that it was using never answers again (Raft 8).
 #[test]
 fn a_client_finds_the_new_leader() {
     let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
