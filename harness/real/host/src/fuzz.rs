@@ -14,7 +14,7 @@ pub(crate) fn mutations(samples: &[Vec<u8>]) -> impl Iterator<Item = Vec<u8>> {
                 1 => bytes[at] = rng.random(),
                 2 => bytes.truncate(at + 1),
                 3 => bytes.extend_from_within(at..),
-                // Huge numbers, in text and in labgob.
+                // The last two cases insert a huge number, as decimal digits or in labgob's encoding.
                 4 => drop(bytes.splice(at..at, vec![b'9'; rng.random_range(1..24)])),
                 _ => drop(bytes.splice(at..at, vec![rng.random_range(251..=255); 9])),
             }

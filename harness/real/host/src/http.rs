@@ -19,7 +19,8 @@ pub fn request(connection: &mut Connection) -> io::Result<String> {
     Err(invalid("too many headers"))
 }
 
-/// Sends a response of the type `text/{kind}`. Without a `body`, the caller streams one.
+/// Sends a response with the content type `text/{kind}`. If `body` is `None`, only the headers are sent, without a
+/// `Content-Length`, and the caller may stream a body afterwards.
 pub fn respond(
     connection: &mut Connection,
     status: &str,

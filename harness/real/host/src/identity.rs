@@ -17,21 +17,21 @@ use crate::extended::Start;
 const FILE: &str = "identity";
 const VERSION: u32 = 1;
 
-/// The contents of the file, as JSON.
+/// The contents of the identity file, which is stored as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
     version: u32,
     id: u64,
-    /// Set if the server runs with the Lab 6 extensions, so its data may depend on them.
+    /// Whether the server runs with the Lab 6 extensions, in which case its data may depend on them.
     extended: bool,
-    /// Set if the server joined later, rather than being one of the initial voters.
+    /// Whether the server joined a running cluster, rather than being one of the initial voters.
     joined: bool,
-    /// The ids of the servers that it has met.
+    /// The data folder ID of each peer that this server has been in contact with, by server number.
     met: BTreeMap<usize, u64>,
 }
 
-/// This server's id, and those that it knows.
+/// The ID of this server's data folder, and the IDs that it has recorded for its peers.
 pub(crate) struct Identity {
     folder: PathBuf,
     me: usize,
@@ -42,7 +42,10 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Reads or creates the identity of a locked folder. `can_extend` is `true` if the solution has Lab 6.
+    /// Reads or creates the identity file in `folder`, which the caller must have locked.
+    ///
+    /// `is_unused` is `true` if no server has saved anything in the folder yet. `can_extend` is `true` if the solution
+    /// implements Lab 6.
     pub(crate) fn open(
         folder: &Path,
         me: usize,
@@ -53,7 +56,8 @@ impl Identity {
         let path = folder.join(FILE);
         let saved = if is_unused { None } else { read(&path)? };
         let id = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
-        // Existing data with no identity file predates Lab 6 support, so assume that the other servers do too.
+        // A folder that has data but no identity file was written before raftd supported Lab 6. The other servers
+        // are probably just as old, so the extensions are on by default only for an unused folder.
         let extended = is_unused && can_extend && start != Start::Plain;
         let joined = is_unused && start == Start::Join;
         let new = Record { version: VERSION, id, extended, joined, met: BTreeMap::new() };
@@ -82,7 +86,7 @@ impl Identity {
         })
     }
 
-    /// Returns the id that a server had when this one first met it.
+    /// Returns the data folder ID that `server` had on first contact, or `None` if there has been no contact yet.
     pub(crate) fn of(&self, server: usize) -> Option<u64> {
         self.record.lock().met.get(&server).copied()
     }
@@ -100,11 +104,12 @@ impl Identity {
         Ok(true)
     }
 
-    /// Exits the process, because `witness` remembers this server with a different data folder.
+    /// Reports that this server has lost its data, and exits the process. `witness` is the peer that remembers a
+    /// different data folder ID for this server.
     pub(crate) fn stop_without_data(&self, witness: usize) -> ! {
         let (me, folder) = (self.me, self.folder.display());
         let advice = advice(me);
-        // Write a single line and keep the lock until exit, so that this is the last line in the log.
+        // Write a single line and keep stderr locked until exit, so that this is the last line in the log.
         let mut log = io::stderr().lock();
         let _ = writeln!(
             log,
@@ -115,7 +120,7 @@ impl Identity {
     }
 }
 
-/// Tells an operator what to do about a server that has lost its data.
+/// Returns instructions for the operator on how to replace a server that has lost its data.
 pub(crate) fn advice(server: usize) -> String {
     format!(
         "S{server} cannot rejoin without its data. The other servers keep working if they \

@@ -14,7 +14,7 @@
 //!   process.
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
-//! - [`disk`] durably stores what Raft saves.
+//! - [`disk`] writes Raft's persistent state and snapshots to disk.
 //! - [`resp`] implements the Redis protocol for clients, and [`http`] serves the metrics.
 //! - [`extended`] supports Lab 6 solutions: reads that bypass the log, batches and membership
 //!   changes.

@@ -10,7 +10,7 @@ use lablog::{Columns, Topics};
 use parking_lot::Mutex;
 use tracing::{Event, Metadata};
 
-/// The topic of this crate's lines, which are always printed.
+/// The topic of this crate's own log lines, which are printed regardless of `LAB_LOG`.
 pub(crate) const TOPIC: &str = "raftd";
 
 struct Printer {
@@ -42,7 +42,7 @@ impl Listener for Printer {
     }
 
     fn hear(&self, event: &Event<'_>) {
-        // The time since the epoch, so that `sort` can merge the logs of several servers.
+        // Use the time since the Unix epoch as the timestamp, so that `sort` can merge the logs of several servers.
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let lines = self.columns.lay_out(now, lines::topic(event), &self.node, &Line::of(event));
         let _ = std::io::stderr().write_all(lines.as_bytes());

@@ -1,4 +1,4 @@
-//! The Lab 6 operations for administrators: `raftd member`, and the leadership transfer before shutdown.
+//! Administrative operations that need Lab 6: the `raftd member` commands, and leadership transfer before shutdown.
 //!
 //! Any server can accept a command. It repeatedly asks each member to take the next step, until the leader reports that
 //! the command is complete. The next step depends only on the leader's configuration, so a command can be retried after
@@ -18,16 +18,16 @@ use crate::extended::{ExtendedServer, Relay};
 use crate::log::TOPIC;
 use crate::peers::{POOL, Peers};
 
-/// The time limit for a command. It is shorter than the command-line tool's timeout for the reply.
+/// The time limit for a membership command. It is shorter than the time that the command-line tool waits for a reply.
 const PATIENCE: Duration = Duration::from_secs(25);
 
 const POLL: Duration = Duration::from_millis(20);
 
-/// Asks a server to take the next step of a command.
+/// A membership command. When sent as an RPC, it asks the receiving server to take the command's next step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Request {
     List,
-    /// Makes the server a learner, and then a voter.
+    /// Adds the server as a learner, then promotes it to a voter.
     Add {
         server: usize,
         address: String,
@@ -75,7 +75,8 @@ impl Request {
         }
     }
 
-    /// Asks the servers until the command is complete, and returns the list of members.
+    /// Sends this request to each server in turn until the command is complete, and returns the list of members.
+    /// Fails if the leader rejects the command, or if it takes longer than `PATIENCE`.
     pub(crate) fn pursue(&self, ends: &[ClientEnd]) -> Result<String, String> {
         let began = Instant::now();
         let mut obstacle = "no leader answers".to_owned();
@@ -93,7 +94,7 @@ impl Request {
         Err(format!("not complete after {PATIENCE:?}: {obstacle}; repeat the command to go on"))
     }
 
-    /// Returns the change that comes next in this configuration, or `None` if the command is complete.
+    /// Returns the next change that the command needs to make to `configuration`, or `None` if no change is left.
     fn next_change(&self, configuration: &Configuration) -> Option<Change> {
         let mut voters = configuration.voters.clone();
         match self {
@@ -118,7 +119,7 @@ impl Request {
     }
 }
 
-/// The leader's side of the commands.
+/// Carries out membership commands and leadership transfers while this server is the leader.
 pub(crate) struct Members {
     pub(crate) me: usize,
     pub(crate) server: Arc<dyn ExtendedServer>,
@@ -141,8 +142,8 @@ impl Members {
         if let Err(reason) = self.check(request, &configuration) {
             return Progress::Impossible(reason);
         }
-        // The configuration may not be committed yet. Raft rejects even a no-op change until it is, so use one as a
-        // probe.
+        // Even if no change is left to make, the configuration may not be committed yet. To find out, propose a no-op
+        // change: Raft rejects every change until the current configuration is committed.
         let next = request.next_change(&configuration);
         let is_applied =
             self.relay.applied.lock().as_ref().is_none_or(|last| *last == configuration);
@@ -161,7 +162,7 @@ impl Members {
     }
 
     fn check(&self, request: &Request, configuration: &Configuration) -> Result<(), String> {
-        // Removing a former member succeeds, so that the command is safe to retry.
+        // Former members count as known, so that a removal that has already completed is safe to retry.
         let is_known = |server| {
             configuration.is_member(ServerId(server))
                 || self.peers.address(server).is_some()

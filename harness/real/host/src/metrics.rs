@@ -1,4 +1,4 @@
-//! A server's metrics, for `INFO` and for Prometheus.
+//! Collects a server's metrics, and formats them for the Redis `INFO` command and for Prometheus.
 
 use std::io;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use crate::http;
 use crate::net::Connection;
 use crate::server::Running;
 
-/// The Redis version that we report, from which clients decide which commands to use. It is the oldest one with RESP3,
-/// so that they expect as few features as possible.
+/// The Redis version that `INFO` reports. Clients use it to decide which commands to send, so we report the oldest
+/// version that supports RESP3, which makes them expect as few features as possible.
 const REDIS_VERSION: &str = "6.0.0";
 
 pub(crate) struct Metrics {

@@ -1,4 +1,4 @@
-//! Connections: plain TCP on loopback, and mutual TLS everywhere else.
+//! Opens and accepts connections. Plain TCP is allowed only on loopback addresses; all others require mutual TLS.
 
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -18,10 +18,11 @@ const MAX_CONNECTIONS: usize = 2048;
 /// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
-/// The timeout of the first connection attempt, for callers that may give up early.
+/// The timeout of the first connection attempt when connecting can be cancelled. Each retry waits this much longer.
 const ATTEMPT: Duration = Duration::from_millis(50);
 
-/// The size of a server's read buffer. Pipelined writes that are read together share one save.
+/// The size in bytes of the read buffer for an incoming connection. Pipelined write commands that fit in one read are
+/// saved to disk together.
 const READ_BUFFER: usize = 64 << 10;
 
 /// A socket, with or without encryption.
@@ -29,7 +30,8 @@ pub trait Stream: Read + Write + Send {
     /// Returns the underlying socket.
     fn socket(&mut self) -> &mut Socket;
 
-    /// Returns `false` if the caller's certificate shows that it is not the given server.
+    /// Returns `false` if the caller's TLS certificate does not belong to the given server. Without TLS there is
+    /// nothing to check, so this returns `true`.
     fn may_be(&self, _server: usize) -> bool {
         true
     }
@@ -68,7 +70,8 @@ pub(crate) fn connect_unless(
     give_up: Option<&GiveUp>,
 ) -> io::Result<Connection> {
     let began = Instant::now();
-    // A connection attempt cannot be interrupted, so make several short ones with increasing timeouts.
+    // A connection attempt cannot be interrupted. To allow cancellation, make several short attempts with increasing
+    // timeouts, and check `give_up` between them.
     let mut attempt = if give_up.is_some() { ATTEMPT.min(timeout) } else { timeout };
     let goes_on = || began.elapsed() < timeout && give_up.is_some_and(|give_up| !give_up());
     let tcp = loop {
@@ -85,7 +88,8 @@ pub(crate) fn connect_unless(
     }))
 }
 
-/// Wraps an incoming connection, whose handshakes must finish within `limit`.
+/// Wraps an incoming connection. Reads fail once `limit` has passed, unless the handler has ended the handshake by
+/// calling `Socket::set_idle_limit`.
 pub(crate) fn accept(
     socket: TcpStream,
     tls: Option<&Tls>,
@@ -99,7 +103,8 @@ pub(crate) fn accept(
     Ok(BufReader::with_capacity(READ_BUFFER, stream))
 }
 
-/// Fails if traffic to or from this address could leave the machine unprotected.
+/// Fails if traffic to or from this address could leave the machine unencrypted: it is not a loopback address, and
+/// `tls` is `None`.
 pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
     ensure!(
         address.ip().is_loopback() || tls.is_some(),
@@ -110,7 +115,8 @@ pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
 
 /// Serves each connection in its own thread until the process ends, and returns the address that was bound.
 ///
-/// Inside a run of labrt, pass [`spawn_task`], so that `serve` can call lab code; otherwise [`spawn_thread`].
+/// When running under labrt, pass [`spawn_task`] as `spawn`, so that `serve` can call lab code. Elsewhere, pass
+/// [`spawn_thread`].
 pub fn listen(
     address: SocketAddr,
     tls: Option<Tls>,
@@ -120,7 +126,8 @@ pub fn listen(
     listen_or_refuse(address, tls, spawn, b"", serve)
 }
 
-/// Like [`listen`], but a caller without TLS gets `refusal` if there are too many connections.
+/// Like [`listen`], but sends `refusal` before closing a connection that exceeds the connection limit. With TLS, such
+/// a connection is closed without a message.
 pub(crate) fn listen_or_refuse(
     address: SocketAddr,
     tls: Option<Tls>,
@@ -138,7 +145,8 @@ pub(crate) fn listen_or_refuse(
     let accept = move || loop {
         match listener.accept() {
             Ok((mut socket, _)) if Arc::strong_count(&handle) > MAX_CONNECTIONS => {
-                let _ = socket.write_all(refusal); // a new socket has room for it
+                // This does not block, because the send buffer of a new socket has room for the message.
+                let _ = socket.write_all(refusal);
                 complaints.log(format!("refuses more than {MAX_CONNECTIONS} connections"));
             }
             Ok((socket, from)) => {
@@ -166,7 +174,7 @@ pub(crate) fn listen_or_refuse(
     Ok(address)
 }
 
-/// Starts a task of labrt's real engine.
+/// Spawns a task on labrt's real engine.
 pub fn spawn_task(job: Box<dyn FnOnce() + Send>) {
     labrt::thread::spawn(job);
 }
@@ -176,7 +184,7 @@ pub fn spawn_thread(job: Box<dyn FnOnce() + Send>) {
     let _ = std::thread::Builder::new().spawn(job);
 }
 
-/// Returns a loopback address. With port 0, a listener gets a free port.
+/// Returns the address `127.0.0.1:port`. Listening on port 0 lets the OS choose a free port.
 pub fn loopback(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
 }
@@ -185,6 +193,7 @@ pub fn loopback(port: u16) -> SocketAddr {
 pub fn raise_file_limit() {
     use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
     if let Ok((soft, hard)) = getrlimit(RLIMIT_NOFILE) {
-        let _ = setrlimit(RLIMIT_NOFILE, hard.min(10_240).max(soft), hard); // the most on macOS
+        // 10,240 is the highest limit that macOS allows.
+        let _ = setrlimit(RLIMIT_NOFILE, hard.min(10_240).max(soft), hard);
     }
 }

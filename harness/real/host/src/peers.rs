@@ -1,4 +1,5 @@
-//! Tracks the other servers: their addresses, and which of them are not worth a client's wait.
+//! Tracks the addresses of the other servers, and guesses which of them cannot be the leader, so that clients do not
+//! wait for those servers.
 //!
 //! A paused or powered-off server does not refuse connections, so a call to it takes the full timeout. However, a
 //! leader calls each follower several times a second. If we are receiving calls from some server, we can therefore
@@ -21,10 +22,10 @@ use crate::socket::GiveUp;
 use crate::wire::{Member, Peer};
 use crate::{Address, caller};
 
-/// With Lab 6, server numbers must be below this limit. Numbers are never reused.
+/// The exclusive upper bound on server numbers when Lab 6 is enabled. A removed server's number is never reused.
 pub(crate) const POOL: usize = 32;
 
-/// A server counts as silent if it has not called for this long, which is more than a heartbeat interval.
+/// How long a peer must go without calling this server to count as silent. This is longer than a heartbeat interval.
 const SILENCE: Duration = Duration::from_millis(300);
 
 /// The delay before failing a call that was never sent, so that a retrying caller does not spin.
@@ -36,25 +37,26 @@ pub(crate) struct Peers {
     timeout: Duration,
     /// The other servers, indexed by server number.
     others: Vec<Mutex<Other>>,
-    /// The handlers of this server, once it has started.
+    /// This server's own RPC handlers, for calls that bypass the network. Set once the server has started.
     pub(crate) local: OnceLock<Service>,
-    /// `true` if this server believed that it was the leader a moment ago.
+    /// Whether this server believed that it was the leader when its Raft was last polled.
     pub(crate) leads: AtomicBool,
 }
 
 #[derive(Default)]
 struct Other {
-    /// `None` until its address is known.
+    /// The connection pool for this peer, or `None` until its address is known.
     peer: Option<Arc<Peer>>,
     is_member: bool,
-    /// When it last called this server.
+    /// When the peer last called this server, or `None` if it never has.
     called_at: Option<Instant>,
-    /// Set if Raft's last call to it failed.
+    /// Whether Raft's most recent call to the peer failed.
     is_unreachable: bool,
 }
 
 impl Peers {
-    /// Sets up calls to `count` servers. `addresses` gives the addresses of the first ones.
+    /// Creates a table for `count` servers. The first `addresses.len()` of them start out as members, at those
+    /// addresses; the rest have no address yet.
     pub(crate) fn new(
         member: Member,
         identity: Arc<Identity>,
@@ -77,14 +79,14 @@ impl Peers {
         Arc::new(peers)
     }
 
-    /// Fails if traffic to this address could leave the machine unprotected.
+    /// Fails if traffic to this address could leave the machine unencrypted.
     pub(crate) fn ensure_protected(&self, address: &Address) -> Result<()> {
         address.ensure_protected(self.member.tls.as_ref())
     }
 
-    /// Adopts the members of a configuration, and the addresses in it.
+    /// Updates each server's address and membership to match `configuration`.
     pub(crate) fn follow(&self, configuration: &Configuration) {
-        // A server that joins knows no configuration at first.
+        // A joining server has an empty configuration at first, so there is nothing to copy yet.
         if configuration.voters.is_empty() {
             return;
         }
@@ -114,8 +116,9 @@ impl Peers {
         self.identity.of(server).is_some()
     }
 
-    /// Performs a handshake with a server that may still be starting. Gives up before the RPC that we are handling
-    /// would time out.
+    /// Performs a handshake with a server, retrying if the connection is refused, since it may still be starting.
+    ///
+    /// This runs inside an RPC handler, so it gives up after half the call timeout, before that RPC would time out.
     pub(crate) fn greet(&self, server: usize, address: Address) -> io::Result<()> {
         let (began, patience) = (Instant::now(), self.timeout / 2);
         let peer = Peer::new(self.member.clone(), server, address, patience);
@@ -140,7 +143,7 @@ impl Peers {
         }
     }
 
-    /// Returns `false` if the Raft's last call to this server has failed.
+    /// Returns `false` if Raft's most recent call to `server` failed.
     pub(crate) fn is_reachable(&self, server: usize) -> bool {
         self.others.get(server).is_some_and(|other| !other.lock().is_unreachable)
     }
@@ -150,7 +153,7 @@ impl Peers {
         (0..self.others.len()).map(|to| self.end(to, User::Server)).collect()
     }
 
-    /// Returns the client ends for clerks. The first is for this server, and bypasses the network.
+    /// Returns the client ends for clerks. The first one calls this server directly, bypassing the network.
     pub(crate) fn clerk_ends(self: &Arc<Self>) -> Vec<ClientEnd> {
         let (me, count) = (self.member.me, self.others.len());
         (me..me + count).map(|to| self.end(to % count, User::Clerk)).collect()
@@ -180,7 +183,8 @@ impl Peers {
     }
 
     /// Returns `true` if this server is the leader but cannot reach a majority. A command added to its log could then
-    /// take effect much later, after its client has gone. With Lab 6, such a leader steps down instead.
+    /// take effect much later, after its client has gone. Always returns `false` with Lab 6, because such a leader
+    /// then steps down by itself.
     fn leads_alone(&self) -> bool {
         if self.identity.is_extended || !self.leads.load(Relaxed) {
             return false;
@@ -214,8 +218,8 @@ impl Route {
         if self.to == self.peers.member.me {
             return Ok(self.peers.call_local(method, request));
         }
-        // A follower requests a read index from its leader on the client's thread, so that call must be able to give
-        // up.
+        // This thread is serving a client, as when a follower asks its leader for a read index. Let the call give up
+        // early if its target no longer seems to be the leader, so that the client does not wait for the full timeout.
         if caller::is_waiting() {
             return self.call_peer(method, request, Some(&self.give_up));
         }

@@ -11,8 +11,9 @@ use crate::net::Connection;
 pub(crate) const MAX_COMMAND: usize = 4 << 20;
 const MAX_ARGUMENTS: usize = 1024;
 
-/// Redis's own limits. An oversized command within these limits is skipped and rejected. Exceeding them closes the
-/// connection.
+/// The limits that Redis itself puts on the length of a line, the length of a string, and the number of array elements.
+/// Exceeding any of them closes the connection. A command that only exceeds `MAX_COMMAND` or `MAX_ARGUMENTS` is skipped
+/// and gets an error reply.
 const MAX_LINE: u64 = 64 << 10;
 const MAX_BULK: usize = 512 << 20;
 const MAX_ARRAY: usize = 1 << 20;
@@ -28,7 +29,7 @@ pub(crate) enum Protocol {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Reply {
     Simple(&'static str),
-    /// Its first word is the kind of error, such as `ERR`.
+    /// An error message, whose first word is the kind of error, such as `ERR`.
     Error(String),
     Integer(usize),
     Bulk(Vec<u8>),
@@ -79,7 +80,7 @@ fn bulk(bytes: &[u8], to: &mut Vec<u8>) {
     to.extend_from_slice(b"\r\n");
 }
 
-/// What a client has sent.
+/// A request read from a client.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
     /// The name of a command and its arguments. An empty line or array has no words, and gets no reply.
@@ -88,7 +89,8 @@ pub(crate) enum Request {
     TooLarge,
 }
 
-/// Reads a command: an array of strings with at most `limit` bytes in all, or words on a line.
+/// Reads a command, which is either an array of strings or an inline command (a line of words). An array whose strings
+/// total more than `limit` bytes is skipped, and reported as `Request::TooLarge`.
 ///
 /// Before reading each string, calls `admit` with the size of the command up to and including that string.
 pub(crate) fn read_command<R: BufRead>(
@@ -99,7 +101,7 @@ pub(crate) fn read_command<R: BufRead>(
     let line = read_bytes_line(from)?;
     let Some(count) = line.strip_prefix(b"*") else {
         let words = inline::split(&line).ok_or_else(|| invalid("unbalanced quotes in request"))?;
-        // Reject HTTP requests, or any web page could make a browser POST commands to this port.
+        // Reject HTTP requests. Otherwise, any web page could run commands by making a browser POST to this port.
         let is_http = |name: &Vec<u8>| {
             name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:")
         };
@@ -143,7 +145,7 @@ fn read_bulk(from: &mut impl BufRead, size: usize) -> io::Result<Vec<u8>> {
     if end == *b"\r\n" { Ok(bytes) } else { Err(invalid("a string is longer than announced")) }
 }
 
-/// Reads a line of limited length, and strips its line ending.
+/// Reads a line of at most `MAX_LINE` bytes, and strips its line ending.
 fn read_bytes_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     let size = from.take(MAX_LINE).read_until(b'\n', &mut line)?;
@@ -159,12 +161,13 @@ fn read_bytes_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// Like [`read_bytes_line`], for text.
+/// Like [`read_bytes_line`], but returns a `String`, and fails if the line is not valid UTF-8.
 pub(crate) fn read_line(from: &mut impl BufRead) -> io::Result<String> {
     String::from_utf8(read_bytes_line(from)?).map_err(invalid)
 }
 
-/// Maps each byte to one character, because Redis uses byte strings while the lab uses `String`.
+/// Converts arbitrary bytes to a `String` by mapping each byte to one character. Redis keys and values are byte
+/// strings, but the lab's service stores `String`s.
 pub(crate) fn to_text(bytes: Vec<u8>) -> String {
     if bytes.is_ascii() {
         String::from_utf8(bytes).expect("ASCII is UTF-8")

@@ -20,7 +20,7 @@ const MAX_BACKLOG: usize = 1 << 30;
 /// How many bytes are read ahead to find out whether a client has closed its connection.
 const LOOK_AHEAD: usize = 256 << 10;
 
-/// The bytes in all backlogs.
+/// The total number of bytes currently buffered in the `Backlog`s of all sockets.
 static BACKLOG: AtomicUsize = AtomicUsize::new(0);
 
 /// A cancellation check, which returns `true` if there is no point in waiting any longer.
@@ -29,7 +29,7 @@ pub(crate) type GiveUp = Arc<dyn Fn() -> bool + Send + Sync>;
 /// A socket on which no read or write waits indefinitely, unless [`set_idle_limit`](Self::set_idle_limit) allows it.
 pub struct Socket {
     tcp: Arc<TcpStream>,
-    /// How long each read or write may wait.
+    /// How long each read or write may wait, or `None` for no limit.
     limit: Option<Duration>,
     /// An overall deadline for reads. A timeout alone is not enough, because it restarts with every byte received.
     deadline: Option<Instant>,
@@ -50,7 +50,7 @@ impl Socket {
         Ok(socket)
     }
 
-    /// Lifts the deadline of the handshake, and sets how long each read or write may wait.
+    /// Sets how long each read or write may wait (`None` means forever), and removes the handshake deadline.
     pub fn set_idle_limit(&mut self, limit: Option<Duration>) -> io::Result<()> {
         self.deadline = None;
         self.limit = limit;
@@ -62,7 +62,8 @@ impl Socket {
         self.deadline = Some(deadline);
     }
 
-    /// Sets a limit like [`set_idle_limit`](Self::set_idle_limit), and a condition that ends a wait earlier.
+    /// Sets how long each read or write may wait, like [`set_idle_limit`](Self::set_idle_limit). A wait also ends early
+    /// if `give_up` returns `true`.
     pub(crate) fn set_patience(
         &mut self,
         limit: Duration,
@@ -108,8 +109,8 @@ impl Socket {
         self.give_up.is_some() || self.backlog.is_some()
     }
 
-    /// Returns `true` if a read or write that started at `began` only reached the end of a time slice, and should be
-    /// retried.
+    /// Returns `true` if a read or write that started at `began` should be retried: it would block, but has neither
+    /// reached its time limit nor been cancelled.
     fn goes_on(&self, result: &io::Result<usize>, began: Instant) -> bool {
         let is_blocked = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
         is_blocked
@@ -179,7 +180,8 @@ impl Backlog {
         self.fill(LOOK_AHEAD).unwrap_or(true)
     }
 
-    /// Reads what has arrived, until the backlog has `limit` bytes. Returns `true` if the input has ended.
+    /// Reads the available input without blocking, and stops once the backlog holds at least `limit` bytes. Returns
+    /// `true` if it reached the end of the input.
     fn fill(&self, limit: usize) -> io::Result<bool> {
         let mut bytes = self.bytes.lock();
         let mut piece = vec![0; 64 << 10];
@@ -205,7 +207,7 @@ impl Backlog {
         has_ended
     }
 
-    /// Moves bytes into `buffer`, and returns their number.
+    /// Moves bytes from the backlog into `buffer`, and returns how many were moved.
     fn take(&self, buffer: &mut [u8]) -> usize {
         let mut bytes = self.bytes.lock();
         let count = bytes.read(buffer).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What a server reports to the process that started it.
+//! The events that a server reports to its supervisor, the process that started it.
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 pub enum Event {
     /// The server is listening on these addresses, for peers and for clients respectively.
     Ready(SocketAddr, SocketAddr),
-    /// Its status has changed.
+    /// The server's status has changed.
     Status(Status),
-    /// Its service has received the command at this index, which has this CRC.
+    /// Raft has delivered a command to the service. Holds the command's log index and its CRC-32 checksum.
     Applied(u64, u32),
     /// The lab's code has panicked with this message, and the process is about to exit.
     Panicked(String),
@@ -33,15 +33,15 @@ impl Event {
 pub struct Status {
     /// The current term.
     pub term: u64,
-    /// `true` if it believes that it is the leader.
+    /// Whether the server believes that it is the leader.
     pub leads: bool,
-    /// `true` if it is a candidate.
+    /// Whether the server is a candidate.
     pub campaigns: bool,
     /// The commit index.
     pub commit: u64,
-    /// The index of the last entry.
+    /// The index of the last log entry.
     pub last: u64,
-    /// The terms of the last few entries.
+    /// The terms of the last log entries (at most 24), oldest first.
     pub tail: Vec<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! Mutual TLS, with a certificate authority that belongs to one cluster.
+//! Authenticates and encrypts connections with mutual TLS. Each cluster has its own certificate authority.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -18,15 +18,18 @@ use rustls::{
 use crate::frame::invalid;
 use crate::net::{Socket, Stream};
 
-/// A name in the certificate of every server.
+/// A DNS name that appears in every server's certificate, so that a client can use it to verify any server.
 pub const ANY_SERVER: &str = "server.raftd";
 
-/// Returns the name that only this server's certificate has.
+/// Returns the DNS name that identifies `server`. It appears only in that server's certificate.
 pub(crate) fn name_of(server: usize) -> String {
     format!("s{server}.raftd")
 }
 
-/// Writes `ca.pem`, and a certificate (`.pem`) and key (`.key`) for `client` and for each host: `S0`, `S1`, ...
+/// Creates a certificate authority and a cluster's certificates in `folder`.
+///
+/// Writes the authority's certificate to `ca.pem`. Also writes a certificate (`.pem`) and a key (`.key`) for `client`,
+/// and for one server per host, named `S0`, `S1` and so on.
 ///
 /// The authority's key is not saved, so nobody can issue another certificate. No file is overwritten.
 pub fn make_certs(folder: &Path, hosts: &[String]) -> Result<()> {
@@ -56,7 +59,7 @@ pub fn make_certs(folder: &Path, hosts: &[String]) -> Result<()> {
     issue("client", vec!["client.raftd".to_owned()])
 }
 
-/// The identity of a server or a client, and the authority that it trusts. Cheap to clone.
+/// The certificate and key of a server or client, and the certificate authority that it trusts. Cheap to clone.
 #[derive(Clone)]
 pub struct Tls {
     client: Arc<ClientConfig>,

@@ -7,6 +7,9 @@
 //!         ◀─ frame n: reply ───────────────────────────
 //! ```
 //!
+//! Every frame has a number. In the two handshake frames, it is the protocol version. After that, it counts the calls
+//! on the connection.
+//!
 //! Each connection carries one call at a time, so concurrent calls use separate connections. As a result, the calling
 //! task reads its own reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.
 
@@ -28,16 +31,18 @@ use crate::net::Connection;
 use crate::socket::GiveUp;
 use crate::tls::{self, Tls};
 
-/// The default of [`Member::max_message`].
+/// The default value of [`Member::max_message`], in bytes.
 pub const MAX_MESSAGE: usize = 256 << 20;
 
-/// A call's timeout grows by one second per this many bytes of request, because the server may have to save the data.
+/// The transfer rate that timeouts allow for. A call's timeout grows by one second for every this many bytes in its
+/// request, because the server may have to save the data.
 const BYTES_PER_SECOND: usize = 5 << 20;
 
-/// Servers close connections that have been idle for this long. Callers stop reusing them after half of it.
+/// How long a server keeps an idle connection open. Callers stop reusing a connection after half this time.
 const IDLE: Duration = Duration::from_mins(1);
 
-/// A connection used this recently needs no liveness check, because no server can restart that quickly.
+/// How long after its last use a connection is reused without checking that it is still open. No server can restart
+/// this quickly.
 const FRESH: Duration = Duration::from_millis(1);
 
 /// The bounds of the exponential backoff after a failed connection attempt. The maximum is well below an election
@@ -45,18 +50,18 @@ const FRESH: Duration = Duration::from_millis(1);
 const BACK_OFF_MIN: Duration = Duration::from_millis(5);
 const BACK_OFF_MAX: Duration = Duration::from_millis(50);
 
-/// A server's place in its cluster.
+/// Identifies a server within its cluster, and holds the settings for its connections to the other servers.
 #[derive(Clone)]
 pub struct Member {
     /// The name of the cluster.
     pub cluster: String,
-    /// The number of servers.
+    /// The initial number of servers in the cluster, or 0 if this server joined later.
     pub size: usize,
     /// This server's number.
     pub me: usize,
     /// The size limit of a request or a reply, in bytes.
     pub max_message: usize,
-    /// Its certificates, if the cluster uses TLS.
+    /// This server's certificates, or `None` if the cluster does not use TLS.
     pub tls: Option<Tls>,
 }
 
@@ -66,8 +71,8 @@ impl Member {
         self.answer_as(None, connection, service, |_| ())
     }
 
-    /// Like [`answer`](Self::answer), but also checks data folder identities. `hear` is given the caller's number
-    /// before each call.
+    /// Like [`answer`](Self::answer), but if `identity` is given, the handshake also checks that neither server has
+    /// lost its data. Calls `hear` with the caller's server number before handling each request.
     pub(crate) fn answer_as(
         &self,
         identity: Option<&Identity>,
@@ -103,7 +108,7 @@ pub struct Peer {
     address: Address,
     identity: Option<Arc<Identity>>,
     timeout: Duration,
-    /// Unused connections, each with the number and the time of its last call; the newest is last.
+    /// The idle connections, most recently used last. Each is stored with the frame number and time of its last call.
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
     back_off: Mutex<Option<(Instant, Duration)>>,
@@ -133,7 +138,8 @@ impl Peer {
         hello::greet(&self.member, self.identity.as_deref(), self.to, connect)
     }
 
-    /// Returns a connection, and the number of its last call.
+    /// Takes an idle connection from the pool, or opens a new one. Also returns the frame number of its last call,
+    /// which is 0 for a new connection.
     fn take(&self, give_up: Option<&GiveUp>) -> io::Result<(Connection, u64)> {
         let mut idle = self.idle.lock();
         let expired = idle.iter().take_while(|(_, _, used)| used.elapsed() > IDLE / 2).count();
@@ -195,7 +201,8 @@ impl Peer {
                 _ => "no reply".to_owned(),
             };
             self.complaints.log(format!("calls S{} at {}: {why}", self.to, self.address));
-            std::thread::sleep(BACK_OFF_MIN); // so that a caller that retries does not spin
+            // Sleep briefly, so that a caller that retries at once does not spin.
+            std::thread::sleep(BACK_OFF_MIN);
             NoReply
         })
     }

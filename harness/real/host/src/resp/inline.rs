@@ -1,6 +1,6 @@
 //! Parses inline commands: plain lines of text that follow `redis-cli`'s quoting rules.
 
-/// Splits a line into words. Returns `None` if a quote is not closed, or is not followed by a space.
+/// Splits a line into words. Returns `None` if a closing quote is missing, or is directly followed by more text.
 ///
 /// Between double quotes, `\n`, `\r`, `\t`, `\b`, `\a` and `\xff` stand for bytes, and a backslash before anything else
 /// is dropped. Between single quotes, only `\'` is special.

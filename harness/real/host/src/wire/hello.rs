@@ -2,8 +2,8 @@
 //!
 //! | version | the caller sends | the server answers |
 //! | --- | --- | --- |
-//! | 1 | [`Hello`] | nothing, or why it refuses |
-//! | 2 | [`Hello`] and [`Introduction`] | the id of its data, or a [`Refusal`] |
+//! | 1 | [`Hello`] | an empty frame to accept, or the reason for refusing |
+//! | 2 | [`Hello`] and [`Introduction`] | the ID of its data folder, or a [`Refusal`] |
 //!
 //! A caller falls back to version 1 if the server supports nothing newer, which allows rolling upgrades.
 
@@ -37,16 +37,16 @@ struct Introduction {
     is_extended: bool,
     /// The ID of the caller's data folder.
     id: u64,
-    /// The id that the server had when the caller first met it.
+    /// The data folder ID that the caller has on record for the server, or `None` if this is their first contact.
     expected: Option<u64>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Refusal {
     Other(String),
-    /// The server remembers a different data folder ID for this caller.
+    /// The server remembers a different data folder ID for the caller. Holds the caller's server number.
     CallerLostData(usize),
-    /// This caller remembers a different data folder ID for the server.
+    /// The caller remembers a different data folder ID for the server. Holds the caller's server number.
     ServerLostData(usize),
 }
 
@@ -186,7 +186,8 @@ fn compare_data(identity: &Identity, from: usize, caller: &Introduction) -> Resu
         },
         (true, false) => Err(Refusal::CallerLostData(from)),
         (false, true) => Err(Refusal::ServerLostData(from)),
-        // These are two different clusters with the same name. Neither server has lost data, so neither has to stop.
+        // Each side remembers a different ID for the other, so they belong to two clusters with the same name. Neither
+        // server has lost data, so neither has to stop.
         (false, false) => Err(Refusal::Other("the caller's cluster has only the same name".into())),
     }
 }

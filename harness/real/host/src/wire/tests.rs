@@ -33,7 +33,7 @@ fn listen(member: Member) -> SocketAddr {
     net::listen(net::loopback(0), tls, net::spawn_thread, answer).unwrap()
 }
 
-/// Returns the reply, which is `ab`, or the error.
+/// Calls `Join` with the words `a` and `b`. Returns the reply (`ab`), or the error message if the call fails.
 fn join(caller: Member, to: usize, address: SocketAddr) -> String {
     let peer = Peer::new(caller, to, address, IDLE);
     let reply = peer.exchange("Join", &labgob::to_bytes(&["a", "b"][..]), None);
@@ -62,7 +62,7 @@ fn with_tls_both_sides_prove_who_they_are() {
     for authority in ["ours", "theirs"] {
         tls::make_certs(&folder.join(authority), &vec!["127.0.0.1".to_owned(); 3]).unwrap();
     }
-    // The intruder trusts our servers, so the rejection has to come from them.
+    // Make the foreign caller trust our certificate authority, so that it is our server that rejects the connection.
     std::fs::copy(folder.join("ours/ca.pem"), folder.join("theirs/ca.pem")).unwrap();
     let with = |me, authority, owner| Member {
         tls: Some(Tls::load(&folder.join(authority), owner).unwrap()),
@@ -105,7 +105,8 @@ fn a_handshake_that_trickles_in_is_cut_off() {
     let scratch = tempfile::tempdir().unwrap();
     let folder = scratch.path();
     tls::make_certs(folder, &[]).unwrap();
-    let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat(); // the handshake of TLS, with 1,024 bytes
+    // A TLS handshake record with a body of 1,024 bytes.
+    let record = [&[22, 3, 1, 4, 0][..], &[0; 1024]].concat();
     let hello = frame::encode(PLAIN, &[&[0; MAX_HELLO]]).unwrap();
     for (tls, bytes) in [(None, hello), (Some(Tls::load(folder, "client").unwrap()), record)] {
         let (mut caller, server) = pair();
@@ -156,7 +157,8 @@ fn fuzzed_frames_are_refused_within_the_limit() {
     }
 }
 
-/// Checksums are no defence here, because a hostile caller can compute valid ones.
+/// Fuzzes the frame bodies directly. Frame checksums do not protect the parsers, because a hostile caller can compute
+/// valid checksums.
 #[test]
 fn fuzzed_bodies_cause_no_panic() {
     let request = [&b"Join\0"[..], &labgob::to_bytes(&["some", "words"][..])].concat();
