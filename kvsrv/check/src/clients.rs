@@ -25,7 +25,7 @@ use crate::model::{Answer, History, Op, Operation, Output, Traffic, VersionedSto
 pub struct Clients {
     world: World,
     history: Arc<Mutex<History>>,
-    /// For each client, the messages counted since its latest operation began.
+    /// The message counts for each client's latest operation, by client name.
     traffic: Arc<Mutex<BTreeMap<String, Traffic>>>,
     amend: Arc<OnceLock<Box<Amend>>>,
     on_acknowledged: Arc<OnceLock<Box<OnAcknowledged>>>,
@@ -77,7 +77,7 @@ impl Clients {
         self.wrap(client, Arc::new(clerk))
     }
 
-    /// Records the operations of a clerk that belongs to this client.
+    /// Wraps an existing clerk that belongs to `client`, so that its operations are recorded in the history.
     pub fn wrap(&self, client: Client, clerk: Arc<dyn KvClerk>) -> KvClient {
         KvClient { clients: self.clone(), client, clerk }
     }
@@ -99,7 +99,7 @@ impl Clients {
         assert!(self.amend.set(Box::new(amend)).is_ok(), "reports are amended only once");
     }
 
-    /// Calls `check` whenever a put has returned `Ok`, in the client's task.
+    /// Registers a callback that runs in the client's task whenever a put returns `Ok`.
     ///
     /// # Panics
     ///
@@ -109,7 +109,7 @@ impl Clients {
         assert!(self.on_acknowledged.set(Box::new(check)).is_ok(), "puts have only one such check");
     }
 
-    /// Accepts `Maybe` even for a put that was sent only once, as the Go tests of replicated services do.
+    /// Accepts `Maybe` even for a put that was sent only once, as MIT's Go tests do for replicated services.
     pub fn accept_any_maybe(&self) {
         self.accepts_any_maybe.store(true, Ordering::Relaxed);
     }
@@ -127,7 +127,7 @@ impl Clients {
         }
     }
 
-    /// Checks that the history so far is linearizable. If that cannot be decided, the test fails too.
+    /// Fails the test if the history so far is not linearizable, or if the checker runs out of budget before deciding.
     pub fn expect_linearizable(&self) {
         let history = self.history.lock();
         let failure = match VersionedStore::check(&history) {
@@ -186,13 +186,13 @@ pub struct KvClient {
 }
 
 impl KvClient {
-    /// Returns the client's node and links.
+    /// Returns the underlying `Client`, which controls this client's node and network links.
     pub fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Changes how the client's operations are limited and shrunk, as in
-    /// `with(Client::unshrinkable)`.
+    /// Applies `change` to the underlying `Client`, to configure its time limits or shrinking. For example,
+    /// `with(Client::unshrinkable)` stops shrinking from omitting this client's operations.
     #[must_use]
     pub fn with(self, change: impl FnOnce(Client) -> Client) -> KvClient {
         KvClient { client: change(self.client), ..self }
@@ -207,8 +207,8 @@ impl KvClient {
         self.client.begin(move || action(&this))
     }
 
-    /// Reads a key, and puts a value at the version that it read. That takes effect unless another
-    /// client writes in between.
+    /// Reads a key, then puts `value` at the version that was read. The put takes effect unless another client writes
+    /// the key in between.
     pub fn overwrite(&self, key: &str, value: &str) {
         let read = self.get(key).unwrap_or_default();
         // Whatever the result is, the linearizability check decides whether it is correct.
@@ -266,7 +266,7 @@ impl KvClient {
             let traffic = traffic.lock()[name];
             let answer = Answer { output: as_output(result.clone()), traffic };
             history.lock().returned(id, sim::elapsed(), answer);
-            // Copy the operation to release the lock: a failing check reads the history.
+            // Clone the operation so that the history is unlocked during the check, which reads it again if it fails.
             let operation = history.lock()[id].clone();
             self.clients.check_answer(&operation);
             result
@@ -288,8 +288,10 @@ impl KvClerk for KvClient {
     }
 }
 
-/// Returns a failure if the messages of an operation cannot justify its answer. The history may still
-/// be linearizable: a guess can be right, and `Maybe` fits any result.
+/// Returns a failure if the clerk's answer is not justified by the messages that it sent and received.
+///
+/// The linearizability check can miss this, because a guessed answer may be right, and `Maybe` is consistent with any
+/// outcome.
 fn unfounded(answer: &Answer, accepts_any_maybe: bool) -> Option<Failure> {
     let Traffic { requests, replies, .. } = answer.traffic;
     if requests > 0 && replies == 0 {

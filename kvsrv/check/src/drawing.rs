@@ -1,4 +1,4 @@
-//! Adds a history to a recorded run, for the timeline.
+//! Adds the clients' operations to a run's recording, so that the timeline can show them.
 
 use labrecord::model::{self, Mark, Run, micros};
 use linearize::model::Verdict;

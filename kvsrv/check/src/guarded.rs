@@ -1,4 +1,4 @@
-//! Marks a clerk as solution code, so that the run's guard can tell its calls from the tester's.
+//! Marks a clerk as solution code, so that `labrt::guard` can tell the clerk's calls from the tester's.
 
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrt::guard::Guarded;

@@ -8,13 +8,14 @@ use rand::seq::IndexedRandom as _;
 
 use crate::clients::KvClient;
 
-/// Keys and values that careless encodings and comparisons get wrong.
+/// Unusual keys and values that expose careless encoding or comparison of strings.
 pub const ODD_STRINGS: [&str; 8] = ["", "a", "A", "a ", "ab", "a,b:\"c\"\n", "键\u{1f511}", "0"];
 
-/// A version that no key reaches. Its lower half is zero, like the version of an absent key.
+/// A version that no key ever reaches. Its low 32 bits are zero, so if it is truncated, it looks like the version of an
+/// absent key.
 const NEVER_REACHED: Version = Version(1 << 40);
 
-/// A loop of gets and puts: a client reads a key, and puts a new value at the version that it read.
+/// A workload that runs in rounds. In each round, a client gets a key, then puts a new value at the version it read.
 #[derive(Debug, Clone)]
 pub struct Load {
     /// The keys to use. Each round picks one at random.
@@ -40,7 +41,7 @@ impl Load {
         Load { keys, longest_pause, oddness: rng.random_range(0.0..0.5) }
     }
 
-    /// Runs rounds for as long as `goes_on` returns `true`.
+    /// Runs rounds of one get and one put on `client`, for as long as `goes_on` returns `true`.
     pub fn run(&self, client: &KvClient, rng: &mut Rng, mut goes_on: impl FnMut() -> bool) {
         for round in (0_u64..).take_while(|_| goes_on()) {
             let key = &self.keys[rng.random_range(0..self.keys.len())];
@@ -84,8 +85,10 @@ fn odd_value(rng: &mut Rng, unique: String, current: String) -> String {
     }
 }
 
-/// Returns a version that the key has already had, or one that it will never reach. With any other version, a late
-/// request could take effect after its put has returned.
+/// Returns a version that the key has already had, or one that it will never reach.
+///
+/// Versions that the key may reach later are avoided, because a delayed request with such a version could take effect
+/// after its put has returned.
 fn odd_version(rng: &mut Rng, read: Version) -> Version {
     match rng.random_range(0..3) {
         0 => Version::ABSENT,

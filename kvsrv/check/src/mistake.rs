@@ -1,7 +1,8 @@
 //! Classifies the mistake in a non-linearizable history, so that the report can explain it.
 //!
-//! The linearizability search only finds the first operation that fits no order, the *culprit*. Versions give more
-//! information: most violations are a contradiction between the culprit and one other operation, the *witness*.
+//! The linearizability checker only finds the *culprit*: the first operation that fits no valid order. Version numbers
+//! let us say more, because most violations are a contradiction between the culprit and one other operation, the
+//! *witness*.
 
 use kvapi::{PutError, Version, Versioned};
 use linearize::OpId;
@@ -9,26 +10,26 @@ use linearize::model::Counterexample;
 
 use crate::model::{History, Operation, Output, Quoted, output_at};
 
-/// The kind of a violation.
+/// The kind of linearizability violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A clerk resent a put that had taken effect, and reported it as rejected.
     RejectedAfterResend,
-    /// A put was rejected, but took effect or should have.
+    /// A put was reported as rejected, although it took effect or should have.
     WronglyRejected,
-    /// Two operations show different values for one version.
+    /// Two operations show different values for the same version of a key, or two puts at that version both succeeded.
     Fork,
-    /// An operation finds an older version than one that had returned before.
+    /// An operation saw an older version of a key than an operation that had already returned.
     Stale,
-    /// A put returned `Maybe`, and afterwards the key is still at the put's version.
+    /// A put returned `Maybe`, but a later operation found the key still at the version that the put was to replace.
     MaybeUnsent,
     /// A put succeeded at a version that the key did not have.
     WronglyAccepted,
-    /// A put was rejected with the wrong one of `NoKey` and `WrongVersion`.
+    /// A put returned `NoKey` when it should have returned `WrongVersion`, or the reverse.
     WrongError,
     /// A get returned a value and a version that no put wrote together.
     Invented,
-    /// None of these.
+    /// A violation that fits none of the other kinds.
     Other,
 }
 
@@ -39,7 +40,7 @@ pub struct Mistake {
     pub kind: Kind,
     /// The first operation that cannot be linearized.
     pub culprit: OpId,
-    /// An operation that the culprit contradicts, if a single one shows the mistake.
+    /// The operation that the culprit contradicts, or `None` if no single operation shows the contradiction.
     pub witness: Option<OpId>,
     /// A sentence that explains the contradiction.
     pub reason: String,
@@ -113,7 +114,7 @@ impl Kind {
     }
 }
 
-/// Returns the most specific description of a violation that is certainly true.
+/// Classifies a violation, choosing the most specific kind that the history proves.
 pub(crate) fn find(history: &History, found: &Counterexample<Versioned>) -> Mistake {
     let case = Case { history, found, culprit: &history[found.operation] };
     case.unwritten_read()
@@ -129,7 +130,8 @@ struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Looks for a get whose answer no put can have written.
+    /// Checks whether the culprit is a get that returned a value and version that no put wrote, or that only rejected
+    /// puts would have written.
     fn unwritten_read(&self) -> Option<Mistake> {
         let Some(Output::Get(Some(read))) = output(self.culprit) else { return None };
         let wrote_value =
@@ -159,7 +161,7 @@ impl<'a> Case<'a> {
         Some(self.mistake(rejection(writer), Some(id), reason))
     }
 
-    /// Looks for an operation that shows the culprit's version with another put's value.
+    /// Looks for an operation that shows the same version of the key as the culprit, but written by a different put.
     fn fork(&self) -> Option<Mistake> {
         let own = shown(self.culprit)?;
         let (id, other) = self.others().find(|(_, other)| {
@@ -204,7 +206,8 @@ impl<'a> Case<'a> {
         Some(self.mistake(Kind::MaybeUnsent, Some(id), &reason))
     }
 
-    /// Compares the culprit's answer with the correct one after the longest valid order.
+    /// Classifies the culprit by comparing its answer with the one that the model gives after the longest linearizable
+    /// prefix of the history.
     fn wrong_result(&self) -> Mistake {
         let entry = &self.found.state;
         let correct = output_at(entry, &self.culprit.op);
@@ -236,7 +239,8 @@ impl<'a> Case<'a> {
         self.mistake(kind, source.map(|(id, _)| id), &reason)
     }
 
-    /// Returns `true` if a get returned what the culprit writes, and no other put writes the same.
+    /// Returns `true` if a get returned the value and version that the culprit would write, and no other put would
+    /// write the same pair.
     fn is_ever_read(&self) -> bool {
         let own = written(self.culprit);
         let on_key = || {
@@ -268,13 +272,14 @@ fn output(operation: &Operation) -> Option<&Output> {
     operation.output().map(|answer| &answer.output)
 }
 
-/// Returns the entry that a put leaves if it takes effect.
+/// Returns the value and version that the key has if this put takes effect. Returns `None` for a get.
 fn written(operation: &Operation) -> Option<Versioned> {
     let put = operation.op.put.as_ref()?;
     Some(Versioned { value: put.value.clone(), version: put.version.next() })
 }
 
-/// Returns an entry that the key certainly had, according to this operation's answer.
+/// Returns the value and version that the key must have had, judging by this operation's answer. Returns `None` unless
+/// it is a get that found the key or a put that returned `Ok`.
 fn shown(operation: &Operation) -> Option<Versioned> {
     match output(operation)? {
         Output::Get(entry) => entry.clone(),

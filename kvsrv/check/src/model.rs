@@ -7,7 +7,7 @@ use labworld::text::seconds;
 use linearize::model::{self, Model, Verdict};
 use linearize::{Budget, check_model};
 
-/// What the clients of a store saw.
+/// The operations that clients called on a store, with their results and timing.
 pub type History = model::History<Op, Answer>;
 
 /// One operation of a [`History`].
@@ -16,13 +16,13 @@ pub type Operation = model::Operation<Op, Answer>;
 /// A get or a put.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Op {
-    /// The key that it reads or writes.
+    /// The key that the operation reads or writes.
     pub key: String,
     /// For a put, the new value and the version that it replaces; `None` for a get.
     pub put: Option<Versioned>,
 }
 
-/// What a clerk returned.
+/// The result that a clerk returned for an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// The result of a get.
@@ -31,33 +31,33 @@ pub enum Output {
     Put(Result<(), PutError>),
 }
 
-/// What the network did with the requests of one operation.
+/// The network traffic that one operation caused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// The requests that the clerk sent.
+    /// The number of requests that the clerk sent.
     pub requests: u64,
-    /// The replies that it received.
+    /// The number of replies that the clerk received.
     pub replies: u64,
-    /// `true` if the network made a second copy of a request.
+    /// Whether the network duplicated any of the requests.
     pub duplicated: bool,
 }
 
 /// The outcome of a completed operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// What the clerk returned.
+    /// The result that the clerk returned.
     pub output: Output,
     /// The network traffic that the operation caused.
     pub traffic: Traffic,
 }
 
 impl Answer {
-    /// Returns `true` if this is the answer to a put, and leaves open whether it took effect.
+    /// Returns `true` if this is the answer to a put that may or may not have taken effect.
     pub(crate) fn is_ambiguous(&self) -> bool {
         match self.output {
             Output::Put(Err(PutError::Maybe)) => true,
-            // The server may have executed the network's copy first, and rejected the original.
-            // No clerk can notice that.
+            // If the network duplicated the request, the server may have executed the duplicate first and then rejected
+            // the original. A clerk cannot detect this.
             Output::Put(Err(PutError::WrongVersion)) => self.traffic.duplicated,
             _ => false,
         }
@@ -66,16 +66,18 @@ impl Answer {
 
 /// The sequential model of a versioned store. Its state is the value and version of one key.
 ///
-/// A put that returns [`PutError::Maybe`] is executed once during its call, like any other, and
-/// only its result is unknown. Further copies of it, however late, find a newer version. This
-/// holds only if callers pass versions that the key has already reached, or will never reach.
+/// A put that returns [`PutError::Maybe`] is modelled like any other put: it executes once, during its call, and only
+/// its result is unknown. Further copies of the request have no effect, however late they arrive, because the key has
+/// a newer version by then. This holds only if callers pass versions that the key has already reached, or will never
+/// reach.
 #[derive(Debug, Clone, Copy)]
 pub struct VersionedStore;
 
 impl VersionedStore {
     /// Checks whether a history is linearizable.
     pub fn check(history: &History) -> Verdict<Versioned> {
-        // Placing an operation takes a step for each one that overlaps it.
+        // Longer histories get a larger budget, because linearizing an operation costs the search one step for each
+        // operation that overlaps it.
         let steps = Budget::default().steps + 200 * history.operations().len() as u64;
         check_model(&VersionedStore, history, Budget::of_steps(steps))
     }
@@ -112,14 +114,14 @@ impl Model for VersionedStore {
     fn is_read_only(&self, entry: &Versioned, op: &Op, answer: &Answer) -> bool {
         let Some(put) = &op.put else { return true };
         if answer.is_ambiguous() {
-            // Versions only grow, so one that has been replaced never matches again.
+            // Versions only increase, so a put at an older version than the key's can never take effect.
             return put.version < entry.version;
         }
         answer.output != Output::Put(Ok(()))
     }
 }
 
-/// Returns what a server answers to `op` if the key has this entry.
+/// Returns the correct result of `op` when the key's current value and version are `entry`.
 pub(crate) fn output_at(entry: &Versioned, op: &Op) -> Output {
     let exists = entry.version != Version::ABSENT;
     match &op.put {

@@ -25,7 +25,8 @@ fn put(value: &str, version: u64, result: Result<(), PutError>, traffic: Traffic
     (op, Answer { output: Output::Put(result), traffic })
 }
 
-/// Returns the mistake in a history, if any. The operations of a round overlap, and rounds do not.
+/// Builds a history from `rounds`, and returns the kind of mistake in it, if any. The operations within a round are
+/// concurrent, and the rounds run one after another.
 fn mistake_in(rounds: &[&[(Op, Answer)]]) -> Option<Kind> {
     let mut history = History::default();
     for round in rounds {
@@ -81,7 +82,8 @@ fn errors_and_versions_are_checked() {
     assert_eq!(after_creating(put("b", 0, Ok(()), ONCE)), Some(Kind::Fork));
 }
 
-/// Without the shortcut for replaced versions, the search would visit 2^20 states in each round.
+/// The model treats an ambiguous put at an outdated version as read-only. Without that shortcut, the search would visit
+/// 2^20 states in each round.
 #[test]
 fn many_overlapping_maybes_are_refuted_within_the_budget() {
     let race = |version| -> Vec<_> {
