@@ -6,7 +6,7 @@ use labrpc::{Conditions, DelayRange};
 
 use crate::faults::Losses;
 
-/// An unreliable network, on which the second copy of a request comes well after the first.
+/// Conditions for an unreliable network on which a duplicate request arrives well after the original.
 pub(crate) const UNRELIABLE: Conditions =
     Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
 

@@ -1,4 +1,4 @@
-//! Network and scheduling faults for Lab 2. Server crashes are not among them.
+//! Injects network and scheduling faults into the Lab 2 tests. These faults do not include server crashes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,8 +42,9 @@ pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
 /// Returns network conditions in which each kind of fault is either absent or frequent enough to matter.
 fn generate_conditions(rng: &mut Rng) -> Conditions {
     let mut rate = || if rng.random_bool(0.5) { rng.random_range(0.05..0.5) } else { 0.0 };
-    // A duplicate request arrives well after the original. If it overtook the original, a put that was sent only once
-    // could take effect and still return `WrongVersion`, and a lock may rely on that error.
+    // Make duplicates arrive well after the original request. If a duplicate overtook the original, a put that was sent
+    // only once could take effect and still return `WrongVersion`. A lock is allowed to assume that this error means
+    // that the put had no effect.
     let soon = DelayRange::millis(50, 500);
     Conditions {
         request_loss: rate(),
@@ -58,7 +59,8 @@ fn generate_conditions(rng: &mut Rng) -> Conditions {
     }
 }
 
-/// Drops selected messages to or from one client. They are selected by position, so this works with any RPC design.
+/// Drops selected messages to or from one client. Messages are selected by counting them, not by their contents, so
+/// this works with any RPC design.
 pub(crate) struct Losses {
     world: World,
     plan: Arc<Mutex<Plan>>,
@@ -68,11 +70,11 @@ pub(crate) struct Losses {
 struct Plan {
     /// The kind of message to drop, or `None` for both requests and replies.
     kind: Option<MessageKind>,
-    /// How many still get through before the losses begin.
+    /// The number of matching messages to let through before dropping any.
     spared: u32,
-    /// How many remain to be dropped after those.
+    /// The number of matching messages that are still to be dropped.
     left: u32,
-    /// How many have been lost.
+    /// The number of messages dropped so far.
     lost: u32,
 }
 
@@ -113,12 +115,13 @@ impl Losses {
         *self.plan.lock() = if happens { plan } else { Plan::default() };
     }
 
-    /// Returns how many messages have been lost since the losses began.
+    /// Returns how many messages the current plan has dropped.
     pub(crate) fn count(&self) -> u32 {
         self.plan.lock().lost
     }
 
-    /// Waits for an operation. Its time limit restarts at each loss, because the server was unreachable until then.
+    /// Waits for an operation to finish. Its time limit restarts whenever a message is dropped, so that the clerk is
+    /// not charged for time in which it could not reach the server.
     pub(crate) fn wait_for(&self, operation: Begun<()>) {
         let mut lost = 0;
         while !operation.has_ended() {

@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 
 pub(crate) struct Gate {
     client: KvClient,
-    /// How many more calls may pass, and the channel on which the next one then blocks.
+    /// The number of calls that may still pass, and the channel on which the following call will block. `None` if the
+    /// gate is open.
     closed: Mutex<Option<(usize, Receiver<()>)>>,
     holds: AtomicBool,
 }
@@ -33,7 +34,7 @@ impl Gate {
         drop(closed);
     }
 
-    /// Returns `true` once a call has had to wait.
+    /// Returns `true` if the gate has blocked a call, now or earlier.
     pub(crate) fn holds(&self) -> bool {
         self.holds.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! The ending of every lock test. It checks that each lock keeps a second client out until it is released, and that
+//! The final step of every lock test. It checks that each lock keeps a second client out until it is released, and that
 //! only one of two racing clients gets it.
 
 use std::sync::Arc;
@@ -15,19 +15,19 @@ use crate::locks::Locks;
 use crate::premises::HANDED_OVER;
 use crate::service::PATIENCE;
 
-/// More clerk calls than any solution needs to find a lock free and take it.
+/// An upper bound on the clerk calls that a solution needs to acquire a free lock.
 const MOST_CALLS: usize = 6;
 
 /// How often the scenario polls the racing clients.
 const STEP: Duration = Duration::from_millis(10);
 
-/// Hands over each lock that the scenario used, on a reliable network, then races two clients for the first. All locks
-/// must be free when this is called.
+/// Makes the network reliable, and passes each lock that the scenario used from one new client to another. Then has two
+/// clients race for the first lock. All locks must be free when this is called.
 pub(crate) fn hand_over_all(world: &World, locks: &Locks) {
     world.set_conditions(Conditions::reliable());
     for name in locks.names() {
-        // A fake lock that merely sleeps takes about as long for the second client as for the first, so hold it for
-        // longer than that.
+        // A fake `acquire` that merely sleeps takes about as long for the second client as it did for the first. Hold
+        // the lock for longer than that, so that such an `acquire` returns while the lock is still held.
         hand_over(world, locks, &name, |took, _| world.sleep(2 * took + Duration::from_millis(50)));
     }
     if let Some(name) = locks.names().first() {
@@ -36,9 +36,9 @@ pub(crate) fn hand_over_all(world: &World, locks: &Locks) {
 }
 
 /// Pauses a client inside `acquire` after `calls` clerk calls, while a rival tries to take the lock. Returns `false` if
-/// `acquire` makes no further call.
+/// `acquire` made no more than `calls` calls, so that the client was never paused.
 ///
-/// Starting two clients together would not guarantee a race, because a lock may sleep.
+/// Simply starting two clients together would not guarantee a race, because `acquire` may sleep.
 fn race(locks: &Locks, name: &str, calls: usize) -> bool {
     let (client, rival) = (locks.client(), locks.client());
     let gate = Arc::new(Gate::new(client.clone()));
@@ -78,14 +78,17 @@ fn race(locks: &Locks, name: &str, calls: usize) -> bool {
     true
 }
 
-/// Waits until a client has succeeded, or has made more calls than success should take.
+/// Waits until `has_succeeded` returns `true`, or the client running `turn` has made another `MOST_CALLS` clerk calls.
+/// Gives up after half of `PATIENCE`.
 fn let_try(turn: &Begun<()>, has_succeeded: impl Fn() -> bool) {
     let enough = turn.operations() + MOST_CALLS as u64;
     poll(PATIENCE / 2, STEP, || has_succeeded() || turn.operations() >= enough);
 }
 
-/// Has a new client hold a lock while a second one waits for it. `hold` runs in the meantime, and receives the time
-/// that the first client took to acquire the lock, and the second client's task.
+/// Has a new client acquire a lock and release it to a second, waiting client.
+///
+/// `hold` runs while the first client holds the lock. Its arguments are the time that the first `acquire` took, and the
+/// waiting client's task.
 pub(crate) fn hand_over(
     world: &World,
     locks: &Locks,

@@ -23,7 +23,7 @@ use crate::faults::{self, Losses};
 use crate::premises::{ACCEPTED, IN_DOUBT, REJECTED, RESENT, SHARED};
 use crate::service::{Service, lab, new_clerk};
 
-/// A put at version 0 creates a key, but only once, and no other version does.
+/// A put at version 0 creates a key, and fails if the key already exists. A put at any other version cannot create one.
 #[test]
 fn reliable_put() {
     lab("2A", "one client, reliable net").worth(2, &[SHARED, REJECTED]).run(|world| {
@@ -64,7 +64,7 @@ fn only_the_current_version_is_replaced() {
     });
 }
 
-/// Of the puts that race for one version of a key, exactly one succeeds.
+/// When several puts race to replace the same version of a key, exactly one succeeds.
 #[test]
 fn put_concurrent_reliable() {
     lab("2A", "many clients race for one key").worth(3, &[SHARED, ACCEPTED, REJECTED]).run(

@@ -151,7 +151,8 @@ fn a_client_waits_as_long_as_the_lock_is_held() {
                 waiting.client().node().resume();
             });
 
-            // The waiting client gets a few more tries while the lock is still held. It must not treat it as expired.
+            // Give the waiting client a few more tries while the lock is still held. It must not assume that the lock
+            // has expired.
             let_act(world, waiting, || false);
         });
         hand_over_all(world, &locks);
@@ -182,8 +183,8 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 }
                 if losses.count() == 0 {
                     losses.end();
-                    // The turn ended before the cut, so every message has been covered, unless shrinking omitted this
-                    // loss.
+                    // The turn ended before any message was lost, so the loop has tried every position for the cut. The
+                    // exception is a run in which shrinking omitted a fault, possibly this loss.
                     if world.all_faults_applied() {
                         break;
                     }
@@ -215,7 +216,7 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                     let_act(world, next_turn, || false);
                 }
 
-                // Once the rival lets go, every turn must finish.
+                // Once the rival releases the lock, every turn must finish.
                 drop(leave);
                 turn.wait();
                 next_turn.map(Begun::wait);

@@ -1,7 +1,7 @@
 //! Tracks who holds each lock and who is waiting for it, to check mutual exclusion and progress.
 //!
 //! A client holds a lock from the moment `acquire` returns until it calls `release`. The checks do not depend on how a
-//! lock is stored; its puts are used only to explain failures.
+//! solution stores its locks on the server. The puts that a lock makes are inspected only to explain failures.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,13 +20,15 @@ use parking_lot::Mutex;
 use crate::premises::CONTENDED;
 use crate::service::{PATIENCE, Service};
 
-/// Above this many operations per second, clients are spinning: they poll without sleeping, and no messages are lost.
+/// The number of operations per second above which clients count as spinning. They reach this rate only if they poll
+/// without sleeping and no messages are lost.
 const SPINNING: u64 = 1000;
 
-/// How long a lock may stay free while clients spin. Waiting for [`PATIENCE`] would take a million operations.
+/// How long a lock may stay free while the waiting clients are spinning. Allowing the usual [`PATIENCE`] would mean
+/// simulating a million operations.
 const WHILE_SPINNING: Duration = Duration::from_secs(5);
 
-/// All locks of a run. Clones are handles to the same locks.
+/// Tracks and checks all the locks in a run. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct Locks {
     world: World,
@@ -36,14 +38,14 @@ pub(crate) struct Locks {
     calm_since: Arc<Mutex<Option<Duration>>>,
 }
 
-/// What the tester knows about one lock.
+/// The recorded calls and the current holder of one lock.
 #[derive(Default)]
 struct State {
     /// All calls of `acquire`, in order.
     acquires: Vec<Call>,
     /// All calls of `release`, in order.
     releases: Vec<Call>,
-    /// The `acquire` call that currently holds the lock.
+    /// The `acquire` call of the client that currently holds the lock, or `None` if the lock is free.
     holder: Option<Call>,
 }
 
@@ -73,7 +75,7 @@ impl Locks {
         locks
     }
 
-    /// Creates a client. Shrinking keeps its operations, since a lock relies on each of them.
+    /// Creates a client. Shrinking never omits its operations, because the lock relies on every one of them.
     pub(crate) fn client(&self) -> KvClient {
         self.service.client().with(Client::unshrinkable)
     }
@@ -106,7 +108,8 @@ impl Locks {
         self.with_state(name, |state| state.holder.as_ref().is_some_and(is_its))
     }
 
-    /// Returns `true` if the last `acquire` of a lock got an answer from the server after this time.
+    /// Returns `true` if the lock's most recent `acquire` has returned, and received an answer from the server at or
+    /// after the time `after`.
     pub(crate) fn has_asked_while_acquiring(&self, name: &str, after: Duration) -> bool {
         let last = self.with_state(name, |state| state.acquires.last().cloned());
         let Some(Call { client, ended: Some(ended), .. }) = last else { return false };
@@ -247,7 +250,7 @@ impl State {
         let free_since = match self.releases.last() {
             None => Duration::ZERO,
             Some(Call { ended: Some(ended), .. }) => *ended,
-            // A release in progress has a separate deadline.
+            // A release is still in progress. It has its own time limit, so it is not checked here.
             Some(_) => return false,
         };
         self.holder.is_none() && sim::elapsed() > waiter.began.max(free_since) + limit
@@ -262,7 +265,8 @@ impl State {
         held: Option<&String>,
         history: &History,
     ) -> Failure {
-        // The likely cause is a waiting client whose put may have taken the lock.
+        // Prefer to report a waiting client whose last put returned `Maybe`. That put may have taken the lock, which
+        // makes it the likely cause.
         let in_doubt = self.waiters().filter(|waiter| waiter.ended_in_doubt(history));
         let in_doubt =
             in_doubt.max_by_key(|waiter| waiter.puts(history).last().map(|put| put.called));
@@ -321,8 +325,8 @@ impl State {
             second.quote("acquire", history),
         ];
 
-        // One put is enough to release a lock. If a release made another during the first holder's turn, it may have
-        // freed that holder's lock.
+        // One put is enough to release a lock. Look for an earlier `release` that made an extra put after the first
+        // holder's last put, since that may have freed the first holder's lock.
         let first_put = first.puts(history).last().map(|put| put.called);
         let repeated = self.releases.iter().rfind(|release| {
             let puts = release.puts(history);

@@ -23,6 +23,6 @@ mod locks;
 mod premises;
 mod service;
 
-// Links the allocator. The alias keeps copies of older 2A tests compiling, since they use the `allocation_counter`
-// crate.
+// Links `labheap`, the allocator that measures memory use. Copies of older 2A tests refer to an `allocation_counter`
+// crate, so the alias keeps them compiling.
 extern crate labheap as allocation_counter;

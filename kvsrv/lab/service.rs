@@ -1,4 +1,4 @@
-//! The server under test, and its clients.
+//! Starts the server under test, and creates its clients.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::premises;
 /// sleeps for a second after each lost message.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Creates a test of this lab.
+/// Creates a test with the settings that all Lab 2 tests share.
 #[track_caller]
 pub(crate) const fn lab(part: &'static str, title: &'static str) -> Test {
     Test::new(part, title).solution(&["kvsrv"]).guarded().time_limit(Duration::from_mins(10))
