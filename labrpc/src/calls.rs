@@ -35,7 +35,7 @@ pub(crate) enum Answer {
 /// How far a call has progressed. Only a call in the `Taken` phase is cut off when its server or reply link is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
-    /// The request is in flight, or its caller is about to be told that it is lost.
+    /// The request is in flight, or it was lost and its caller has not been told yet.
     Requested,
     /// The handler is running, or the reply is in flight.
     Taken,
@@ -75,8 +75,8 @@ impl Calls {
         self.slots[key.slot].take()
     }
 
-    /// Aborts the calls on these routes whose handler is running or whose reply is in flight. Returns them
-    /// in slot order.
+    /// Aborts every call whose route satisfies `concerns` and whose handler is running or whose reply is in flight.
+    /// Returns their keys in slot order.
     pub(crate) fn abort(&mut self, concerns: impl Fn(&Route) -> bool) -> Vec<CallKey> {
         let mut aborted = Vec::new();
         for (slot, call) in self.slots.iter_mut().enumerate() {

@@ -74,8 +74,8 @@ pub struct Conditions {
     /// How long a late reply is delayed. The distribution favours short delays: an upper bound is drawn uniformly
     /// between `min` and `max`, then the delay is drawn uniformly between `min` and that bound.
     pub late_reply_delay: DelayRange,
-    /// How long a caller waits for `NoReply` when a message cannot be delivered, because its link is down or no
-    /// live server is registered under the destination name.
+    /// How long a caller waits before it gets `NoReply` when a message cannot be delivered, because its link is down or
+    /// no live server is registered under the destination name.
     pub no_path_delay: DelayRange,
 }
 

@@ -1,6 +1,6 @@
 //! Renders a message as text for observers. The format is JSON, with printable byte strings shown as strings.
 //!
-//! Only used if enabled ([`Network::show_contents`](crate::Network::show_contents)).
+//! Messages are rendered only after a call to [`Network::show_contents`](crate::Network::show_contents).
 
 mod names;
 
@@ -16,7 +16,7 @@ use self::names::Named;
 /// Maximum length of a rendered message, in bytes. Longer output is truncated, which makes it invalid JSON.
 const LONGEST: usize = 4096;
 
-/// Maximum number of bytes shown of a string or byte string.
+/// Maximum number of bytes shown for each string or byte string in a message.
 const LONGEST_STRING: usize = 64;
 
 pub(crate) fn show<T: Serialize>(value: &T) -> Arc<str> {

@@ -42,13 +42,13 @@ pub(crate) struct Shared {
 
 pub(crate) type Interceptor = dyn Fn(&Outgoing<'_>) -> Decision + Send + Sync;
 
-/// A request or a reply in flight. It stays in one box as it passes through events and tasks.
+/// A request or a reply in flight. It is boxed once, and the same box is passed between events and tasks.
 #[derive(Clone)]
 pub(crate) struct Message {
     pub(crate) network: Arc<Shared>,
     pub(crate) route: Arc<Route>,
     pub(crate) method: &'static str,
-    /// The line that sent the request.
+    /// The source location of the call that sent the request.
     pub(crate) called_at: &'static Location<'static>,
     /// The call's sequence number across the whole network.
     pub(crate) number: u64,
@@ -69,7 +69,7 @@ pub(crate) struct Message {
 #[derive(Clone, Default)]
 pub(crate) struct Body {
     pub(crate) bytes: Vec<u8>,
-    /// The contents as text, if enabled.
+    /// The message rendered as text for observers, or `None` unless `Network::show_contents` has been called.
     pub(crate) content: Option<Arc<str>>,
 }
 
@@ -82,7 +82,8 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
             network: network.clone(),
             route: call.route.clone(),
             method: call.method,
-            called_at: Location::caller(), // this message is never refused
+            // A placeholder: the location is only used to report a refusal, and this message is never refused.
+            called_at: Location::caller(),
             number: call.number,
             on_link: call.request,
             call: Some(key),
@@ -201,7 +202,8 @@ impl Message {
         self.show(NetEventKind::RequestDelivered);
         self.mix(MessageKind::Request);
         if !self.is_one_way {
-            self.turn = None; // end the turn now: a call's handler may wait for a later request
+            // Let the next request on the link be delivered now, because this call's handler may wait for it.
+            self.turn = None;
         }
         let node = server.node.clone();
         let execution = Execution { message: Some(self), server };
@@ -257,7 +259,7 @@ impl Message {
         Outgoing { from, to, kind, method: self.method, bytes: &self.body.bytes }
     }
 
-    /// Adds the message to the trace hash, with its size, so that runs with messages of different sizes have
+    /// Mixes the message's route, kind and size into the trace hash, so that runs with messages of different sizes have
     /// different hashes.
     pub(crate) fn mix(&self, kind: MessageKind) {
         if self.network.compares_contents.load(Relaxed) {

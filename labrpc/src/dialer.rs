@@ -20,7 +20,8 @@ use crate::{ClientEnd, delivery::Shared, end::Link, state::State};
 /// ```
 #[derive(Clone)]
 pub struct Dialer {
-    /// A weak reference avoids a cycle: the network owns its handlers, and they may own dialers.
+    /// The network to call through. The reference is weak to avoid a cycle: the network owns its handlers, and they may
+    /// own dialers.
     pub(crate) network: Weak<Shared>,
     pub(crate) owner: Node,
 }
@@ -33,7 +34,7 @@ impl Dialer {
         let caller = self.owner.name();
         let route = match self.network.upgrade() {
             Some(network) => network.state.lock().route(&caller, server),
-            // The test has dropped its network, so the route only supplies the names.
+            // The test has dropped its network. Create a dummy route, which only holds the caller and server names.
             None => State::default().route(&caller, server),
         };
         let network = self.network.clone();

@@ -43,15 +43,16 @@ pub struct ClientEnd(pub(crate) Link);
 
 /// The state behind a [`ClientEnd`], which also provides its `send` method.
 ///
-/// A solution may add its own `send` to `ClientEnd` through a trait. An inherent method would silently shadow that one,
-/// but a method behind [`Deref`] is looked up last.
+/// `send` is defined here because a solution may add its own `send` to `ClientEnd` through a trait. An inherent method
+/// on `ClientEnd` would silently shadow the solution's method, whereas a method behind [`Deref`] is looked up last.
 #[derive(Clone)]
 pub struct Link {
-    /// A weak reference avoids a cycle: the network owns its handlers, and they own client ends.
+    /// The network to call through. The reference is weak to avoid a cycle: the network owns its handlers, and they own
+    /// client ends.
     pub(crate) network: Weak<Shared>,
     pub(crate) owner: Node,
     pub(crate) route: Arc<Route>,
-    /// Carries the calls, if this end uses a transport such as TCP instead of a simulated network.
+    /// The transport, such as TCP, that carries calls in place of a simulated network. `None` for a simulated network.
     pub(crate) transport: Option<Arc<dyn Transport>>,
 }
 
@@ -73,8 +74,8 @@ impl ClientEnd {
     /// request or reply type. These are programming errors, so retrying would not help.
     #[track_caller]
     pub fn call<R: Rpc>(&self, request: &R) -> Result<R::Reply, NoReply> {
-        // Wait here and not in a helper. A killed caller unwinds from the wait, and each extra frame would cost
-        // thousands of instructions.
+        // Block here rather than in a helper function. When a caller is killed, its stack unwinds from this wait, and
+        // each extra stack frame would cost thousands of instructions to unwind.
         let answer = match self.network.upgrade() {
             Some(network) => self.begin(network, request).wait(),
             None => self.call_without_network(R::METHOD, &labgob::to_bytes(request)),

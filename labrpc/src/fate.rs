@@ -17,15 +17,18 @@ pub(crate) struct Fate {
     /// Delay until the message arrives, or until the caller is told that its request is lost.
     pub(crate) delay: Duration,
     pub(crate) lost: bool,
-    /// If set, the message is late. A late request arrives this much later than `delay`; see [`is_awaited`]. A late
-    /// reply takes this long instead of `delay`, and arrives regardless of what happens to the server or the link.
+    /// The delay of a late message, or `None` if the message is on time.
+    ///
+    /// A late request arrives this much later than `delay`, and [`is_awaited`] decides whether its caller waits for it.
+    /// A late reply takes this long instead of `delay`, and arrives whatever happens to the server or the link.
     pub(crate) late: Option<Duration>,
-    /// If set, a second copy of a request arrives this much later than the first.
+    /// How long after the original a duplicate of the request arrives, or `None` if it is not duplicated.
     pub(crate) duplicate: Option<Duration>,
 }
 
 impl Fate {
-    /// Draws the fate of the `n`-th message of this kind on a link, from the stream for these messages.
+    /// Draws the fate of the `n`-th request or reply on a link. `stream` is the link's random stream for messages of
+    /// this `kind`.
     pub(crate) fn draw(kind: MessageKind, stream: Stream, n: u64, c: &Conditions) -> Fate {
         let mut rng = stream.at(n);
         let delay = uniform(c.delay, rng.next_u64());
@@ -55,7 +58,8 @@ impl Fate {
         fate
     }
 
-    /// Removes all faults, so that the message arrives once, after its normal delay. A loss with probability 1 is kept.
+    /// Removes all faults, so that the message arrives once, after its normal delay. The exception is a link whose loss
+    /// probability is 1, on which the message is still lost.
     pub(crate) fn suppress_faults(&mut self, kind: MessageKind, c: &Conditions) {
         let loss = match kind {
             MessageKind::Request => c.request_loss,
@@ -64,7 +68,7 @@ impl Fate {
         (self.lost, self.late, self.duplicate) = (loss >= 1.0, None, None);
     }
 
-    /// Applies the decision of an interceptor, which overrides what was drawn.
+    /// Applies an interceptor's decision, which overrides the randomly drawn faults.
     pub(crate) fn decide(&mut self, decision: Decision) {
         match decision {
             Decision::Default => {}
@@ -74,12 +78,14 @@ impl Fate {
     }
 }
 
-/// The position in a message's random numbers that [`no_path_delay`] uses, for requests and for replies. [`Fate::draw`]
-/// uses all earlier positions. A new fault must use a later one, so that existing seeds still produce the same runs.
+/// The position in a message's sequence of random numbers that [`no_path_delay`] uses. Requests and replies use
+/// different positions, and [`Fate::draw`] uses all the earlier ones. For requests, `is_awaited` uses the next one. A
+/// new kind of fault must use a position after all of these, so that existing seeds still produce the same runs.
 const NO_PATH_OF_REQUEST: usize = 7;
 const NO_PATH_OF_REPLY: usize = 5;
 
-/// Draws how long the caller waits if this message has no path.
+/// Draws how long the caller waits for `NoReply` if this message cannot be delivered, because its link is down or its
+/// server is gone.
 pub(crate) fn no_path_delay(kind: MessageKind, stream: Stream, n: u64, c: &Conditions) -> Duration {
     let position = match kind {
         MessageKind::Request => NO_PATH_OF_REQUEST,
@@ -150,8 +156,8 @@ mod tests {
             (Request, &|fate| fate.delay < Duration::from_micros(300 + 6_500), 0.25),
             (Reply, &|fate| fate.lost, 0.1),
             (Reply, &|fate| fate.late.is_some(), 2.0 / 3.0),
-            // A delay that is uniform up to a uniform bound is in the first quarter of the range with
-            // probability x (1 - ln x), where x is a quarter.
+            // A late reply's delay is uniform up to a bound that is itself uniform. It therefore falls in the first
+            // fraction x of the range with probability x (1 - ln x), which is 0.5966 for x = 1/4.
             (Reply, &|fate| fate.late.is_some_and(|late| late < millis(700)), 2.0 / 3.0 * 0.5966),
         ];
         for (n, (kind, is_so, expected)) in cases.into_iter().enumerate() {

@@ -12,7 +12,7 @@ use crate::end::Link;
 pub use crate::late::LateAction;
 use crate::{ClientEnd, Network, NoReply, Outgoing, Service, calls::Answer, delivery::Body};
 
-/// A way to reach one server, such as TCP.
+/// Carries calls to one server in place of the simulated network, for example over TCP.
 pub trait Transport: Send + Sync {
     /// Sends an encoded request, and blocks until the encoded reply arrives.
     ///
@@ -47,7 +47,7 @@ pub fn dispatch(service: &Service, method: &str, request: &[u8]) -> Result<Vec<u
 ///
 /// # Errors
 ///
-/// [`NoReply`] as for [`ClientEnd::call`], and if the server cannot handle the request.
+/// Returns [`NoReply`] in the same cases as [`ClientEnd::call`], and also if the server cannot handle the request.
 #[track_caller]
 pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
     labrt::harness_only!("labrpc::harness::resend");
@@ -65,7 +65,7 @@ pub fn await_late_requests(network: &Network, probability: f64) {
     network.shared.state.lock().patience = probability;
 }
 
-/// Makes determinism checks compare the contents of subsequent messages too.
+/// Makes the determinism check also compare the contents of all messages from now on.
 pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }

@@ -10,15 +10,15 @@ use parking_lot::Mutex;
 
 use crate::{MessageKind, NetEventKind, Outgoing, calls::Answer, delivery::Message};
 
-/// What a test does with a late message that is still in flight.
+/// The action that a test takes on a late message that is still in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LateAction {
-    /// Leaves it in flight.
+    /// Leaves the message in flight.
     Wait,
-    /// Delivers it after this delay.
+    /// Delivers the message after this delay, counted from now.
     Deliver(Duration),
-    /// Drops it. The caller gets `NoReply` immediately.
+    /// Drops the message. The caller gets `NoReply` immediately.
     Lose,
     /// Leaves a request in flight, but gives its caller `NoReply`, as a timeout would. Has no effect on a reply.
     Abandon,
@@ -26,7 +26,8 @@ pub enum LateAction {
 
 /// A network's late messages, oldest first.
 ///
-/// Each message is owned by its delivery event. The references here are weak because a message owns the network.
+/// Each message is owned by its delivery event. A message keeps the network alive, so the references here are weak to
+/// avoid a cycle.
 #[derive(Default)]
 pub(crate) struct LateMessages(Mutex<Vec<Weak<Late>>>);
 
@@ -34,15 +35,16 @@ struct Late {
     kind: MessageKind,
     /// The earliest time at which the message may arrive, measured from the start of the run.
     earliest: Duration,
-    /// `None` once the message has arrived, or a test has rescheduled or dropped it.
+    /// The message itself, or `None` once it has arrived or a test has rescheduled or dropped it.
     message: Mutex<Option<Box<Message>>>,
 }
 
 impl LateMessages {
-    /// See [`act_on_late`](crate::harness::act_on_late). This is not generic, because it would then be compiled in the
-    /// calling crates, which are not optimized.
+    /// Implements [`act_on_late`](crate::harness::act_on_late). It takes a `dyn` callback because a generic function
+    /// would be compiled as part of the calling crates, which are built without optimization.
     pub(crate) fn act(&self, action_for: &mut dyn FnMut(u64, &Outgoing<'_>) -> LateAction) -> u64 {
-        // A rescheduled message leaves an empty entry that its original event keeps alive. Stop tracking those.
+        // Rescheduling a message empties its entry, but the original delivery event keeps that entry alive. Remove
+        // such entries from the list, along with the dead ones.
         let is_waiting = |late: Arc<Late>| late.message.lock().is_some();
         self.0.lock().retain(|late| late.upgrade().is_some_and(is_waiting));
         let all: Vec<Arc<Late>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();

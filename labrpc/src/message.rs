@@ -8,11 +8,11 @@ use std::{fmt, time::Duration};
 /// in every run with that seed, provided that the link carries that many messages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId {
-    /// The sender.
+    /// The name of the sender.
     pub from: String,
-    /// The receiver.
+    /// The name of the receiver.
     pub to: String,
-    /// Request or reply. The two are numbered separately.
+    /// Whether the message is a request or a reply. The two kinds are numbered separately.
     pub kind: MessageKind,
     /// The zero-based sequence number among messages of this kind on this link.
     pub number: u64,
@@ -21,9 +21,9 @@ pub struct MessageId {
 /// The kind of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MessageKind {
-    /// From a caller to a server.
+    /// A message from a caller to a server.
     Request,
-    /// From a server to its caller.
+    /// A message from a server back to its caller.
     Reply,
 }
 
@@ -46,13 +46,13 @@ impl fmt::Display for MessageId {
 /// A message that is about to be sent.
 #[derive(Debug, Clone, Copy)]
 pub struct Outgoing<'a> {
-    /// The sender. For a reply, this is the server that was called.
+    /// The name of the sender. For a reply, this is the server that was called.
     pub from: &'a str,
-    /// The receiver.
+    /// The name of the receiver.
     pub to: &'a str,
-    /// Request or reply.
+    /// Whether the message is a request or a reply.
     pub kind: MessageKind,
-    /// [`Rpc::METHOD`](crate::Rpc::METHOD) of the call.
+    /// The name of the method being called ([`Rpc::METHOD`](crate::Rpc::METHOD)).
     pub method: &'static str,
     /// The encoded message.
     pub bytes: &'a [u8],

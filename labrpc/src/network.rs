@@ -79,7 +79,8 @@ impl Network {
         let earlier = state.replace_server(id, server.map(Arc::new));
         let aborted = state.calls.abort(|route| route.to == id);
         drop(state);
-        drop(earlier); // its handlers may own anything, and destructors may call labrt
+        // Drop the old server after unlocking, because its handlers may own values whose destructors call labrt.
+        drop(earlier);
         report_aborted(&self.shared, aborted);
     }
 

@@ -1,4 +1,5 @@
-//! In-order delivery. Each request waits until the previous request on its link has had its turn.
+//! Implements in-order delivery (`Network::keep_order`). Each request waits until the previous request on its link has
+//! been delivered or lost. A one-way message holds up the next request until its handler returns.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

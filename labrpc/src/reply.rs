@@ -14,7 +14,7 @@ use crate::{
 
 /// A request that a handler is working on.
 pub(crate) struct Execution {
-    /// `None` once the handler has returned.
+    /// The request being handled, or `None` once the handler has returned.
     pub(crate) message: Option<Box<Message>>,
     pub(crate) server: Arc<Server>,
 }

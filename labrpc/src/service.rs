@@ -28,7 +28,7 @@ use crate::{Rpc, content, delivery::Body};
 /// ```
 #[derive(Clone, Default)]
 pub struct Service {
-    /// In order of registration. There are only a few, so a linear search is enough.
+    /// The handlers, in order of registration. There are only a few, so a linear search is enough.
     methods: Vec<Method>,
 }
 
@@ -41,8 +41,10 @@ pub(crate) struct Method {
     pub(crate) handle: Arc<Handler>,
 }
 
-/// Decodes a request, runs its handler, and encodes the reply. If the flag is set, the reply is also rendered as text.
-/// An error message must complete the sentence "S1 called M of S2 with an R, but ...".
+/// A type-erased handler, which decodes a request, handles it, and encodes the reply. If the `bool` argument is `true`,
+/// it also renders the reply as text for observers.
+///
+/// An error message is shown to the user as the end of the sentence "S1 called M of S2 with an R, but ...".
 pub(crate) type Handler = dyn Fn(&[u8], bool) -> Result<Body, String> + Send + Sync;
 
 impl Service {
