@@ -1,19 +1,20 @@
 //! Parses the messages of any Raft implementation, as far as their field names are unambiguous.
 //!
-//! Students choose their own RPC and field names. A field is used if its name says what it is, or if it is the only
-//! remaining candidate for a meaning. Nothing is guessed from values, because a buggy server gets them wrong. Ambiguous
-//! fields are left unknown, so that no rule relies on them. Whether a call succeeded can also be inferred without a
-//! recognizable name: see [`outcomes`](crate::outcomes).
+//! Students choose their own RPC and field names. A field is used if its name reveals its meaning, or if it is the only
+//! field left that could have that meaning. Meanings are never guessed from values, because a buggy server sends wrong
+//! values. Ambiguous fields are left unknown, so that no rule relies on them. If no field name shows whether a call
+//! succeeded, that can still be inferred from the servers' behaviour: see [`outcomes`](crate::outcomes).
 
 use serde_json::Value;
 
 use crate::fields::{Entry, Fields, Method, is_yes, parse, plain};
 use crate::model::Run;
 
-/// Words for a term.
+/// The words that field names use for a Raft term.
 const TERM: &[&str] = &["term", "epoch", "ballot", "generation"];
 
-/// Words for a server. In a field name, they may be followed by a word for a term, or by `id`.
+/// The words that field names use for a server. Such a word may be followed by `id`, as in `leader_id`, or by one of
+/// the `TERM` words, as in `leader_term`.
 const SERVER: &[&str] = &[
     "leader",
     "candidate",
@@ -56,14 +57,16 @@ impl Dialect {
                 continue;
             };
             let request = Leaves::of(text);
-            // An extension's messages may have the same shape as a standard RPC, so only the name can be trusted.
+            // An extension's messages may have the same fields as a standard RPC. In a run with extensions, RPCs are
+            // therefore identified only by their method names.
             let by_shape = if run.extensions.is_empty() { request.method() } else { Method::Other };
             let method = Method::named(name).unwrap_or(by_shape);
             methods.push(method);
             counts_from_one &= method == Method::Install
                 || request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
         }
-        // If two methods look like the same RPC, one may carry replies or pre-votes, so trust neither.
+        // If two methods look like the same RPC, one of them may really carry replies or pre-votes. Treat both as
+        // unknown.
         let unique =
             |method: &Method| only(methods.iter().copied().filter(|other| other == method));
         let methods =
@@ -71,7 +74,8 @@ impl Dialect {
         Dialect { methods, counts_from_one }
     }
 
-    /// Parses a request to this method, and returns which RPC it is and its fields.
+    /// Parses the text of a request, and returns which RPC it is and its fields. `method` is an index into the run's
+    /// methods.
     pub(crate) fn request(&self, method: usize, text: &str) -> (Method, Fields) {
         let leaves = Leaves::of(text);
         let method = self.methods.get(method).copied().unwrap_or(Method::Other);
@@ -90,14 +94,16 @@ impl Dialect {
                 let commit = leaves.number(is_commit).filter(|_| self.counts_from_one);
                 fields.commit = commit.and_then(|commit| commit.try_into().ok());
             }
-            // A flag may say that more chunks follow.
+            // A flag may mean that more chunks follow, so the snapshot counts as complete only if the request has no
+            // flags other than `done: true`.
             Method::Install => {
                 let is_whole = leaves.flags().all(|(name, is_set)| name == "done" && is_set);
                 fields.snapshot = entry.filter(|_| is_whole);
             }
             Method::Vote => {
                 let is_pre = |name: &str| mentions(name, &["pre", "trial"]);
-                // Any other flag or variant might also mark a pre-vote.
+                // A flag or enum variant with an unrecognized name might also mark a pre-vote, so such a request cannot
+                // be treated as a real vote request.
                 let is_plain = leaves.0.iter().all(|(_, value)| value.is_number());
                 if !is_plain && leaves.flags().all(|(name, _)| !is_pre(name)) {
                     return (Method::Other, fields);
@@ -120,7 +126,8 @@ pub(crate) fn reply(method: Method, end: Option<u64>, text: &str, learned: Optio
     match method {
         Method::Vote => fields.granted = outcome,
         Method::Append => {
-            // A follower may accept only some of the entries, and report how far it got.
+            // A follower may accept only some of the entries, and report how far it got. Such a reply does not
+            // acknowledge the whole request, so its outcome is left unknown.
             let is_partial = leaves.0.iter().any(|(name, value)| {
                 let is_reach = name == "index"
                     || (mentions(name, &["match", "last", "ack"]) && !mentions(name, TERM));
@@ -136,7 +143,10 @@ pub(crate) fn reply(method: Method, end: Option<u64>, text: &str, learned: Optio
     fields
 }
 
-/// Returns the terms of the entries that follow `prev`. If entries carry their index, the list may start with `prev`.
+/// Returns the terms of the entries in `list`, which follow the entry `prev`. Returns `None` if an entry's term cannot
+/// be read, or if the entries' indexes are not consecutive.
+///
+/// If the entries include their indexes, the list may start with `prev` itself, which is then skipped.
 pub(crate) fn new_terms(prev: Option<Entry>, list: &[Value]) -> Option<Vec<u64>> {
     let mut terms = Vec::new();
     for entry in list {
@@ -197,7 +207,8 @@ impl Leaves {
         self.number(is_own_term)?.try_into().ok()
     }
 
-    /// Returns the index and the term of the entry that a request names.
+    /// Returns the index and term of the log entry that a request refers to: the entry before the new ones, the
+    /// candidate's last entry, or the snapshot's last entry.
     fn entry(&self) -> Option<(i64, i64)> {
         let term = self.number(|name| mentions(name, TERM) && !is_own_term(name))?;
         let is_left = |name: &str| !mentions(name, TERM) && !is_server(name) && !is_commit(name);
@@ -208,7 +219,7 @@ impl Leaves {
         Some((self.number(|name| is_left(name) && is_index(name))?, term))
     }
 
-    /// Infers the RPC from the shape of a request.
+    /// Infers which RPC a request belongs to from the names and types of its fields.
     fn method(&self) -> Method {
         let has_commit = self.number(is_commit).is_some();
         let others: Vec<_> = self.0.iter().filter(|(_, value)| !value.is_number()).collect();
@@ -223,7 +234,7 @@ impl Leaves {
         }
     }
 
-    /// Returns whether a reply grants or accepts the request, if its names show that.
+    /// Returns whether a reply grants or accepts the request, or `None` if no field or variant name reveals that.
     fn outcome(&self) -> Option<bool> {
         let flag = |names: &[&str]| only(self.flags().filter(|(name, _)| names.contains(name)));
         if let Some((_, yes)) = flag(&[
@@ -263,7 +274,7 @@ fn mentions(name: &str, words: &[&str]) -> bool {
     words.iter().any(|word| name.contains(word))
 }
 
-/// Returns the item, if there is exactly one.
+/// Returns the iterator's only item, or `None` if it has no items or several.
 fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
     items.next().filter(|_| items.next().is_none())
 }

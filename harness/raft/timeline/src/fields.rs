@@ -1,5 +1,5 @@
-//! Parses the contents of messages: the fields of Figure 2 and Figure 13, under the names that they usually
-//! have in implementations.
+//! Parses the contents of messages into the fields of the Raft paper's Figures 2 and 13, by looking for the names that
+//! implementations usually give them.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 pub use crate::compat::Words;
 use crate::dialect::new_terms;
 
-/// Index and term of an entry.
+/// The index and term of a log entry, in that order.
 pub type Entry = (u64, u64);
 
 /// Converts an entry from the `(index, term)` pair that recordings use.
@@ -23,10 +23,10 @@ pub(crate) fn indexes_after(index: u64) -> impl Iterator<Item = u64> {
     (index..=u64::MAX).skip(1)
 }
 
-/// Stands in for an unknown index, as its upper bound.
+/// A placeholder for an unknown log index. It is the largest possible index, so it is a safe upper bound.
 pub(crate) const UNBOUNDED: LogIndex = LogIndex(u64::MAX);
 
-/// The RPC of Figure 2 or Figure 13 that a method stands for.
+/// The Raft RPC (Figures 2 and 13) that a method implements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Method {
     Vote,
@@ -36,11 +36,11 @@ pub(crate) enum Method {
 }
 
 impl Method {
-    /// Returns the RPC that a method implements, if its name shows that.
+    /// Identifies an RPC from its method name. Returns `None` if the name is not recognized.
     pub(crate) fn named(name: &str) -> Option<Method> {
         let name = plain(name.rsplit('.').next().unwrap_or(name));
         let words = [
-            ("prevote", Method::Other), // it changes nothing
+            ("prevote", Method::Other), // a pre-vote changes no state
             ("append", Method::Append),
             ("install", Method::Install),
             ("snap", Method::Install),
@@ -55,7 +55,7 @@ impl Method {
     }
 }
 
-/// The fields of a request or a reply. Those that are missing, or not understood, are `None`.
+/// The fields of a request or a reply. A field is `None` if it is missing from the message or could not be parsed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fields {
     /// The sender's term.
@@ -68,19 +68,20 @@ pub struct Fields {
     pub commit: Option<u64>,
     /// The candidate's last entry.
     pub last: Option<Entry>,
-    /// The last entry in a snapshot; `None` if more chunks follow.
+    /// The last entry that a snapshot includes; `None` if more chunks of the snapshot follow.
     pub snapshot: Option<Entry>,
-    /// `true` if it is a pre-vote, which only asks whether a vote would be granted.
+    /// `true` if the request is a pre-vote, which only asks whether a vote would be granted.
     pub pre: bool,
     /// `true` if the vote is granted.
     pub granted: Option<bool>,
     /// `true` if the entries are accepted.
     pub success: Option<bool>,
-    /// `true` if the reply has an empty field `conflict`, which some implementations use instead of `success`.
+    /// Whether the reply's `conflict` field is empty. Some implementations report success this way instead of with a
+    /// `success` field.
     pub no_conflict: Option<bool>,
 }
 
-/// Lists what is known, as in `T3 prev T2:i5 +1 commit i5`.
+/// Formats the known fields, as in `T3 prev T2:i5 +1 commit i5`.
 impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entry = |name: &str, entry: Option<Entry>| {
@@ -134,7 +135,7 @@ impl Fields {
             success: outcome.and_then(|value| match value {
                 Value::Bool(yes) => Some(*yes),
                 Value::String(word) => is_yes(word),
-                // A variant with fields, as serde writes it: its name, and the fields below it.
+                // serde writes a variant with fields as an object whose only key is the variant's name.
                 Value::Object(fields) if fields.len() == 1 => is_yes(fields.keys().next()?),
                 _ => None,
             }),
@@ -146,7 +147,7 @@ impl Fields {
         self.success.or(self.no_conflict)
     }
 
-    /// Returns `true` if it carries entries, or if that is not known.
+    /// Returns `true` if the request carries entries, or if its entries are unknown.
     pub(crate) fn has_entries(&self) -> bool {
         self.entries.as_ref().is_none_or(|entries| !entries.is_empty())
     }
@@ -175,7 +176,7 @@ impl Fields {
         self.end().map(LogIndex)
     }
 
-    /// Returns the entries that it carries, as far as they are known.
+    /// Returns the entries that the request carries. Returns no entries if they or the previous entry are unknown.
     pub(crate) fn new_entries(&self) -> impl Iterator<Item = EntryId> {
         let known = self.prev.into_iter().zip(&self.entries);
         known
@@ -183,26 +184,27 @@ impl Fields {
             .map(entry_id)
     }
 
-    /// Returns the entries that the sender must have: the last entry of its snapshot or log, or the previous entry and
-    /// the new ones.
+    /// Returns the entries that the request mentions, which its sender must therefore have. For AppendEntries, these
+    /// are the previous entry and the new ones. For the other RPCs, it is the last entry of the snapshot or the log.
     pub(crate) fn named(&self) -> impl Iterator<Item = EntryId> {
         let first = self.prev().or(self.snapshot()).or(self.last());
         first.into_iter().chain(self.new_entries()).filter(|entry| entry.index.0 > 0)
     }
 
-    /// Returns the last index that a follower shares with the leader if it accepts; [`UNBOUNDED`] if the message was too
-    /// long to be recorded.
+    /// Returns the index up to which a follower's log matches the leader's once it accepts this request. Returns
+    /// [`UNBOUNDED`] if that is unknown, for example because the message was too long to be recorded.
     pub(crate) fn reach(&self) -> LogIndex {
         self.end_index().or(self.snapshot().map(|last| last.index)).unwrap_or(UNBOUNDED)
     }
 
-    /// Returns the index of the last entry that it carries, or of the previous entry if it carries none.
+    /// Returns the index of the request's last entry, or of the previous entry if the request carries no entries.
+    /// Returns `None` if the entries or the previous entry are unknown.
     pub fn end(&self) -> Option<u64> {
         Some(self.prev?.0.saturating_add(self.entries.as_ref()?.len() as u64))
     }
 }
 
-/// Parses a text, or the fields that are complete if it was truncated.
+/// Parses a message as JSON. If the message was truncated, only its complete fields are returned.
 pub(crate) fn parse(text: &str) -> Option<Value> {
     serde_json::from_str(text).or_else(|_| serde_json::from_str(&repair_truncated(text))).ok()
 }
@@ -212,7 +214,8 @@ pub(crate) fn plain(name: &str) -> String {
     name.chars().filter(|c| *c != '_').map(|c| c.to_ascii_lowercase()).collect()
 }
 
-/// Returns whether this word for an outcome means success, or `None` if it means neither success nor failure.
+/// Classifies a word that names an outcome, such as `Accepted` or `Refused`. Returns `Some(true)` for success,
+/// `Some(false)` for failure, and `None` if the word is not recognized.
 pub(crate) fn is_yes(word: &str) -> Option<bool> {
     const YES: &str = "accept success ok matched appended agree grant yes";
     const NO: &str =
@@ -226,7 +229,7 @@ pub(crate) fn is_yes(word: &str) -> Option<bool> {
     }
 }
 
-/// Turns a truncated text into valid JSON with the fields that are still complete.
+/// Turns a truncated message into valid JSON by dropping its last, incomplete field.
 fn repair_truncated(text: &str) -> String {
     let (mut depth, mut quoted, mut escaped, mut end) = (0_usize, false, false, 0);
     for (place, c) in text.char_indices() {

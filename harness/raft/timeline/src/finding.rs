@@ -9,26 +9,26 @@ use crate::model::{Micros, Role};
 /// A violation of the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// When it happened.
+    /// When the violation happened.
     pub at: Micros,
-    /// The index of the event at which it happened.
+    /// The event at which the violation happened, as an index into the run's events.
     pub event: usize,
-    /// The server that broke the rule; or the client, as an index into the run's peers.
+    /// The server or client that broke the rule, as an index into the run's peers.
     pub server: usize,
-    /// Its role after the step.
+    /// The server's role after the offending step.
     pub role: Role,
-    /// What it did.
+    /// The kind of action that broke the rule.
     pub act: Act,
-    /// The rule that it breaks.
+    /// The rule that was broken.
     pub rule: Rule,
-    /// The step, as a sentence.
+    /// A sentence that describes the offending step.
     pub text: String,
-    /// The term that it is about.
+    /// The term that the violation concerns. By default, this is the server's current term.
     pub term: u64,
-    /// The log index that it is about, if there is one.
+    /// The log index that the violation concerns, if any.
     pub index: Option<u64>,
-    /// What to check, completing a sentence that starts with "check". Empty if the violation may only be a consequence
-    /// of another one.
+    /// Advice on what to check in the solution, worded to follow "check". Empty if the violation may only be a
+    /// consequence of another violation.
     #[serde(skip)]
     pub hint: &'static str,
 }
@@ -51,47 +51,47 @@ impl Finding {
     }
 }
 
-/// What a server or a client does.
+/// The kind of action with which a server or a client broke a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Act {
-    /// Grants its vote, or refuses it.
+    /// A server grants or refuses its vote.
     Vote,
-    /// Asks for votes.
+    /// A server asks for votes.
     Campaign,
-    /// Becomes leader.
+    /// A server becomes leader.
     Elected,
-    /// Steps down.
+    /// A server steps down.
     Stepdown,
-    /// Enters a new term.
+    /// A server enters a new term.
     Term,
-    /// Accepts or rejects entries.
+    /// A server accepts or rejects log entries.
     Append,
-    /// Commits.
+    /// A server commits log entries.
     Commit,
-    /// Applies.
+    /// A server applies a log entry.
     Apply,
-    /// Saves its state, or sends a message that depends on unsaved state.
+    /// A server saves its state, or sends a message that depends on unsaved state.
     Save,
-    /// Takes a snapshot.
+    /// A server takes a snapshot.
     Snapshot,
-    /// Installs the leader's snapshot.
+    /// A server installs the leader's snapshot.
     Install,
-    /// Starts from its disk.
+    /// A server restarts from its saved state.
     Restart,
-    /// Accepts a command.
+    /// A server accepts a command in `start`.
     Start,
-    /// Updates what it knows about a follower's log.
+    /// A leader updates what it knows about a follower's log.
     Progress,
-    /// Sends a request.
+    /// A server or a client sends a request.
     Request,
-    /// Waits.
+    /// A server waits.
     Timer,
-    /// Executes an applied command in its service.
+    /// A server's service executes an applied command.
     Execute,
-    /// Answers a client.
+    /// A server answers a client.
     Answer,
-    /// Returns from an operation, as a client.
+    /// A client returns from an operation.
     Return,
 }
 
@@ -99,13 +99,13 @@ pub enum Act {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
-    /// At most one leader in a term.
+    /// Each term has at most one leader.
     ElectionSafety,
     /// A leader only appends to its own log.
     LeaderAppendOnly,
-    /// Logs that contain the same entry are equal up to it.
+    /// If two logs contain the same entry, they are identical up to that entry.
     LogMatching,
-    /// The log of every later leader contains all committed entries.
+    /// A leader's log contains every entry that was committed in an earlier term.
     LeaderCompleteness,
     /// Only one entry is ever applied at an index.
     StateMachineSafety,
@@ -113,42 +113,42 @@ pub enum Rule {
     OnlyForward,
     /// A server votes at most once in each term.
     OneVote,
-    /// A leader has a majority of votes.
+    /// A candidate becomes leader only with votes from a majority.
     Majority,
-    /// Votes go only to candidates whose logs are at least as up-to-date.
+    /// A server votes only for a candidate whose log is at least as up-to-date as its own.
     BetterLog,
     /// Committed entries are stored on a majority.
     Stored,
     /// A leader commits only entries of its own term by counting replicas (Figure 8).
     OwnTerm,
-    /// State that others rely on survives a crash.
+    /// State that other servers rely on survives a crash.
     Persistence,
     /// Each index is applied once, in order.
     InOrder,
-    /// Leaders of older terms are rejected.
+    /// A server rejects requests from leaders of older terms.
     OldLeader,
     /// A server that learns of a newer term enters it.
     NewerTerm,
-    /// Entries are appended after the entry that they follow, and only there.
+    /// A follower stores new entries directly after the request's previous entry, and nowhere else.
     Consistency,
     /// A leader's next and match indexes are consistent with its followers' logs.
     Followers,
-    /// Entries that a majority has are committed, and followers learn of this.
+    /// A leader commits the entries that a majority has stored, and tells its followers.
     Progress,
     /// A snapshot replaces only the entries that it includes.
     Compaction,
     /// Elections are held when there is no leader, and only then.
     Elections,
-    /// Leaders send requests in time, and not too often.
+    /// A leader sends requests to its followers often enough, but not too often.
     Speech,
     /// No server holds its lock while it waits for something.
     Locks,
-    /// Each operation of a client is executed once, before it is answered.
+    /// Each client operation is executed exactly once, before it is answered.
     Clients,
 }
 
 impl Rule {
-    /// Returns `true` if a violation can only make a run slow.
+    /// Returns `true` if breaking this rule can slow a run down, but cannot make it incorrect.
     pub(crate) fn is_about_timing(self) -> bool {
         matches!(self, Rule::Elections | Rule::Speech | Rule::Locks | Rule::Progress)
     }

@@ -17,7 +17,8 @@
 //! - [`Explanation`] selects what to report: a violation that could have caused the failure, and a hint.
 //! - `quotes` selects the Raft events that a report quotes, and [`why`] combines them with the violations.
 //! - [`risk`] finds the moments at which the failure became likely.
-//! - [`page`](page()) renders one run, and [`page_beside`] two side by side. [`run_of_file`] reads a run back.
+//! - [`page`](page()) renders one run, and [`page_beside`] renders two side by side. [`run_of_file`] loads a stored
+//!   run.
 //!
 //! Out of scope: recording a run, the drawing code, and anything specific to a tester.
 //!

@@ -1,4 +1,4 @@
-//! The calls between the servers of a run, with their contents parsed.
+//! Parses the calls between a run's servers, so that the analysis can work with their fields instead of their text.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -10,7 +10,7 @@ use crate::fields::{Fields, Method};
 use crate::model::{Event, EventKind, Leg, Micros, Run};
 use crate::outcomes;
 
-/// A call between two servers, as of a given time.
+/// A call between two servers. It includes only what had happened by the time passed to `exchanges`.
 pub(crate) struct Exchange {
     /// The call, as an index into the run's calls.
     pub(crate) call: usize,
@@ -18,12 +18,13 @@ pub(crate) struct Exchange {
     pub(crate) to: ServerId,
     pub(crate) method: Method,
     pub(crate) sent: Micros,
-    /// When the request first arrived. Its handler may have run at any time from then until the reply left.
+    /// When the request first arrived, or `None` if it has not arrived. Its handler may have run at any time from then
+    /// until the reply was sent.
     pub(crate) arrived: Option<Micros>,
     pub(crate) request: Rc<Fields>,
-    /// When the reply left.
+    /// When the reply was sent, or `None` if there is no reply.
     pub(crate) replied: Option<Micros>,
-    /// When the reply arrived.
+    /// When the reply reached the caller, or `None` if it has not arrived.
     pub(crate) answered: Option<Micros>,
     /// The reply's fields. All are unset if there is no reply.
     pub(crate) reply: Rc<Fields>,
@@ -44,12 +45,12 @@ impl Exchange {
         self.reply.success
     }
 
-    /// Returns `true` if it was rejected, and the caller learned of that.
+    /// Returns `true` if the request was rejected and the reply reached the caller.
     pub(crate) fn was_rejected(&self) -> bool {
         self.answered.is_some() && self.accepts() == Some(false)
     }
 
-    /// Returns `true` if it was accepted, and the caller learned of that.
+    /// Returns `true` if the request was accepted and the reply reached the caller.
     pub(crate) fn was_accepted(&self) -> bool {
         self.answered.is_some() && self.accepts() == Some(true)
     }
@@ -60,9 +61,9 @@ impl Exchange {
 pub(crate) struct Message<'a> {
     pub(crate) at: Micros,
     pub(crate) way: Way,
-    /// The server at which this happens.
+    /// The server that sends or receives the message at this moment.
     pub(crate) server: ServerId,
-    /// The server at the other end.
+    /// The server at the other end of the call.
     pub(crate) other: ServerId,
     exchange: &'a Exchange,
 }
@@ -90,7 +91,7 @@ pub(crate) enum Way {
     ReplyArrives,
 }
 
-/// Returns the size of a majority.
+/// Returns the number of servers that make up a majority in this run.
 pub(crate) fn majority(run: &Run) -> usize {
     labrecord::Quorum::of_all(run.servers).needed()
 }
@@ -100,19 +101,20 @@ pub(crate) fn has_service(run: &Run) -> bool {
     !run.operations.is_empty() || run.calls.iter().any(|call| call.from >= run.servers)
 }
 
-/// Returns `true` if only the end of the run is recorded, so that the absence of a message proves nothing.
+/// Returns `true` if only the end of the run was recorded. A message that is missing from such a recording may still
+/// have been sent.
 pub(crate) fn is_partial(run: &Run) -> bool {
     run.gaps.iter().any(|gap| gap == labpage::happened::PARTIAL)
 }
 
-/// Returns the calls between servers as of the time `until`.
+/// Returns the calls between servers, leaving out everything that happened after the time `until`.
 pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
     let dialect = Dialect::of(run);
     let text = |leg: &Leg| {
         leg.content.and_then(|content| run.contents.get(content)).map_or("", String::as_str)
     };
     let by_then = |at: &Micros| *at <= until;
-    // Many messages have the same contents, which are parsed only once.
+    // Many messages have identical contents, so cache the results of parsing.
     let mut requests = BTreeMap::new();
     let mut replies = BTreeMap::new();
     let mut exchanges = Vec::new();
@@ -136,7 +138,7 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             call: number,
             from: ServerId(call.from),
             to: ServerId(call.to),
-            // A pre-vote changes nothing.
+            // A pre-vote does not change any server's state, so it must not count as a vote request.
             method: if request.pre { Method::Other } else { *method },
             sent: call.request.sent,
             arrived: call.request.arrived.iter().chain(&call.copies).copied().filter(by_then).min(),
@@ -146,14 +148,15 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             reply: reply_fields.unwrap_or_default(),
         });
     }
-    // No real entry has term 0. A leader that sends one includes the previous entry in its list, and we cannot tell in
-    // which requests, so treat all entries as unknown.
+    // No real entry has term 0. If a leader sends such an entry, its lists of entries include the previous entry. We
+    // cannot tell which requests do this, so treat the entries of all requests as unknown.
     if exchanges.iter().any(|call| call.request.new_entries().any(|entry| entry.term.0 == 0)) {
         for call in &mut exchanges {
             Rc::make_mut(&mut call.request).entries = None;
         }
     }
-    // An extension may change what a majority is, and who answers a candidate.
+    // Inferring outcomes needs a complete recording and standard Raft. An extension may change what counts as a
+    // majority, and which servers answer a candidate.
     if run.extensions.is_empty() && !is_partial(run) {
         add_learned_outcomes(run, &mut exchanges, Method::Vote);
         add_learned_outcomes(run, &mut exchanges, Method::Append);
@@ -161,7 +164,7 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
     exchanges
 }
 
-/// Fills in the outcomes that the names in a reply do not reveal.
+/// Infers whether calls to `method` succeeded, for the replies whose field names do not reveal that.
 fn add_learned_outcomes(run: &Run, exchanges: &mut [Exchange], method: Method) {
     let is_unknown = |call: &Exchange| {
         let outcome = call.reply.success.or(call.reply.granted);
@@ -185,8 +188,10 @@ pub fn readings(run: &Run) -> BTreeMap<usize, [Rc<Fields>; 2]> {
     calls.map(|exchange| (exchange.call, [exchange.request, exchange.reply])).collect()
 }
 
-/// Returns `true` if the servers use only the RPCs of the paper and pre-votes, with terms that can be read. Otherwise
-/// they may have told each other anything, and the absence of a message proves nothing.
+/// Returns `true` if the servers use only the paper's RPCs and pre-votes, and the terms in those RPCs can be parsed.
+///
+/// If they use other messages, those could carry any information, so a rule cannot conclude anything from the absence
+/// of a standard message.
 pub(crate) fn are_understood(run: &Run, exchanges: &[Exchange]) -> bool {
     exchanges.iter().all(|call| {
         if call.method != Method::Other {
@@ -219,8 +224,8 @@ pub(crate) fn messages<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<Message<
     messages
 }
 
-/// Returns the time since which two servers have been running and connected in both directions, or `None` if they are
-/// not at time `now`.
+/// Returns the time since which both servers have been running and connected in both directions. Returns `None` if, at
+/// time `now`, either server is down or paused, or either link is down.
 pub(crate) fn reachable_since(run: &Run, ends: [ServerId; 2], now: Micros) -> Option<Micros> {
     let before = &run.events[..run.events.partition_point(|event| event.at <= now)];
     let mut since = 0;

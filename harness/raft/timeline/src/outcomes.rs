@@ -1,8 +1,10 @@
-//! Infers from the servers' behaviour which replies mean yes and which mean no, whatever their fields are called.
+//! Infers from the servers' behaviour which replies mean success and which mean failure, whatever their fields are
+//! called.
 //!
-//! The *shape* of a reply is its flags and enum variants. The outcome of some calls is evident: a follower that applies
-//! an entry must have accepted the only request that carried it, and a request from an old term is refused. Other
-//! replies with the same shape then have the same outcome. A shape with evidence for both outcomes stays unknown.
+//! The *shape* of a reply consists of its flags and enum variants. The outcome of some calls is evident. For example, a
+//! follower that applies an entry must have accepted the only request that carried it, and a request from an old term
+//! is refused. All replies with the same shape are then taken to have the same outcome. If there is evidence for both
+//! outcomes, the meaning of that shape stays unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +31,8 @@ pub(crate) fn learn(run: &Run, exchanges: &[Exchange], method: Method) -> BTreeM
         calls.iter().filter_map(|call| shapes.get(&call.call)).collect()
     };
     let (yes, no) = (shapes_of(yes), shapes_of(no));
-    // If the shapes do not separate yes from no, the outcome may be encoded in a number instead.
+    // Give up unless each outcome has a shape that the other lacks. The replies may be encoding the outcome in a
+    // number, which is not part of the shape.
     if yes.is_subset(&no) || no.is_subset(&yes) {
         return BTreeMap::new();
     }
@@ -37,7 +40,8 @@ pub(crate) fn learn(run: &Run, exchanges: &[Exchange], method: Method) -> BTreeM
     known.map(|(call, shape)| (*call, yes.contains(shape))).collect()
 }
 
-/// Returns a reply's flags and variants or, if it has none, the pattern of its fields that are `None`.
+/// Returns the shape of a reply, which is the list of its flags and enum variants. If it has neither, the shape records
+/// which of its fields are `None`.
 fn shape(reply: &Value) -> String {
     let tags = tags(reply);
     match reply {
@@ -60,7 +64,8 @@ fn tags(value: &Value) -> Vec<String> {
     }
 }
 
-/// Returns each request that was a follower's only possible source of an entry that it applied.
+/// Returns the requests that must have been accepted, because each was the only possible source of an entry that the
+/// follower applied.
 fn sole_deliveries<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut deliveries: BTreeMap<(ServerId, EntryId), Vec<&Exchange>> = BTreeMap::new();
     let mut led = BTreeSet::new();
@@ -87,7 +92,8 @@ fn sole_deliveries<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange
     sole.collect()
 }
 
-/// Returns the requests whose previous entry the follower had neither received nor created when it replied.
+/// Returns the requests that must have been rejected, because the follower had neither received nor created their
+/// previous entry by the time it replied.
 fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut led = BTreeSet::new();
     let mut received = BTreeSet::new();
@@ -120,7 +126,8 @@ fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a 
     exchanges.iter().filter(|call| beyond.contains(&call.call)).collect()
 }
 
-/// Returns the vote requests of each winner that needed all of its replies for a majority. All were granted.
+/// Returns the vote requests that must have been granted, because the candidate won and needed every reply that it had
+/// received to reach a majority.
 fn decisive_votes<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut elected = BTreeMap::new();
     for call in exchanges.iter().filter(|call| call.method.is_of_leader()) {
@@ -136,7 +143,8 @@ fn decisive_votes<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange>
     replies.into_values().filter(|calls| calls.len() + 1 == majority(run)).flatten().collect()
 }
 
-/// Returns the vote requests to servers that campaign in the same term. A rival has voted for itself, so it refuses.
+/// Returns the vote requests that must have been refused, because the receiver campaigned in the same term and so voted
+/// for itself.
 fn requests_to_rivals(exchanges: &[Exchange]) -> Vec<&Exchange> {
     let votes = || exchanges.iter().filter(|call| call.method == Method::Vote);
     let candidates: BTreeSet<_> = votes().map(|call| (call.from, call.request.term)).collect();

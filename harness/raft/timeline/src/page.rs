@@ -7,7 +7,7 @@ use crate::model::Run;
 use crate::rules::{Finding, Rule, unchecked};
 use crate::why::Postmortem;
 
-/// What the page says about a run, or about one group in it.
+/// The analysis results that the page displays for a run, or for one server group in the run.
 #[derive(Serialize)]
 struct Analysis {
     #[serde(flatten)]
@@ -30,7 +30,8 @@ impl Analysis {
         } else {
             Explanation::of(run, &postmortem.findings).earlier
         };
-        // A contradiction between operations is easier to see at the operations themselves.
+        // Do not open the page at a violation of the client rules. A contradiction between client operations is easier
+        // to understand by looking at the operations themselves.
         let mistake = mistake.filter(|found| found.rule != Rule::Clients);
         Analysis { postmortem, mistake, unchecked: unchecked(run), groups }
     }
@@ -41,7 +42,7 @@ pub fn page(run: &Run, postmortem: &Postmortem) -> String {
     labpage::page_with(run, &Analysis::of(run, postmortem.clone()), None)
 }
 
-/// Returns a page that shows a run beside another one, and marks the first event that differs.
+/// Returns a page that shows two runs side by side, and marks the first event that differs.
 pub fn page_beside(run: &Run, other: &Run) -> String {
     labpage::page_with(run, &Analysis::of(run, Postmortem::of(run)), Some(other))
 }

@@ -1,7 +1,8 @@
 //! Selects the Raft steps that a report quotes.
 //!
-//! A step is relevant if it involves the subject of the failure: its log index, its term, its operations, or the
-//! servers that hold it (the *holders*). Each selected step is tagged with a weight that says how important it is.
+//! A step is relevant if it involves the *subject* of the failure: the log index, term or client operations that the
+//! failure is about. The steps of the *holders*, which are the servers involved in the failure, are also relevant. Each
+//! selected step is *tagged* with a weight that says how important it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -37,7 +38,8 @@ impl Protocol for Raft {
 
 fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     let about = &subject.verdict.subject;
-    // Only the group with a verdict failed; as far as the check knows, the others worked.
+    // In a run with several groups, only the group that failed has a verdict. The failure's index and term do not apply
+    // to the other groups.
     let is_blamed = group.run.verdict.is_some();
     let (index, term) = if is_blamed { (about.index, about.term) } else { (None, None) };
     let term = term.filter(|_| index.is_none());
@@ -57,7 +59,7 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     };
 
     let mut replay = Replay::new(group.run.servers);
-    // The last state of each server, even if that was before a crash.
+    // The last observed state of each server. Unlike the state in `replay`, it is kept across restarts.
     let mut known: Vec<Option<State>> = vec![None; group.run.servers];
     let mut restarted = BTreeSet::new();
     for event in subject.events(group.run) {
@@ -68,7 +70,7 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
         }
         match event.what {
             EventKind::Started if known[server].is_some() => _ = restarted.insert(server),
-            // The states of a server without a view are only inferred, so they are not quoted.
+            // Quote only observed states. If a server does not implement `view`, its states are merely inferred.
             EventKind::State(_) if group.run.shows(server) => {
                 let new = &replay.servers[server].memory;
                 let old = known[server].replace(new.clone());
@@ -112,7 +114,7 @@ fn leader_of(group: &Group<'_>, term: u64) -> Option<Elected> {
         .min_by_key(|first| first.at)
 }
 
-/// A kind of step, of which only the first or the latest is quoted.
+/// A category of similar steps. It is used to single out the first or the latest step of each category for quoting.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     Accepts { is_before_election: bool },
@@ -142,14 +144,14 @@ struct Tagger<'s, 'a> {
     group: &'s Group<'a>,
     index: Option<u64>,
     term: Option<u64>,
-    /// The leader of `term`.
+    /// The leader of `term`, or `None` if the failure has no term or no server led that term.
     leader: Option<Elected>,
     /// `true` if the servers run the student's service instead of the tester's.
     has_service: bool,
     steps: Vec<Step>,
     /// For each kind of step seen so far, its position in `steps`.
     seen: BTreeMap<Kind, usize>,
-    /// The last snapshot that each server delivered.
+    /// The last snapshot that each server delivered to its service.
     installed: BTreeMap<usize, Installed>,
     /// The first index that each server has applied since it last started or applied a snapshot.
     applied_from: BTreeMap<usize, u64>,
@@ -202,7 +204,8 @@ impl Tagger<'_, '_> {
                 if Some(*index) == self.index {
                     self.add(event, Weight::History, &what);
                 } else if holds && self.index.is_none() {
-                    // The last command before a failed election may be what the candidate lacked.
+                    // If the failure's term had no leader, the last command accepted before that term matters: its
+                    // entry may be the one that the candidate lacked.
                     let is_before =
                         self.term.is_some_and(|own| *term < own) && self.leader.is_none();
                     let latest = self.add_latest(
@@ -252,7 +255,8 @@ impl Tagger<'_, '_> {
                     self.add_latest(event, Kind::Applies { server }, &what);
                 }
             }
-            // A student's service does not record its calls, but the saves show how much state it keeps.
+            // The calls that a student's service makes to Raft are not recorded, but the saves show how much state the
+            // server keeps.
             EventKind::Saved { bytes, snapshot, same, .. }
                 if holds && self.group.holders.len() <= 3 =>
             {
@@ -284,8 +288,8 @@ impl Tagger<'_, '_> {
                 if is_covered && self.is_first(Kind::CoveringSnapshot { server, is_installed }) {
                     self.add(event, Weight::History, &what);
                 } else {
-                    // Keep the last snapshot before the subject's first step separately: it is the state that this step
-                    // saw.
+                    // Keep the last snapshot from before the subject's history began, as well as the latest one. The
+                    // earlier snapshot shows the server's state at the first step of that history.
                     let is_after_birth =
                         self.steps.iter().any(|step| step.weight <= Weight::History);
                     self.add_latest(
@@ -299,7 +303,7 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags the first state of an incarnation, or of a recording.
+    /// Tags the first state that is observed after a server restarts, or at the start of a partial recording.
     fn stands(&mut self, event: &Event, state: &State, verb: &str) {
         let role = if state.role == Role::Leader { " as its leader" } else { "" };
         let vote =
@@ -311,7 +315,7 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags a change in a server's view.
+    /// Tags the relevant differences between two consecutive observed states of a server.
     fn changes(&mut self, event: &Event, old: &State, new: &State) {
         let (holds, term) = (self.group.holds(event), new.term);
         let is_own_term = self.term == Some(term);
@@ -333,7 +337,8 @@ impl Tagger<'_, '_> {
             && self.group.run.verdict.is_some()
         {
             let what = format!("is seen to lead T{term}, with {}", log(new));
-            // No cause is added, because no single vote wins an election and all votes are quoted anyway.
+            // Other changes are quoted with the messages that caused them. No single vote wins an election, and the
+            // report already quotes every vote.
             self.add(event, if is_own_term { Weight::Decisive } else { Weight::Holder }, &what);
         }
 
@@ -365,8 +370,8 @@ impl Tagger<'_, '_> {
                     return self.commits(event, old, new);
                 }
                 match (new.role, first) {
-                    // The step in which the leader accepts the command says the same. It is recorded just after this
-                    // one.
+                    // Skip this step, because the next event, in which the leader accepts the command, is quoted and
+                    // reports the same entry.
                     (Role::Leader, _) if self.was_accepted(index, term) => {
                         return self.commits(event, old, new);
                     }
@@ -397,7 +402,7 @@ impl Tagger<'_, '_> {
         })
     }
 
-    /// Tags the first commit of the failure's index, and each holder's commit of it.
+    /// Tags the steps in which the first server, and later each holder, commits the failure's index.
     fn commits(&mut self, event: &Event, old: &State, new: &State) {
         if !self.index.is_some_and(|index| old.commit < index && index <= new.commit) {
             return;
@@ -410,8 +415,11 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags up to three snapshots that reached a holder: the last one that it did not save, the last one that it saved,
-    /// and the last one that it saved although it had already applied later entries.
+    /// Tags the InstallSnapshot requests that reached a holder, keeping only the last request of each of three kinds:
+    ///
+    /// - The holder did not save the snapshot.
+    /// - The holder saved the snapshot.
+    /// - The holder saved the snapshot although it had already applied later entries.
     fn snapshots(&mut self) {
         let Group { run, holders, .. } = self.group;
         let mut last = BTreeMap::new();
@@ -454,7 +462,7 @@ impl Tagger<'_, '_> {
         self.steps.extend(last.into_values());
     }
 
-    /// Tags the last snapshots that were sent. Their times show how soon one follows another.
+    /// Tags the last three InstallSnapshot requests, whose times show how often snapshots are being sent.
     fn repeated_snapshots(&mut self) {
         let run = self.group.run;
         let calls = exchanges(run, self.subject.end).into_iter();
@@ -463,7 +471,8 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags the messages that carry the failure's index, or a vote in its term.
+    /// Tags the requests that replicate or commit the entry at the failure's index, and those that ask for a vote in
+    /// the failure's term.
     fn messages(&mut self) {
         for (number, [request, reply]) in crate::readings(self.group.run) {
             let call = &self.group.run.calls[number];

@@ -8,26 +8,26 @@ use crate::model::{Change, Event, EventKind, Role};
 /// The state of a server in memory, or on its disk.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct State {
-    /// Current term.
+    /// The server's current term.
     pub term: u64,
-    /// Role; always the default for a disk.
+    /// The server's role. Roles are not saved, so a state on disk always has the default role.
     pub role: Role,
-    /// The server that got its vote in that term.
+    /// The candidate that the server voted for in `term`, if any.
     pub vote: Option<usize>,
-    /// Index and term of the last entry in the snapshot.
+    /// The index and term of the last entry in the snapshot; `(0, 0)` if there is no snapshot.
     pub base: (u64, u64),
-    /// Terms of the entries after the snapshot.
+    /// The term of each log entry after the snapshot.
     pub log: Vec<u64>,
-    /// Commit index.
+    /// The server's commit index.
     pub commit: u64,
-    /// Last index applied.
+    /// The index of the last entry that the server has applied.
     pub applied: u64,
-    /// On a leader, the number, next index and match index of each follower.
+    /// The id, next index and match index of each follower, if the server is a leader.
     pub followers: Vec<(usize, u64, u64)>,
 }
 
 impl State {
-    /// Applies the change.
+    /// Updates the state with a recorded change.
     pub fn apply(&mut self, change: &Change) {
         self.term = change.term.unwrap_or(self.term);
         self.role = change.role.unwrap_or(self.role);
@@ -59,7 +59,7 @@ impl State {
         }
     }
 
-    /// Returns index and term of the last entry.
+    /// Returns the index and term of the last entry in the log, or in the snapshot if the log is empty.
     pub fn last(&self) -> (u64, u64) {
         let index = self.base.0.saturating_add(self.log.len() as u64);
         (index, self.log.last().copied().unwrap_or(self.base.1))
@@ -78,7 +78,7 @@ pub(crate) struct Follower {
     pub(crate) matched: LogIndex,
 }
 
-/// Accessors that return typed ids, for the rules.
+/// Accessors for use by the rules. They return types such as `Term` and `LogIndex` instead of plain integers.
 impl State {
     pub(crate) fn term(&self) -> Term {
         Term(self.term)
@@ -133,23 +133,23 @@ impl State {
 /// The reconstructed state of one server.
 #[derive(Debug, Clone, Default)]
 pub struct Server {
-    /// `true` if it is running.
+    /// `true` if the server is running.
     pub up: bool,
-    /// Its state in memory. If it is down, this is the state before the crash.
+    /// The server's state in memory. While the server is down, this is its last state before the crash.
     pub memory: State,
-    /// The state from which it would restart, if that is known.
+    /// The saved state from which the server would restart, or `None` if that is unknown.
     pub disk: Option<State>,
 }
 
 /// The states of all servers, updated event by event.
 #[derive(Debug, Clone, Default)]
 pub struct Replay {
-    /// The servers, by number.
+    /// The state of each server, indexed by server id.
     pub servers: Vec<Server>,
 }
 
 impl Replay {
-    /// Creates the states before the first event.
+    /// Creates a replay of `servers` servers, positioned before the first event.
     pub fn new(servers: usize) -> Replay {
         Replay { servers: vec![Server::default(); servers] }
     }
@@ -167,7 +167,8 @@ impl Replay {
             EventKind::Crashed => server.up = false,
             EventKind::State(change) => server.memory.apply(change),
             EventKind::Saved { disk, .. } => {
-                // The first change after a gap contains the whole state.
+                // `disk` is `None` if the saved state is unknown. The next known change then contains the whole state,
+                // so it can be applied to an empty one.
                 match disk {
                     Some(change) => server.disk.get_or_insert_default().apply(change),
                     None => server.disk = None,

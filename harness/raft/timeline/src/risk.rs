@@ -1,5 +1,7 @@
-//! Finds the moments at which a failure became likely. This adds to [`labpage::risk`] by describing each jump in risk
-//! with the Raft violation that occurred during it.
+//! Finds the moments at which a failure became likely.
+//!
+//! [`labpage::risk`] finds the jumps in the probability of failure. This module labels each jump with the Raft
+//! violation that occurred during it, if there is one.
 
 pub use labpage::risk::{Jump, Risk, Sample, sample};
 

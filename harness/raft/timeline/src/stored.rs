@@ -1,8 +1,8 @@
-//! Reads recorded runs back, including those of the first release.
+//! Loads stored runs, including those that the first release wrote.
 //!
-//! The first release also wrote format version 1, but used different names for three lines of the report (see
-//! [`FailureReport`]) and recorded some facts only as text. This module recovers those facts, so that the rules find
-//! the same violations as in a new recording.
+//! Format version 1 was written by both the first release and a later one. The first release used different names for
+//! three lines of the report (see [`FailureReport`]), and recorded some facts only as text. This module recovers those
+//! facts, so that the rules find the same violations as in a new recording.
 
 use std::fmt;
 
@@ -18,8 +18,8 @@ use crate::model::{Event, EventKind, FailureReport, Operation, Run};
 ///
 /// # Errors
 ///
-/// If the file is neither, has an unknown version, exceeds a limit, or is inconsistent.
-#[inline] // so that only its callers compile the deserializer, and tests of labs do not
+/// Fails if the file is in neither format, has an unknown version, exceeds a limit, or is inconsistent.
+#[inline] // only callers then compile the deserializer, which the lab tests do not need
 pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
     let stored = Stored::open(text)?;
     let mut run = stored.run()?;
@@ -30,12 +30,12 @@ pub fn run_of_file(text: &str) -> serde_json::Result<Run> {
     Ok(run)
 }
 
-/// Returns the run that a page shows.
+/// Reads the run that is embedded in a timeline page.
 ///
 /// # Errors
 ///
-/// As [`run_of_file`].
-#[inline] // as above
+/// Fails in the same cases as [`run_of_file`].
+#[inline] // for the same reason as `run_of_file`
 pub fn run_of_page(page: &str) -> serde_json::Result<Run> {
     run_of_file(page)
 }
@@ -55,8 +55,8 @@ struct Lines {
 fn migrate(run: &mut Run, has_later_wording: bool) {
     run.operations.iter_mut().for_each(recover_effect);
 
-    // Only a failed run reveals that a later release wrote it. For that release's other runs, the steps below do
-    // nothing.
+    // Runs from later releases need no further migration. They can be recognized only by their failure report, so a
+    // passing run from a later release gets past this check, but the steps below leave it unchanged.
     if has_later_wording {
         return;
     }
@@ -96,8 +96,8 @@ fn recover_effect(operation: &mut Operation) {
     operation.value = value.filter(|_| matches!(name, "put" | "append")).map(str::to_owned);
 }
 
-/// Adds an event for each pause that only a fault's text mentions. Without it, the server would be blamed for its
-/// silence.
+/// Adds `Paused` and `Resumed` events for the pauses that were recorded only in the text of a fault. Without these
+/// events, a paused server would be blamed for its silence.
 fn recover_pauses(run: &mut Run) {
     if run.events.iter().any(|event| event.what == EventKind::Paused) {
         return;
@@ -124,13 +124,14 @@ fn server(name: &str, servers: usize) -> Option<usize> {
     name.strip_prefix('S')?.parse().ok().filter(|server| *server < servers)
 }
 
-/// The fault that stops one task of a server for a while. A recording stores a fault as text, which only this type
-/// writes and reads.
+/// The fault that pauses one task of a server for a while.
+///
+/// A recording stores faults as text. This type is the only code that formats and parses the text of this fault.
 #[derive(Debug, PartialEq, Eq)]
 pub struct StoppedTask {
-    /// The server of the task.
+    /// The server that the task belongs to.
     pub server: ServerId,
-    /// Where it is stopped, such as `before raft.rs:7`.
+    /// The point in the code at which the task is paused, such as `before raft.rs:7`.
     pub place: String,
 }
 
@@ -150,7 +151,9 @@ impl fmt::Display for StoppedTask {
     }
 }
 
-/// The fault that advances a server's clock. A recording stores it as text, which only this type writes and reads.
+/// The fault that advances a server's clock.
+///
+/// A recording stores faults as text. This type is the only code that formats and parses the text of this fault.
 #[derive(Debug, PartialEq, Eq)]
 pub struct ClockJump(pub ServerId);
 

@@ -9,14 +9,15 @@ pub(crate) enum Symptom {
     LeaderReplaced,
     SlowAgreement,
     TimeLimit,
-    /// Something is missing from a disk. The tester may have found this in a copy of the disk, without a crash.
+    /// State that should have been saved is missing from a disk. This needs no crash, because the tester also inspects
+    /// copies of the disks.
     NotSaved,
     Other,
 }
 
 impl Symptom {
-    /// Classifies a failure by its title, which is all that identifies it, in stored runs too. No other function
-    /// depends on titles.
+    /// Classifies a failure by its title, which is the only thing that identifies a failure in both new and stored
+    /// runs. No other function depends on titles.
     pub(crate) fn of(report: &FailureReport) -> Symptom {
         match report.title.as_str() {
             titles::NEEDLESS_ELECTION | titles::TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,

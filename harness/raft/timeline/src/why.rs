@@ -10,17 +10,17 @@ use crate::model::{Run, Subject};
 use crate::quotes::Raft;
 use crate::rules::{Finding, findings};
 
-/// Maximum number of violations among the steps, besides the first.
+/// The maximum number of violations that are listed as steps, in addition to the run's first violation.
 const FINDINGS: usize = 4;
 
-/// What led to the verdict on a run.
+/// The analysis of a run: its protocol violations, and the steps that led to its failure.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Postmortem {
     /// Protocol violations, in chronological order.
     pub findings: Vec<Finding>,
-    /// What the verdict is about.
+    /// What the failure is about, such as a log index or a term. Empty if the run passed.
     pub subject: Subject,
-    /// The steps that led to the verdict, in chronological order.
+    /// The steps that led to the failure, in chronological order.
     pub steps: Vec<Step>,
 }
 
@@ -33,15 +33,15 @@ impl Postmortem {
         postmortem
     }
 
-    /// Returns only the quoted steps, without checking any rules.
+    /// Returns a `Postmortem` with only the steps that a report quotes, without checking any rules.
     pub fn of_quotes(run: &Run) -> Postmortem {
         let subject =
             run.verdict.as_ref().map(|verdict| verdict.subject.clone()).unwrap_or_default();
         Postmortem { findings: Vec::new(), subject, steps: labpage::quoted_steps(run, &Raft) }
     }
 
-    /// Returns a `Postmortem` whose steps are the first violation, and the last few that are about the verdict's index
-    /// or term.
+    /// Returns a `Postmortem` whose only steps are violations: the first one in the run, and the last few that concern
+    /// the failure's index or term.
     pub(crate) fn of_violations(run: &Run) -> Postmortem {
         let findings = if run.is_raft() { findings(run) } else { Vec::new() };
         let Some(verdict) = &run.verdict else {

@@ -1,8 +1,8 @@
 //! Rules for clients, and for servers that answer them.
 //!
-//! A report already quotes an operation's attempts and log entries. These rules add what that history cannot show:
-//! another client with the same id, a retry that is executed again, and a server that answers without waiting for a
-//! majority.
+//! A report already quotes an operation's attempts and log entries. These rules find three bugs that the quoted history
+//! cannot show: two clients that share an id, a retry that is executed a second time, and a server that answers without
+//! waiting for a majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ fn finding(run: &Run, at: Micros, server: usize, act: Act, text: String) -> Find
     let event = run.events.partition_point(|event| event.at <= at).saturating_sub(1);
     let mut replay = Replay::new(run.servers);
     run.events.iter().take(event + 1).for_each(|event| replay.step(event));
-    // A client has no state.
+    // A client has no Raft state, so it gets the default role and term.
     let State { role, term, .. } = replay.servers.get(server).cloned().unwrap_or_default().memory;
     let rule = Rule::Clients;
     let hint = Cause::usual(rule, act, role).map_or("", Cause::hint);
@@ -50,8 +50,10 @@ fn answering_call<'a>(run: &'a Run, operation: &'a Operation) -> Option<&'a Call
     attempts(run, operation).filter(|call| arrived(call).is_some()).max_by_key(arrived)
 }
 
-/// Returns a write whose value a get returned, although a put between two of the write's log entries had overwritten
-/// it.
+/// Finds a write that must have been executed twice, judging by the value that `get` returned.
+///
+/// Such a write appears in the log more than once, with a put between its first and last copies. The put overwrote the
+/// first copy, so the get can only have seen the write's value if a later copy was executed too.
 fn revived_write<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_deref()?.trim_matches('"');
     let value = |op: &'a Operation| op.value.as_deref().unwrap_or_default().trim_matches('"');
@@ -67,7 +69,7 @@ fn revived_write<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     })
 }
 
-/// Finds the two log entries of a write that, judging by a server's answer, took effect twice.
+/// Reports a server whose answer to a get shows that it executed two log entries for the same write.
 fn executed_twice(run: &Run) -> Option<Finding> {
     let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
     let get = marked(Mark::Culprit)?;
@@ -86,7 +88,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
         run.events.iter().filter(|event| event.server == Some(server) && event.at <= answered);
     let mut backwards = own.rev();
     let second = backwards.find(|event| index_of(event) > Some(first_index))?;
-    // Find the step through which the server's state came to include the first entry.
+    // Find out how the write's first copy got into the server's state: through a snapshot, or by being applied.
     let (first, step, cause) = backwards.find_map(|event| match event.what {
         EventKind::Started => {
             Some((event, "restarted from a snapshot with", Cause::DuplicatesInSnapshot))
@@ -109,7 +111,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
     let mut found = finding(run, second.at, server, Act::Execute, text);
     found.cause(cause);
 
-    // No server can recognize a retry that differs from the first attempt.
+    // If the clerk changed the request between attempts, no server could have recognized the retry, so blame the clerk.
     let value = write.value.as_deref()?;
     let requests = attempts(run, write).filter_map(|call| run.contents.get(call.request.content?));
     let versions: BTreeSet<&String> = requests.filter(|text| text.contains(value)).collect();
@@ -123,7 +125,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
 /// Finds a get that a server answered incorrectly without having heard from a majority.
 fn unconfirmed_read(run: &Run) -> Option<Finding> {
     let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
-    // A stale read cannot explain a write that appears twice.
+    // If the result contains a write twice, a stale read is not the explanation, so report nothing.
     let get = marked(Mark::Culprit).filter(|op| op.reads && marked(Mark::Twice).is_none())?;
     let Operation { client, call, from, .. } = get;
     let answer = answering_call(run, get)?;
@@ -164,7 +166,8 @@ fn shared_id(run: &Run) -> Option<Finding> {
     })
 }
 
-/// Returns the client id in a request as text, because it may be too large for a JSON parser.
+/// Extracts the client id from a request. The id is returned as text, because it may be too large a number for the JSON
+/// parser.
 fn identity(text: &str) -> Option<String> {
     const NAMES: [&str; 6] = ["client", "clientid", "cid", "ckid", "clerk", "clerkid"];
     let mut parts = text.split('"').peekable();

@@ -13,9 +13,9 @@ use crate::replay::{Server, State};
 
 #[derive(Default)]
 pub(super) struct Commits {
-    /// What was first applied at each index.
+    /// For each log index, the first entry that any server applied there.
     applied: BTreeMap<LogIndex, Applied>,
-    /// The index that each server applied last since it started.
+    /// The last index that each server has applied since it last started.
     last_applied: BTreeMap<ServerId, LogIndex>,
     /// The last index of each server's most recently delivered snapshot.
     last_installed: BTreeMap<ServerId, LogIndex>,
@@ -77,7 +77,8 @@ impl Commits {
         let (Way::RequestLeaves, Some(prev)) = (message.way, message.request.prev()) else {
             return;
         };
-        // A wrong term is harmless if the request is meant to be rejected.
+        // A wrong `prevLogTerm` is harmless if the leader intends the request to be rejected, so report it only in a
+        // run that failed.
         if context.run.verdict.is_none() {
             return;
         }
@@ -98,7 +99,7 @@ impl Commits {
     }
 }
 
-/// Checks a commit index that advances.
+/// Checks that a server was allowed to advance its commit index, if it has done so since the state `old`.
 pub(super) fn check_commit(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
@@ -134,7 +135,7 @@ pub(super) fn check_commit_is_kept(context: &mut Context, old: &State) {
     }
 }
 
-/// Checks that a server commits the same entries as the others.
+/// Checks that each entry that a server has just committed matches what other servers committed at that index.
 fn check_same_entries(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
@@ -152,7 +153,7 @@ fn check_same_entries(context: &mut Context, old: &State) {
     }
 }
 
-/// Checks that a leader commits an entry of its own term that is on a majority.
+/// Checks that the entry at a leader's new commit index is from the leader's current term and is stored on a majority.
 fn check_replicas(context: &mut Context) {
     let Context { run, past, server, .. } = *context;
     let new = context.memory();
@@ -181,7 +182,8 @@ pub(super) fn stores(server: &Server, entry: EntryId) -> bool {
     server.memory.contains(entry) || server.disk.as_ref().is_some_and(|disk| disk.contains(entry))
 }
 
-/// Reports a commit without a majority, and the outdated reply that explains it, if there is one.
+/// Reports that a server committed `index` without a majority. If a success reply to a request from an earlier term
+/// explains the miscount, the report says so.
 pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: String) {
     if let Some(request) = context.history().outdated_successes.get(&context.memory().term())
         && request.end_index() >= Some(index)

@@ -16,7 +16,7 @@ pub(super) const SOON: Micros = 3_000;
 #[derive(Clone, Copy)]
 pub(super) struct Moment {
     pub(super) at: Micros,
-    /// The index of the latest event at that time.
+    /// The index of the last event that had happened by the time `at`.
     pub(super) event: usize,
     pub(super) server: ServerId,
 }
@@ -66,7 +66,8 @@ impl<'a> Context<'a> {
         &self.past.servers[self.server.0]
     }
 
-    /// Returns the leader of this server's term and its state, if that is another server and still in that term.
+    /// Returns the id and state of the leader of this server's current term. Returns `None` if no other server has led
+    /// that term, or if the leader has since moved to another term.
     pub(super) fn leader(&self) -> Option<(ServerId, &'a State)> {
         let term = self.memory().term();
         let leader = self.past.leaders.rival(term, self.server)?.server;
@@ -74,15 +75,15 @@ impl<'a> Context<'a> {
         (state.term() == term).then_some((leader, state))
     }
 
-    /// Returns the events of this server from the current one on, until `SOON` has passed.
+    /// Returns this server's events, from the current event until `SOON` after the current time.
     fn next_events(&self) -> impl Iterator<Item = &'a Event> {
         let soon =
             self.run.events[self.event..].iter().take_while(|event| event.at <= self.at + SOON);
         soon.filter(|event| event.server == Some(self.server.0))
     }
 
-    /// Returns `true` if a matching change may already have happened, but was not observed because the server's lock
-    /// was held.
+    /// Returns `true` if a state change that satisfies `is_such` may already have happened without being observed. A
+    /// server's state cannot be observed while its lock is held.
     pub(super) fn change_may_be_hidden_by_lock(&self, is_such: impl Fn(&Change) -> bool) -> bool {
         let mut later =
             self.next_events().filter(|event| (self.at..self.at + SOON).contains(&event.at));
@@ -92,10 +93,11 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Returns `true` if a saved snapshot of this size may end at a later index than the previous one.
+    /// Returns `true` if a saved snapshot of `size` bytes may cover more entries than the previous snapshot. `differs`
+    /// says whether their bytes differ.
     ///
-    /// The tester's snapshots always differ in that case. A student's service may produce the same bytes again, if the
-    /// entries in between changed nothing.
+    /// The tester's snapshots always differ if they cover more entries. A student's service may produce the same bytes
+    /// again, if the entries in between changed nothing.
     pub(super) fn may_be_new_snapshot(&self, size: usize, differs: bool) -> bool {
         differs || (self.past.has_service && size > 0)
     }

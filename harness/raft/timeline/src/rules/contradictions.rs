@@ -1,8 +1,8 @@
 //! Finds a server that contradicts what it has acknowledged, applied or installed.
 //!
-//! Each of these steps is a *promise* that the server has an entry. It breaks the promise if it later rejects a request that
-//! follows the entry, campaigns with a log that lacks it, or applies another entry in its place. Only messages and the
-//! apply channel are used, so this needs no view.
+//! Each of these steps is a *promise* that the server has an entry. The server breaks the promise if it later rejects a
+//! request with that entry as its previous entry, campaigns with a log that lacks the entry, or applies another entry
+//! in its place. These rules use only messages and the apply channel, so they work without `Raft::view`.
 //!
 //! A promise lapses for three legitimate reasons:
 //! - A newer leader may overwrite an entry that is not committed.
@@ -19,17 +19,19 @@ use crate::fields::{Method, UNBOUNDED, entry_id};
 use crate::messages::{Message, Way};
 use crate::model::{EventKind, Micros, seconds};
 
-/// If an entry is applied within this time of its commit, it was not waiting in a queue for a slow service.
+/// The longest delay between committing and applying an entry that still counts as prompt. After a longer delay, the
+/// entry may have been waiting in a queue for a slow service.
 const PROMPTLY: Micros = 20_000;
 
-/// A handler may wake the applier task this long before its own reply is sent.
+/// How much earlier than its acknowledgement an entry may be applied. An RPC handler may wake the applier task just
+/// before the handler's reply is sent.
 const SAME_STEP: Micros = 100;
 
 #[derive(Default)]
 pub(super) struct Contradictions {
     servers: BTreeMap<ServerId, Promises>,
-    /// The entries that leaders have sent. Any other entry on the apply channel is mislabelled, and another check
-    /// reports it.
+    /// All entries that leaders have sent. If any other entry appears on the apply channel, its index or term is wrong.
+    /// These rules ignore such an entry, because another check reports it.
     replicated: BTreeSet<EntryId>,
 }
 
@@ -37,13 +39,13 @@ pub(super) struct Contradictions {
 #[derive(Default)]
 struct Promises {
     entries: BTreeMap<LogIndex, Promise>,
-    /// The highest index that it has applied or installed.
+    /// The highest index that the server has applied, or installed from a snapshot.
     applied: LogIndex,
-    /// The highest index that it may know to be committed.
+    /// An upper bound on the server's commit index.
     commit: LogIndex,
     /// When a request last raised `commit`.
     commit_raised: Micros,
-    /// The last index of the newest snapshot that it has taken or installed.
+    /// The last index of the newest snapshot that the server has taken or installed.
     snapshot: LogIndex,
     /// The last index of the newest snapshot that must survive a crash.
     durable_snapshot: LogIndex,
@@ -137,7 +139,8 @@ impl Promises {
         let term = context.history().newest_term.max(entry.term);
         let applied = Promise { entry, kind: Kind::Applied, at: context.at, term };
         let promise = *self.entries.entry(entry.index).or_insert(applied);
-        // An entry that waited in a queue may have been committed incorrectly before the acknowledged one replaced it.
+        // Blame this step only if the entry was applied promptly. An entry that waited in a queue may have been
+        // committed incorrectly earlier, before the acknowledged entry replaced it in the log.
         let is_prompt = context.at < self.commit_raised + PROMPTLY;
         if promise.entry != entry && is_prompt && promise.at <= context.at + SAME_STEP {
             self.report(context, promise, &format!("applied {entry} instead"), Cause::Stores);
@@ -163,8 +166,9 @@ impl Promises {
             }
         }
 
-        // By Log Matching, the leader has every entry up to one that the two share. If it contradicts an applied entry, the
-        // mistake was made when that was committed, or when this leader was elected.
+        // If the leader and the server share an entry, then by Log Matching they share all earlier entries, so the
+        // promises up to that entry still hold. If the leader contradicts a promise, drop all promises. Should that
+        // involve an applied entry, the bug was in committing the entry or in electing this leader, not in this server.
         let mut shared = self.applied;
         for entry in request.named() {
             match self.entries.get(&entry.index) {
@@ -181,7 +185,7 @@ impl Promises {
 
     /// Records the promises that the server makes by accepting a request that has just arrived.
     fn on_acceptance(&mut self, context: &Context, message: &Message, term: Term) {
-        // The reply to a late duplicate is not recorded.
+        // If the recorded reply predates this arrival, the request is a late duplicate, whose reply is not recorded.
         let Some(at) = message.replied.filter(|at| *at >= message.at) else { return };
         // A server may answer a request that begins inside its snapshot without looking at the entries.
         if message.prev_index() < Some(self.snapshot_bound(context)) {
@@ -192,9 +196,9 @@ impl Promises {
         }
     }
 
-    /// Returns the highest index that its snapshot may include.
+    /// Returns the highest index that the server's snapshot may include.
     fn snapshot_bound(&self, context: &Context) -> LogIndex {
-        // The snapshots that a student's service takes are not recorded.
+        // The snapshots that a student's service takes are not recorded, so any applied entry may be in one.
         let taken = if context.past.has_service { self.applied } else { self.snapshot };
         taken.max(self.durable_snapshot)
     }
@@ -204,7 +208,8 @@ impl Promises {
             return;
         };
         let Some(&promise) = self.entries.get(&prev.index) else { return };
-        // Overlapping requests may be handled in either order.
+        // Count only a promise that was made before this request arrived, because overlapping requests may be handled
+        // in either order.
         if promise.entry != prev || promise.at >= message.came() {
             return;
         }
@@ -216,7 +221,8 @@ impl Promises {
     fn check_campaign(&mut self, context: &mut Context, message: &Message, term: Term) {
         let Some(last) = message.request.last() else { return };
         let Some((_, &promise)) = self.entries.last_key_value() else { return };
-        // A candidate may resend its request after the election.
+        // A candidate may resend an old vote request after the election is over. That request cannot reflect the
+        // promises that the server has made since.
         if promise.term >= term || promise.at >= message.at {
             return;
         }
@@ -229,7 +235,8 @@ impl Promises {
         }
     }
 
-    /// Reports a broken promise. `cause` applies unless a restart or a snapshot has rebuilt the log in between.
+    /// Reports a broken promise. `denial` describes the step that broke it. `cause` is the default diagnosis, which may
+    /// be overridden if a restart or a snapshot has rebuilt the log since the promise was made.
     fn report(&mut self, context: &mut Context, promise: Promise, denial: &str, cause: Cause) {
         let Promise { entry, at, .. } = promise;
         let is_in_snapshot = entry.index <= self.snapshot;

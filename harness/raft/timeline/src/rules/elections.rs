@@ -11,12 +11,12 @@ use crate::messages::{Message, Way, majority};
 use crate::model::{Micros, Role};
 use crate::replay::State;
 
-/// A server that has heard from a leader within this time may ignore candidates.
+/// How long a server may ignore candidates after it has heard from a leader.
 const LED: Micros = 1_000_000;
 
 #[derive(Default)]
 pub(super) struct Elections {
-    /// For each term and candidate, the servers that were seen to vote for it.
+    /// For each term and candidate, the servers that were seen to vote for that candidate.
     voters: BTreeMap<(Term, ServerId), BTreeSet<ServerId>>,
 }
 
@@ -80,7 +80,8 @@ impl Elections {
                 format!("{server} enters {term} and keeps its vote for {candidate} from {before}");
             context.report(Rule::OneVote, Act::Term, text);
         }
-        // Once the candidate has moved on, its log may differ from the one in its request.
+        // Compare the logs only while the candidate is still campaigning in this term. After that, its log may no
+        // longer be the one that its request described.
         if let Some(theirs) =
             context.past.replay.servers.get(candidate.0).map(|server| &server.memory)
             && (theirs.term(), theirs.role) == (term, Role::Candidate)
@@ -141,14 +142,14 @@ pub(super) fn check_term_and_vote_are_kept(context: &mut Context, old: &State) {
         let now = new.vote().map_or("nobody".to_owned(), |vote| vote.to_string());
         let text =
             format!("{} voted for {vote} in {term}; now its vote is for {now}", context.server);
-        // No request can make a server vote for itself, so it must have started an election.
+        // No request can make a server vote for itself, so such a vote means that it has started an election.
         let act = if new.vote() == Some(context.server) { Act::Campaign } else { Act::Vote };
         context.report(Rule::OneVote, act, text);
     }
 }
 
-/// Returns `true` if a server may ignore a candidate and its term. Some implementations do so while they hear from a
-/// leader, or are the leader.
+/// Returns `true` if the server is allowed to ignore this vote request, including its term. Some implementations ignore
+/// candidates while they are the leader or have recently heard from one.
 fn may_ignore_candidate(context: &Context, message: &Message) -> bool {
     let may_be_led = hears_a_leader(context) || !context.past.is_understood;
     message.method == Method::Vote
@@ -173,7 +174,8 @@ fn check_term_of_reply(context: &mut Context, message: &Message) {
         );
         context.report(Rule::NewerTerm, Act::Term, text);
     }
-    // Only a leader from an older term depends on the term in the reply.
+    // An outdated term in a reply matters only if the caller is a leader from an older term, which relies on the reply
+    // to learn of the new term.
     if replied < term
         && message.request.term() < Some(term)
         && message.method.is_of_leader()
@@ -184,7 +186,7 @@ fn check_term_of_reply(context: &mut Context, message: &Message) {
     }
 }
 
-/// Reports a vote that was refused without a reason.
+/// Reports a server that refuses its vote without a valid reason.
 fn check_refused_vote(context: &mut Context, message: &Message) {
     let Message { server, other, .. } = *message;
     let memory = context.memory();
@@ -195,15 +197,16 @@ fn check_refused_vote(context: &mut Context, message: &Message) {
         return;
     };
     let may_have_voted = memory.vote.is_some() || !context.past.shows_votes;
-    // Figure 2's reasons for refusing a vote.
+    // Figure 2 allows a refusal if the terms differ, the server has already voted, or the candidate's log is behind.
     if message.request.term() != Some(term) || may_have_voted || theirs < own {
         return;
     }
-    // The voter may refuse while it hears from a leader, or is the leader.
+    // A server may also refuse if it is the leader or has recently heard from one.
     if memory.role != Role::Follower || hears_a_leader(context) || !context.past.is_understood {
         return;
     }
-    // With extensions, a learner refuses, and so does a server that may have granted a lease before it restarted.
+    // Extensions add more valid reasons: a learner refuses to vote, and so does a server that may have granted a lease
+    // before it restarted.
     if !context.run.extensions.is_empty() {
         return;
     }

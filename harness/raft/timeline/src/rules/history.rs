@@ -18,10 +18,10 @@ pub(super) struct History {
     pub(super) has_service: bool,
     /// `true` if every message in the run can be parsed.
     pub(super) is_understood: bool,
-    /// `false` if the views leave out `voted_for`.
+    /// `true` if the servers' views report `voted_for`. If they do not, votes cannot be checked.
     pub(super) shows_votes: bool,
     pub(super) leaders: Leaders,
-    /// The first commit of each index.
+    /// For each log index, the first commit of that index by any server.
     pub(super) committed: BTreeMap<LogIndex, Commit>,
     pub(super) servers: Vec<ServerHistory>,
 }
@@ -30,11 +30,11 @@ pub(super) struct History {
 pub(super) struct Commit {
     pub(super) entry: EntryId,
     pub(super) by: ServerId,
-    /// That server's term at the time.
+    /// The term that the server `by` was in when it committed the entry.
     pub(super) term: Term,
 }
 
-/// A message between a server and a peer.
+/// When a server sent or received a message, and which peer was at the other end.
 #[derive(Clone, Copy)]
 pub(super) struct Contact {
     pub(super) peer: ServerId,
@@ -44,21 +44,23 @@ pub(super) struct Contact {
 /// What one server has sent and received, across all its incarnations.
 #[derive(Clone, Default)]
 pub(super) struct ServerHistory {
-    /// The terms in which it has asked for votes.
+    /// The terms in which the server has asked for votes.
     pub(super) campaigns: BTreeSet<Term>,
-    /// The newest term in any message to it.
+    /// The newest term in any message that the server has received.
     pub(super) newest_term: Term,
-    /// When it was first observed in its current term.
+    /// When the server was first observed in its current term.
     pub(super) entered_term: Option<Micros>,
-    /// When it first saved a state that has not been observed in memory yet, because its lock is held.
+    /// When the server first saved a state that has not been observed in its memory yet, which happens while its lock
+    /// is held. Reset to `None` whenever its state is observed.
     pub(super) unobserved_since: Option<Micros>,
-    /// The last request from the leader of its term.
+    /// The last request that the server received from a current leader.
     pub(super) heard_leader: Option<Contact>,
     pub(super) granted_vote: Option<Contact>,
     pub(super) got_snapshot: Option<Micros>,
-    /// The leaders' calls that it has received but not answered yet.
+    /// The requests from leaders that the server has received but not answered yet, as indexes into the run's calls.
     pub(super) unanswered: BTreeSet<usize>,
-    /// For each of its terms, the last request from an earlier term whose success reply arrived in that term.
+    /// Requests that the server sent in one term, but whose success reply arrived in a later term. The key is the term
+    /// in which the reply arrived, and only the last such request per term is kept.
     pub(super) outdated_successes: BTreeMap<Term, Rc<Fields>>,
 }
 

@@ -1,4 +1,5 @@
-//! Infers the last entry that a server without a view must have, from what it has acknowledged and sent.
+//! Infers how far a server's log must reach, from the entries that it has acknowledged and sent. This is needed for
+//! servers that do not implement `view`, whose logs cannot be observed.
 
 use std::fmt;
 
@@ -13,11 +14,11 @@ pub(super) struct InferredLog {
     sent: Option<Held>,
 }
 
-/// An entry, and the message that shows that a server had it.
+/// An entry that a server is known to have had, with details of the message that proves it.
 #[derive(Clone, Copy)]
 pub(super) struct Held {
     pub(super) entry: EntryId,
-    /// The request's term. Only the leader of a later term may replace the entry.
+    /// The term of the request that contained the entry. Only the leader of a later term may replace the entry.
     pub(super) term: Term,
     pub(super) at: Micros,
     way: Way,
@@ -37,11 +38,12 @@ impl InferredLog {
         known.filter(|held| held.at < time).max_by_key(|held| held.entry)
     }
 
-    /// Records a request in this term that the server sends or acknowledges.
+    /// Records that the server has the last entry of a request that it sends or acknowledges. `term` is the request's
+    /// term.
     pub(super) fn learn(&mut self, message: &Message, term: Term) {
         let Message { at, way, .. } = *message;
         let Some(entry) = message.request.named().last() else { return };
-        // A heartbeat only refers to its previous entry; it does not send it.
+        // A heartbeat refers to its previous entry but does not carry it, so that entry does not count as sent.
         if way == Way::RequestLeaves && message.request.new_entries().next().is_none() {
             return;
         }
@@ -51,15 +53,15 @@ impl InferredLog {
         }
     }
 
-    /// Forgets the entries that a request from the leader of this term may replace, whether or not the server answers
-    /// it.
+    /// Forgets the entries that the leader of `term` may replace. Called when a request from that leader arrives,
+    /// whether or not the server answers it.
     pub(super) fn forget_before(&mut self, term: Term) {
         self.acknowledged.take_if(|held| held.term < term);
         self.sent.take_if(|held| held.term < term);
     }
 
-    /// Forgets the entries that the server has only sent, because a leader may send entries before it saves them
-    /// (section 10.2.1 of Ongaro's thesis).
+    /// Forgets the entries that the server has sent but not acknowledged. They may be lost in a crash, because a leader
+    /// may send entries before it saves them (section 10.2.1 of Ongaro's thesis).
     pub(super) fn forget_unacknowledged(&mut self) {
         self.sent = None;
     }

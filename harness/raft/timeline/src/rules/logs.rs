@@ -13,7 +13,7 @@ use crate::replay::State;
 
 #[derive(Default)]
 pub(super) struct Logs {
-    /// For each entry, the term of the one before it.
+    /// For each entry, the term of the entry that preceded it in the first log in which it was seen.
     predecessors: BTreeMap<EntryId, Term>,
 }
 
@@ -85,7 +85,7 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
     let (Some(prev), Some(accepts)) = (message.request.prev(), message.accepts()) else {
         return;
     };
-    // The request's effects have not been observed yet.
+    // The request's effects on the server have not been observed yet, so the reply cannot be checked against them.
     if term > own || context.history().unobserved_since.is_some() {
         return;
     }
@@ -106,7 +106,8 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
         );
         context.report(Rule::OldLeader, Act::Append, text).cause(Cause::CandidateYields);
     }
-    // If the disk is unknown, only later events can show that the server's lock hid a change.
+    // If the server's disk is known, a save reveals any log change that its lock hid from observation. If the disk is
+    // unknown, look for such a change in the next few events.
     let is_observed = || {
         context.disk().is_some()
             || !context.change_may_be_hidden_by_lock(|change| change.log.is_some())

@@ -1,8 +1,9 @@
-//! Finds violations of the protocol in a recorded run. The page lists them by rule.
+//! Finds protocol violations in a recorded run. The timeline page lists them by rule.
 //!
-//! The rules are the paper's safety properties and its rules for servers, applied to the servers' observed states and
-//! messages. Servers without a view are checked using only their messages, saves and applied entries. Fields that
-//! cannot be parsed with certainty are not used. `make truth` validates the results against the real states.
+//! The rules are the Raft paper's safety properties and its rules for servers, applied to the servers' observed states
+//! and messages. A server *without a view*, meaning one that does not implement `Raft::view`, is checked using only its
+//! messages, saves and applied entries. Fields that cannot be parsed with certainty are not used. `make truth`
+//! validates the results against the servers' real states.
 
 mod clients;
 mod commits;
@@ -37,7 +38,7 @@ const MAX_FINDINGS_PER_RULE: usize = 50;
 
 /// Returns the violations in a run, in order and without duplicates, up to a limit per server and rule.
 pub fn findings(run: &Run) -> Vec<Finding> {
-    // A run without servers consists of groups, each of which has a separate run.
+    // A run with no servers at the top level consists of server groups, each of which is analysed as a separate run.
     if run.servers == 0 || is_partial(run) {
         return Vec::new();
     }
@@ -55,7 +56,8 @@ pub fn findings(run: &Run) -> Vec<Finding> {
         is_new && *count <= MAX_FINDINGS_PER_RULE
     });
     found.extend(clients::findings(run));
-    // A server appends entries before it commits them (Figure 2), but both are observed at once, so put appends first.
+    // A server appends entries before it commits them (Figure 2), but both changes are observed at the same instant.
+    // Sort appends first to restore the real order.
     found.sort_by_key(|finding| (finding.at, finding.act != Act::Append, finding.event));
     found
 }
@@ -66,11 +68,13 @@ pub(crate) fn unchecked(run: &Run) -> Vec<Rule> {
     let broken_by = |extension: &Extension| match extension {
         // A pre-vote carries a term that no server enters, and can postpone elections indefinitely.
         Extension::PreVote => vec![Elections, NewerTerm],
-        // The target campaigns right after a heartbeat, and the leader steps down voluntarily.
+        // In a leadership transfer, the target campaigns right after a heartbeat, and the leader steps down
+        // voluntarily.
         Extension::Transfer => vec![Elections],
-        // Only commands are recorded as applied.
+        // Entries other than commands are not recorded when they are applied, so indexes appear to be skipped.
         Extension::OtherEntries => vec![InOrder],
-        // Only current members count towards a majority, campaign, and exchange messages.
+        // With membership changes, only the current members count towards a majority, and only they campaign and
+        // exchange messages.
         _ => vec![Majority, Stored, Progress, Followers, Elections, Speech, NewerTerm],
     };
     run.extensions.iter().flat_map(broken_by).collect()
@@ -121,7 +125,7 @@ fn check_servers(run: &Run) -> Vec<Finding> {
 /// The state of each group of rules.
 #[derive(Default)]
 struct Rules {
-    /// The servers that have started and have not been observed since.
+    /// The servers that have started, but whose state has not been observed since.
     starting: BTreeSet<ServerId>,
     persistence: persistence::Persistence,
     elections: elections::Elections,
@@ -129,9 +133,10 @@ struct Rules {
     commits: commits::Commits,
     snapshots: snapshots::Snapshots,
     timers: BTreeMap<ServerId, timers::Timing>,
-    /// `None` if the run's messages are not a reliable basis for checks.
+    /// The rules for servers without a view. `None` unless the run has several servers and no extensions, and all its
+    /// messages are understood, because these rules rely on messages.
     without_view: Option<without_view::WithoutView>,
-    /// `None` whenever `without_view` is.
+    /// The rules that find a server contradicting itself. `None` in the same runs as `without_view`.
     contradictions: Option<contradictions::Contradictions>,
 }
 

@@ -1,5 +1,5 @@
-//! Checks that servers save what their messages depend on (Figure 2, "Updated on stable storage before responding to
-//! RPCs").
+//! Checks that a server saves its state before it sends a message that depends on that state (Figure 2, "Updated on
+//! stable storage before responding to RPCs").
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,8 @@ impl Persistence {
             && memory.role == Role::Candidate
             && message.request.term.is_none_or(|asked| asked == memory.term);
         if campaigns || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
-            // A leader may commit an entry that only its followers have saved.
+            // Only a follower must have saved its committed entries. A leader may commit an entry that its followers
+            // have saved, but that it has not saved itself.
             let is_follower = message.reply.success == Some(true);
             let committed = memory.entry(memory.commit()).filter(|_| is_follower);
             let promised = Promised { term: memory.term(), vote: memory.vote(), committed };
@@ -62,7 +63,7 @@ impl Persistence {
     }
 }
 
-/// Checks that the snapshot with which a server restarts ends with the entry that was committed there.
+/// Checks that a restarted server's snapshot ends with the entry that was committed at the snapshot's last index.
 fn check_restored_snapshot(context: &mut Context) {
     let last = context.memory().snapshot();
     let committed = context.past.committed.get(&last.index).map(|commit| commit.entry);
@@ -78,7 +79,8 @@ fn check_restored_snapshot(context: &mut Context) {
     }
 }
 
-/// Checks that a server restarts in at least the term that others have seen. Returns `true` if it does.
+/// Checks that a server's `term` after a restart is at least `before`, the term that other servers have seen it in.
+/// Returns `true` if the check passes.
 pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Term) -> bool {
     if term < before {
         let text =
@@ -112,7 +114,8 @@ fn check_disk(context: &mut Context, message: &Message) {
     let memory = context.memory();
     let term = memory.term();
     let last = memory.last_entry();
-    // The disk is ahead of the observed memory, because the server's lock has been held since before the save.
+    // Skip the check if the observed state is older than the disk. This happens if the server's lock has been held
+    // since before the save.
     if disk.term() > term || disk.last_entry() > last {
         return;
     }

@@ -4,7 +4,7 @@ use super::commits::stores;
 use super::{Act, Context, Rule};
 use crate::replay::{Follower, State};
 
-/// Checks that a follower has the entry to which its leader sets `matchIndex`.
+/// Checks that whenever a leader changes a follower's `matchIndex`, the follower really has the entry at that index.
 pub(super) fn check_match_indexes(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();

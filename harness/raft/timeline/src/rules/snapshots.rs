@@ -11,9 +11,9 @@ use crate::replay::State;
 
 #[derive(Default)]
 pub(super) struct Snapshots {
-    /// Size of the snapshot on each server's disk.
+    /// The size of the snapshot on each server's disk, in bytes.
     sizes: BTreeMap<ServerId, usize>,
-    /// The last index of each snapshot that any service has taken, and the term of the entry applied at that index.
+    /// Maps the last index of each snapshot that any service has taken to the term of the entry applied at that index.
     ends: BTreeMap<LogIndex, Term>,
 }
 
@@ -22,7 +22,7 @@ impl Snapshots {
         self.ends.extend(last.map(|last| (last.index, last.term)));
     }
 
-    /// Checks the term with which a leader sends its snapshot.
+    /// Checks that the `lastIncludedTerm` in a leader's InstallSnapshot is the term of the snapshot's last entry.
     pub(super) fn check_label(&self, context: &mut Context, message: &Message) {
         let (Way::RequestLeaves, Some(label)) = (message.way, message.request.snapshot()) else {
             return;
@@ -39,8 +39,8 @@ impl Snapshots {
         }
     }
 
-    /// Checks a save that includes a snapshot of `size` bytes. `is_new` says whether the snapshot differs from the one
-    /// in the previous save, `old`.
+    /// Checks a save that includes a snapshot of `size` bytes. `old` is the previously saved state, if known, and
+    /// `is_new` says whether the snapshot differs from the previously saved one.
     pub(super) fn on_save(
         &mut self,
         context: &mut Context,
@@ -52,7 +52,7 @@ impl Snapshots {
         let old_size = self.sizes.insert(server, size).unwrap_or(0);
         // In a large run only the last saves are decoded, so the previous one may be unknown.
         let is_comparable = old.is_some() || old_size == 0;
-        // Empty snapshots cannot be told apart.
+        // Skip empty snapshots, because a new one cannot be distinguished from the previous one.
         if let Some(disk) =
             context.disk().filter(|_| context.has_view() && size > 0 && is_comparable)
         {
@@ -65,7 +65,7 @@ impl Snapshots {
     }
 }
 
-/// Checks what a save has changed on the disk.
+/// Checks that a save that discards the start of the log also saves a new snapshot.
 fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot: bool) {
     let server = context.server;
     let base = disk.snapshot().index;
@@ -79,7 +79,7 @@ fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot
     }
 }
 
-/// Checks what a new snapshot does to the log.
+/// Checks that a server's new snapshot is consistent with its old state, and that it kept the right log entries.
 pub(super) fn check_compaction(context: &mut Context, old: &State) {
     let new = context.memory();
     if new.base == old.base {

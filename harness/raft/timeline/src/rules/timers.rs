@@ -1,6 +1,6 @@
-//! Reports servers that campaign too soon, and leaders that are silent.
+//! Reports servers that campaign too soon, and leaders that stay silent for too long.
 //!
-//! Timers cannot be observed, so these rules state only when messages left and arrived.
+//! Timers cannot be observed, so these findings state only when messages were sent and received.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::stored::{ClockJump, StoppedTask};
 /// The allowed delay between deciding to campaign and sending the first request.
 const DECIDED: Duration = Duration::from_millis(1);
 
-/// A leader sends every server a request at least this often.
+/// The longest time for which a leader may send nothing to a follower.
 const SILENCE: Micros = 500_000;
 
-/// A pause affects the timing of a server for this long.
+/// A server's timing violations are excused if they are within this time of a pause or a clock jump on that server.
 const AFTER_PAUSE: Micros = 4_000_000;
 
 /// The requests that one server has sent since it started.
@@ -71,12 +71,12 @@ impl Timing {
     fn check_campaign_is_due(&self, context: &mut Context, term: Term) {
         let Context { server, at, .. } = *context;
         let history = context.history();
-        // A restart resets its timer.
+        // A restart resets the election timer, so ignore messages from before the server last started.
         let is_too_recent = |contact: &Contact| {
             let waited = Duration::from_micros(at.saturating_sub(contact.at));
             campaigns_too_soon(waited, DECIDED) && contact.at > self.started
         };
-        // A request that is not answered yet may be waiting for the lock.
+        // An unanswered request may still be waiting for the server's lock, and so may not have reset the timer yet.
         let heard = history.heard_leader.filter(|_| history.unanswered.is_empty());
         let (contact, what, cause) =
             match (heard.filter(is_too_recent), history.granted_vote.filter(is_too_recent)) {
@@ -91,7 +91,8 @@ impl Timing {
     }
 }
 
-/// Reports a leader that has sent a follower nothing since `last`, if the follower could have received it.
+/// Reports a leader that has sent a follower nothing for too long since the request `last`. Only the time during which
+/// the follower was reachable counts.
 fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
     let Context { run, server, at, .. } = *context;
     let Some(reachable) = reachable_since(run, [server, follower], at) else { return };
@@ -109,8 +110,8 @@ fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
     context.report_at(since, Rule::Speech, Act::Request, text).cause(cause);
 }
 
-/// Removes the findings that the test itself caused: everything after it called `kill`, and timing violations by
-/// servers that it paused or whose clock it advanced.
+/// Removes the findings that the test itself caused. These are all findings after the test called `kill`, and timing
+/// violations by servers that it paused or whose clocks it advanced.
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         let delayed = match &event.what {

@@ -1,5 +1,5 @@
-//! Rules for servers without a view. Their states are unknown, so these rules infer what they can from messages, saves
-//! and applied entries.
+//! Rules for servers that do not implement `Raft::view`. Their states cannot be observed, so these rules infer what
+//! they can from messages, saves and applied entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct WithoutView {
     stored: LogIndex,
     /// The entry that was first applied at each index.
     applied: BTreeMap<LogIndex, EntryId>,
-    /// The state that a server restarts with, keyed by time and server.
+    /// The saved state that a server would restart with, keyed by the time at which it was examined and the server.
     disks: BTreeMap<(Micros, ServerId), Disk>,
 }
 
@@ -35,44 +35,49 @@ struct Disk {
     last_entry: Option<EntryId>,
 }
 
-/// What the messages of a server have revealed.
+/// The state of a server, as far as it can be inferred.
 #[derive(Default)]
 struct InferredServer {
-    /// The incarnation number: how many times it has been started.
+    /// The incarnation number, which counts how many times the server has been started.
     incarnation: u32,
-    /// When it restarted, if it has exchanged no message since.
+    /// When the server restarted. `None` if it has never restarted, or has sent or received a message since.
     silent_since_restart: Option<Micros>,
     announced_term: Announcement,
-    /// Its vote in the newest term in which it has announced one.
+    /// The server's vote in the newest term in which it has granted a vote or campaigned.
     announced_vote: Option<AnnouncedVote>,
     last_save: Option<Save>,
-    /// The servers whose votes for it have arrived, by term.
+    /// For each term, the peers whose votes this server has received.
     voters: BTreeMap<Term, BTreeSet<ServerId>>,
     leadership: Option<Leadership>,
 
     log: InferredLog,
-    /// The newest entry that it could have.
+    /// An upper bound on the last entry in the server's log.
     newest_entry: EntryId,
-    /// The entries that it has sent, or received without rejecting them.
+    /// The entries that the server has sent, or has received and not rejected.
     known_entries: BTreeSet<EntryId>,
-    /// The newest term of a request from or to it whose entries were not recorded.
+    /// The newest term in which the server sent or received a request whose entries were not recorded. The server may
+    /// therefore have any entry from this term or an earlier one.
     unreadable_term: Term,
-    /// The newest term in which it has accepted a request, and the index up to which its log matches that leader's.
+    /// The newest term in which the server has accepted a request, and the index up to which its log matches the log of
+    /// that term's leader.
     matches_leader: EntryId,
-    /// The last request, if it ends before entries that were acknowledged in the same term.
+    /// The latest request, if it is an AppendEntries that ends before entries that the server has already acknowledged
+    /// in the same term. Such a request must not make the server truncate its log.
     short_request: Option<Arrival>,
-    /// The last index that its snapshot may include. It may reject entries that follow an earlier one.
+    /// An upper bound on the last index of the server's snapshot; 0 if it has none. The server may reject a request
+    /// whose previous entry is before this index.
     snapshot: LogIndex,
-    /// The highest index that it was told is committed, has applied, or may have committed as a leader.
+    /// An upper bound on the server's commit index: the highest index that it was told is committed, has applied, or
+    /// may have committed as a leader.
     commit: LogIndex,
 }
 
-/// The newest term in the replies of a server.
+/// The newest term that a server has revealed in its replies.
 #[derive(Clone, Copy, Default)]
 struct Announcement {
     term: Term,
     first_sent: Micros,
-    /// The incarnation in which it was last sent.
+    /// The incarnation in which the server last sent this term.
     incarnation: u32,
 }
 
@@ -86,9 +91,9 @@ struct AnnouncedVote {
 
 #[derive(Clone, Copy)]
 struct Save {
-    /// The size of the Raft state.
+    /// The size of the saved Raft state, in bytes.
     bytes: usize,
-    /// The newest entry that it could contain.
+    /// An upper bound on the last entry in the saved log.
     newest_entry: EntryId,
 }
 
@@ -98,15 +103,15 @@ struct Arrival {
     index: LogIndex,
 }
 
-/// What a server knows as the leader of its newest term.
+/// The inferred state of a leader, for the newest term that it has led.
 #[derive(Default)]
 struct Leadership {
     term: Term,
-    /// The commit index that it may announce.
+    /// The highest `leaderCommit` that needs no checking, because it was checked already or predates this term.
     commit: LogIndex,
     /// The last index that each follower has acknowledged.
     matched: BTreeMap<ServerId, LogIndex>,
-    /// The terms of the entries that its requests have named.
+    /// The term of each entry that the leader's requests have mentioned, by index.
     terms: BTreeMap<LogIndex, Term>,
 }
 
@@ -166,7 +171,7 @@ impl WithoutView {
         }
     }
 
-    /// Checks that a server that applies an entry can know that it is committed.
+    /// Checks that a server could have known that `entry` was committed when it applied it.
     fn check_is_committed(&mut self, context: &mut Context, entry: EntryId) {
         let server = context.server;
         let index = entry.index;
@@ -257,7 +262,8 @@ impl InferredServer {
 
     /// Checks that a saved log that ends with `last` contains everything that the server acknowledged.
     fn check_saved(&mut self, context: &mut Context, last: EntryId, act: Act) {
-        // The last entry comes from a RequestVote, which may leave out the entries in a snapshot.
+        // `last` is taken from a RequestVote, which may not account for the entries in a snapshot. Servers with a
+        // snapshot therefore cannot be checked.
         if self.snapshot.0 > 0 {
             return;
         }
@@ -284,15 +290,17 @@ impl InferredServer {
         is_same_snapshot: bool,
     ) {
         let before = self.last_save.map_or(0, |save| save.bytes);
-        // Clearing a vote shrinks the state by one byte, and deleting an entry by at least two. An empty snapshot is
-        // indistinguishable from no snapshot.
+        // Detect a log truncation from the size of the state. Clearing a vote shrinks the state by one byte, whereas
+        // deleting an entry shrinks it by at least two. A new snapshot also shortens the log, so skip saves that may
+        // contain one, allowing for the fact that an empty snapshot is indistinguishable from no snapshot.
         if bytes + 2 <= before
             && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
             && (snapshot > 0 || self.snapshot.0 == 0)
         {
             self.check_truncation(context, before, bytes);
         }
-        // Only a save shows that a student's service has taken a snapshot.
+        // The snapshots that a student's service takes are not recorded, and show up only in saves. Assume that this
+        // one covers everything that may be committed.
         if context.past.has_service && snapshot > 0 {
             self.snapshot = self.snapshot.max(self.commit);
         }
@@ -317,7 +325,7 @@ impl InferredServer {
             .cause(Cause::Deletes);
     }
 
-    /// Checks a server's vote: either one that it grants, or its vote for itself, which it announces by campaigning.
+    /// Checks that a server votes for only one candidate per term. Campaigning counts as a vote for itself.
     fn check_one_vote(&mut self, context: &mut Context, term: Term, candidate: ServerId) {
         let server = context.server;
         let earlier = self.announced_vote;
@@ -344,7 +352,7 @@ impl InferredServer {
             seconds(context.at)
         );
         let found = if first.incarnation != self.incarnation {
-            // Its first vote was announced, but not saved.
+            // The server forgot its first vote in a restart, so it had sent that vote without saving it.
             let text = format!("{text}; it was restarted in between");
             context.report(Rule::Persistence, Act::Save, text).cause(Cause::VoteSaved)
         } else if candidate == server {
@@ -414,8 +422,8 @@ impl InferredServer {
         let Some(leadership) = leadership else { return };
         leadership.commit = commit;
         let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;
-        // The leader may announce a lower index than it has committed, but an entry of its own term must be on a
-        // majority.
+        // `leaderCommit` may lag behind the leader's real commit index, so the entry at `commit` need not be from this
+        // term. However, the newest entry that a majority has acknowledged must be.
         let newest = leadership.terms.get(&leadership.stored_on(majority(run) - 1));
         if holders < majority(run) {
             let text = format!(
@@ -459,7 +467,8 @@ impl InferredServer {
 
         // A reply that cannot be parsed may be a success.
         let may_accept = message.accepts() != Some(false);
-        // The reply to a duplicate is not recorded, so the server may have accepted that one.
+        // If the network duplicated the request, the server may have accepted the duplicate, whose reply is not
+        // recorded.
         if may_accept || !context.run.calls[message.call].copies.is_empty() {
             self.add_known_entries(message, term);
         }
@@ -478,7 +487,8 @@ impl InferredServer {
         }
     }
 
-    /// Checks the previous entry of a request that has just arrived, if the server is going to accept it.
+    /// Checks that a server has the previous entry of a request that has just arrived, if the recorded reply shows that
+    /// it goes on to accept the request.
     fn check_previous_entry(&self, context: &mut Context, message: &Message) {
         let Message { server, at, .. } = *message;
         let (Some(prev), Some(true)) = (message.request.prev(), message.accepts()) else { return };
@@ -489,7 +499,8 @@ impl InferredServer {
         if self.known_entries.contains(&prev) || prev.term <= self.unreadable_term {
             return;
         }
-        // A request that arrives later may get the lock first.
+        // Report only if no other request arrived before the reply. A later request could have got the lock first and
+        // delivered the missing entry.
         let handled = at..=message.replied.unwrap_or(at);
         let calls = context.run.calls.iter().filter(|call| call.to == server.0);
         let arrivals = calls.flat_map(|call| call.request.arrived.iter().chain(&call.copies));
@@ -514,7 +525,8 @@ impl InferredServer {
             self.check_term_of_reply(context, message, asked, term);
             self.check_granted_vote(context, message, asked);
         }
-        // A reply says something about the server's log only if it goes to the leader of the newest term that it knows.
+        // A reply reveals something about the server's log only if the request came from the leader of the newest term
+        // that the server knows.
         if asked >= term.max(context.history().newest_term) {
             self.check_acknowledgement(context, message, asked);
         }
@@ -530,7 +542,8 @@ impl InferredServer {
         let Message { server, other, .. } = *message;
         let Announcement { term: newest, first_sent, incarnation } = self.announced_term;
 
-        // A request that arrived earlier may have been handled before the server entered its newest term.
+        // If the request arrived before the server first revealed its newest term, it may have been handled in an
+        // earlier term.
         let was_in_newest = first_sent < message.came();
         if incarnation != self.incarnation && !check_restored_term(context, newest, term) {
             self.announce(term, message.at);
@@ -560,7 +573,8 @@ impl InferredServer {
         if message.reply.granted != Some(true) {
             return;
         }
-        // Skip servers with a snapshot, which may have replaced too much of the log.
+        // Check that the candidate's log is up-to-date. Skip voters that have a snapshot, because the snapshot may have
+        // replaced too much of their log.
         if let (Some(last_entry), Some(held)) =
             (message.request.last(), self.log.last_before(message.came()))
             && held.entry > last_entry
@@ -587,7 +601,8 @@ impl InferredServer {
         if message.accepts() != Some(true) || message.prev_index() < Some(self.snapshot) {
             return;
         }
-        // With a snapshot or a conflict, the bug could instead be that the entry was never stored.
+        // Report only if the request extends the log and the server has no snapshot. If a snapshot or a conflicting
+        // entry is involved, the bug could instead be that the server never stored the entry.
         if let (Some(last), Some(save)) = (message.request.new_entries().last(), self.last_save)
             && message.request.prev() >= Some(save.newest_entry)
             && self.snapshot.0 == 0

@@ -1,4 +1,4 @@
-//! Messages with unusual names are read correctly, or not at all.
+//! Checks that messages with unusual field names are either parsed correctly or ignored.
 
 use timeline::add_derived_states;
 use timeline::model::EventKind;
@@ -6,19 +6,22 @@ use timeline::rules::findings;
 
 use crate::{APPEND, Script, VOTE};
 
-/// The four messages of a design. `$t` is the term, `$s` the sender, `$i` and `$j` the index and the term of the entry that
-/// is named, `$e` the entries, and `$c` the commit index.
+/// The message formats of one Raft implementation, as JSON templates.
+///
+/// `$t` stands for the term, `$s` for the sender, `$e` for the entries and `$c` for the commit index. `$i` and `$j`
+/// stand for the index and term of the previous entry, or of the candidate's last entry.
 struct Design {
     vote: &'static str,
     granted: &'static str,
     append: &'static str,
     accepted: &'static str,
     entry: &'static str,
-    /// What the design adds to an index.
+    /// The amount by which this implementation's log indexes differ from the paper's.
     offset: i64,
 }
 
-/// Returns the violations in a run in which S1 acknowledges two entries, and then votes for an empty log.
+/// Returns the violations in a run in which S1 acknowledges two entries, and then votes for a candidate whose log is
+/// empty.
 fn violations(design: &Design) -> Vec<String> {
     let fill = |text: &str, term: i64, sender: i64, (index, of): (i64, i64), entries: usize| {
         let values = [term, sender, index + design.offset, of, design.offset.min(0)];
@@ -54,7 +57,7 @@ fn violations(design: &Design) -> Vec<String> {
 }
 
 const UNCERTAIN: [Design; 4] = [
-    // Names that say nothing.
+    // Meaningless field names.
     Design {
         vote: r#"{"a":$j,"b":$s,"c":$t,"d":$i}"#,
         granted: r#"{"x":true,"y":$t}"#,
@@ -72,7 +75,7 @@ const UNCERTAIN: [Design; 4] = [
         entry: r#"[$t,"x"]"#,
         offset: 0,
     },
-    // A log that begins at 0, and replies that say `reject`.
+    // Log indexes that start at 0, and replies with a `reject` flag instead of `success`.
     Design {
         vote: r#"{"term":$t,"last_log_index":$i,"last_log_term":$j}"#,
         granted: r#"{"term":$t,"reject":false}"#,
@@ -81,7 +84,8 @@ const UNCERTAIN: [Design; 4] = [
         entry: r#"{"term":$t,"data":"x"}"#,
         offset: -1,
     },
-    // Sends the log's length (with a dummy entry) instead of its last index, and the next index instead of the previous.
+    // Requests that contain the log's length (including a dummy entry) instead of its last index, and the next index
+    // instead of the previous one.
     Design {
         vote: r#"{"term":$t,"log_len":$i,"log_term":$j}"#,
         granted: r#"{"term":$t,"ok":true}"#,

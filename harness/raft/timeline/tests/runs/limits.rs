@@ -1,4 +1,4 @@
-//! Files that ask for too much are refused in a few words, even with little memory.
+//! Checks that input files that exceed a limit are rejected with a short error, even when little memory is available.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ fn scratch(name: &str, contents: &str) -> PathBuf {
     file
 }
 
-/// Runs `timeline` with 256 MiB, and returns its error.
+/// Runs `timeline` with its address space limited to 256 MiB, asserts that it fails, and returns its error message.
 #[track_caller]
 fn refusal(input: &Path, output: &Path) -> String {
     let mut shell = Command::new("sh");
@@ -45,7 +45,8 @@ fn numbers_that_no_run_has_are_refused() {
 #[test]
 #[cfg(target_os = "linux")]
 fn files_that_need_too_much_memory_are_refused() {
-    // In base64: the header of zlib; then, again and again, a block of deflate with 20,000 zeros.
+    // Build a decompression bomb in base64: a zlib header, followed by many copies of a deflate block that expands to
+    // 20,000 zeros.
     let block = "7MExAQAAAMKg9U9tDQ+gAAAAAAAAAAAAAAAAAAAAAAAAAHgwAAAA//8AAAD//wAAAP//";
     let data = format!("eJwAAAD//wAAAP//{}", block.repeat(100_000));
     let bomb = scratch("bomb.html", &format!(r#"<script id="data">{data}</script>"#));

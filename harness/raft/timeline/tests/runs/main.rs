@@ -1,4 +1,4 @@
-//! Runs that are written by hand: the violations in them, and why they make no progress.
+//! Tests the analysis on scripted runs: which violations it finds, and how it explains a lack of progress.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
@@ -14,7 +14,7 @@ use timeline::model::{Call, Event, EventKind, Fate, Leg, Micros};
 const VOTE: usize = 0;
 const APPEND: usize = 1;
 
-/// A run that is written event by event. A message takes 100 us.
+/// A builder for a scripted run, to which a test adds one event at a time. Every message takes 100 µs to arrive.
 #[derive(Clone)]
 struct Script(Run);
 

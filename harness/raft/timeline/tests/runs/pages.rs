@@ -1,4 +1,4 @@
-//! The steps that a page shows, and the run that it holds.
+//! Tests which steps a timeline page shows, and that the run embedded in a page can be read back.
 
 use timeline::model::Group;
 use timeline::why::Postmortem;
@@ -40,7 +40,7 @@ fn a_page_holds_its_run() {
     assert!(page_beside(&run, &run).len() > page.len());
 }
 
-/// The file must never be rewritten: it shows that version 2 of the format still opens.
+/// Never regenerate `version-2.json`: it proves that files in version 2 of the format can still be opened.
 #[test]
 fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
     let stored = include_str!("version-2.json");

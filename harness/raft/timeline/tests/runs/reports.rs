@@ -1,4 +1,4 @@
-//! Which hints a report has when the cause of its failure is known.
+//! Tests which hints a report gives when the cause of the failure is known.
 
 use timeline::Explanation;
 use timeline::model::{Extension, FailureReport};

@@ -1,4 +1,4 @@
-//! Runs the cases in `violations.txt`, which describes their notation.
+//! Runs the test cases in `violations.txt`. That file also describes the notation in which they are written.
 
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -135,7 +135,7 @@ pub(crate) fn run(steps: &str) -> Run {
     run
 }
 
-/// Returns what is found in a run, in the forms that a case can expect.
+/// Analyses a run, and returns the results as strings that a test case's expectation can be matched against.
 fn results(run: &Run) -> Vec<String> {
     let findings = findings(run);
     let diagnosis = Diagnosis::of(run);
