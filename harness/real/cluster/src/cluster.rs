@@ -19,7 +19,8 @@ use parking_lot::Mutex;
 use crate::state::{Server, Shared, State};
 use crate::{folder, proxy};
 
-/// The maximum length of a line of server output. Longer lines are read in fragments, and so are ignored.
+/// The maximum length of a line of server output, in bytes. A longer line is read in fragments, which do not parse as
+/// events and are ignored.
 const LONGEST_LINE: u64 = 1 << 20;
 
 /// The settings for starting a cluster.
@@ -33,17 +34,19 @@ pub struct Options {
     pub servers: usize,
     /// The size limit for the Raft state in bytes; 0 disables snapshots.
     pub max_raft_state: usize,
-    /// Server `n` listens for clients on `port + n`, for peers on `port + 100 + n`, and for Prometheus on
-    /// `port + 200 + n`. With `None`, the OS picks the ports, and servers can only find each other through proxies.
+    /// The base port. Server `n` listens for clients on `port + n`, for peers on `port + 100 + n`, and for Prometheus
+    /// on `port + 200 + n`. With `None`, the OS picks the ports, and servers can only find each other through proxies.
     pub port: Option<u16>,
     /// If set, RPCs pass through proxies, so that link faults can be injected.
     pub proxies: bool,
-    /// If set, the commands that the servers apply are compared, which costs memory for each command. The servers also
-    /// run as in Lab 4, without the Lab 6 extensions.
+    /// If set, the cluster checks that all servers apply the same commands, which costs memory for each command. The
+    /// servers also run as in Lab 4, without the Lab 6 extensions.
     pub checked: bool,
 }
 
-/// Servers in child processes. They are killed when this is dropped, and exit if this process dies.
+/// A cluster of servers, each running in a child process.
+///
+/// The servers are killed when the `Cluster` is dropped, and they exit if this process dies.
 pub struct Cluster {
     pub(crate) options: Options,
     pub(crate) state: Shared,
@@ -55,12 +58,12 @@ pub struct Cluster {
 
 struct Process {
     child: Child,
-    /// The thread that reads its events.
+    /// The thread that reads events from the server's standard output.
     listener: JoinHandle<()>,
 }
 
 impl Cluster {
-    /// Starts all servers on the folder's existing data, without waiting for them to be ready.
+    /// Starts all servers, keeping any data that is already in the folder. Does not wait for them to be ready.
     pub fn start(options: Options) -> Result<Cluster> {
         // Refuse to change the size: new servers would have no data, and could form a majority without the old ones.
         if let Ok(size) = fs::read_to_string(options.folder.join("size")) {
@@ -80,8 +83,8 @@ impl Cluster {
         Cluster::start_with_spares(options, 0)
     }
 
-    /// Like [`start_empty`](Self::start_empty), but the last `spares` of the servers are not members. They wait for
-    /// `MEMBER ADD` with their [`peer_address`](Self::peer_address), which needs Lab 6.
+    /// Like [`start_empty`](Self::start_empty), but the last `spares` servers start as non-members. To add one, send
+    /// `MEMBER ADD` with its [`peer_address`](Self::peer_address). This requires Lab 6.
     pub fn start_with_spares(options: Options, spares: usize) -> Result<Cluster> {
         ensure!(
             spares < options.servers,
@@ -146,8 +149,8 @@ impl Cluster {
         Ok(loopback(port.try_into().context("the port number is too high")?))
     }
 
-    /// Returns an address at which all other servers can reach this one, even after it restarts. Link faults do not
-    /// affect it.
+    /// Returns an address at which all other servers can reach `server`, even after it restarts. Link faults do not
+    /// affect connections to this address.
     pub fn peer_address(&self, server: usize) -> Result<SocketAddr> {
         if self.options.proxies {
             proxy::start(self.state.clone(), server, server)
@@ -156,12 +159,13 @@ impl Cluster {
         }
     }
 
-    /// Returns the numbers of all servers.
+    /// Returns the ids of all servers.
     pub fn servers(&self) -> std::ops::Range<usize> {
         0..self.options.servers
     }
 
-    /// Returns the path of a server's file with this suffix. An empty suffix gives its data folder.
+    /// Returns the path of the server's file whose name ends with `ending`, such as `.log`. An empty `ending` gives the
+    /// server's data folder.
     pub fn path(&self, server: usize, ending: &str) -> PathBuf {
         self.options.folder.join(format!("S{server}{ending}"))
     }
@@ -204,7 +208,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns a server's process id, unless it is down.
+    /// Returns a server's process id, or `None` if the server is down.
     pub fn pid(&self, server: usize) -> Option<u32> {
         self.processes[server].lock().as_ref().map(|process| process.child.id())
     }
@@ -237,7 +241,7 @@ impl Cluster {
 
     /// Waits for a process to exit, and describes how it exited.
     fn reap(&self, server: usize, Process { mut child, listener }: Process) -> Result<String> {
-        let _ = listener.join(); // first, because `wait` closes the standard input
+        let _ = listener.join(); // before `wait`, which closes the child's standard input
         let (status, log) = (child.wait()?, fs::read(self.path(server, ".log"))?);
         let log = String::from_utf8_lossy(&log);
         let end =
@@ -277,18 +281,19 @@ impl Cluster {
         self.signal(server, Signal::SIGSTOP);
     }
 
-    /// Changes the link from one server to another. This has no effect without proxies.
+    /// Injects or clears a fault on the one-way link between two servers. This has no effect without proxies.
     pub fn set_link(&self, from: usize, to: usize, link: Link) {
         self.state.lock().links[from][to].link = link;
     }
 
-    /// Ends all faults.
+    /// Ends all faults: repairs every link, and restarts or resumes every server.
     pub fn heal(&self) -> Result<()> {
         self.state.lock().links.iter_mut().flatten().for_each(|traffic| traffic.link = Link::Up);
         self.servers().try_for_each(|server| self.revive(server))
     }
 
-    /// Returns the highest term in which a server claims to be leader, and that server.
+    /// Returns the term and id of the server that claims to be leader. If several do, returns the one with the highest
+    /// term.
     pub fn leader(&self) -> Option<(u64, usize)> {
         let state = self.state.lock();
         let leaders = state.servers.iter().zip(0..).filter(|(server, _)| server.status.leads);
@@ -307,7 +312,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the address at which a server listens for clients, once it does.
+    /// Returns the address on which a server listens for clients, or `None` if the server is down or not ready yet.
     pub fn address(&self, server: usize) -> Option<SocketAddr> {
         self.state.lock().servers[server].addresses.map(|(_, clients)| clients)
     }

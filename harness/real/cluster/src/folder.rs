@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 
 /// Fails if the folder was not created by a cluster, but contains a file that a cluster would overwrite.
 pub(crate) fn ensure_usable(folder: &Path, servers: usize) -> Result<()> {
-    // A cluster writes this file first, so it identifies a cluster's folder.
+    // Every cluster writes `name` before its settings and data, so that file identifies a cluster's folder.
     if folder.join("name").exists() {
         return Ok(());
     }

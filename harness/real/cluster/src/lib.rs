@@ -1,5 +1,5 @@
-//! Runs a local cluster of `raftd` processes and injects real faults into it. This crate implements
-//! `raftd cluster` and the runs of `cargo test real`.
+//! Runs a local cluster of `raftd` processes and injects real faults into it. This crate implements `raftd cluster`
+//! and the test runs behind `cargo test real`.
 //!
 //! ```text
 //!  trial or page ──▶ Cluster ──signals──▶ S0 ──▶ proxy ──▶ S1 ...

@@ -11,12 +11,14 @@ use anyhow::{Result, ensure};
 
 const TICK: Duration = Duration::from_millis(50);
 
-/// Waits until `is_done`. Returns `false` if that takes more than `limit` of responsive time.
+/// Waits until `is_done` returns `true`. Returns `false` if that takes longer than `limit`, counting only the time
+/// during which the machine was responsive.
 ///
-/// Each tick probes the machine by doing what a server does to answer a request: waking up, starting a thread, and
-/// syncing a file in `folder`. Any delay is deducted from the time counted so far, since it may have cost the cluster
-/// its leader. This includes delays in `is_done`, which shares a lock with the proxies. Returns an error if the machine
-/// stays too busy to reach a verdict.
+/// On each tick, this function probes the machine by doing what a server does to answer a request: waking up, starting
+/// a thread, and syncing a file in `folder`. Any delay is deducted from the time counted so far, because the same delay
+/// may have cost the cluster its leader. Delays in `is_done` count too, since it shares a lock with the proxies.
+///
+/// Returns an error if the machine stays too busy to reach a verdict.
 pub(crate) fn wait(
     folder: &Path,
     limit: Duration,

@@ -13,7 +13,7 @@ use labstress::real::Link;
 use crate::random;
 use crate::state::Shared;
 
-/// Longer than the time for which servers keep an idle connection.
+/// The timeout for the proxy's connections. It is longer than the time for which servers keep an idle connection open.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Starts a proxy, which runs until the process ends, and returns its address.
@@ -43,7 +43,7 @@ fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io:
                 pass(link(to, from), &frame::encode(number, &[&body])?, caller)
             });
         if result.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
-            let _ = io::copy(caller, &mut io::sink()); // until the caller gives up
+            let _ = io::copy(caller, &mut io::sink()); // stay silent until the caller gives up
         }
         state.lock().links[from][to].calls.entry(method).or_default().1 += 1;
         result?;
@@ -51,7 +51,8 @@ fn relay(state: &Shared, from: usize, to: usize, caller: &mut Connection) -> io:
     }
 }
 
-/// Sends a frame, applying the link's fault. TCP cannot lose a single message, so a loss ends the connection.
+/// Forwards a frame, applying the link's fault. TCP cannot lose a single message, so a loss is simulated by ending the
+/// connection.
 fn pass(link: Link, frame: &[u8], to: &mut Connection) -> io::Result<()> {
     match link {
         Link::Cut => return Err(ErrorKind::ConnectionReset.into()),

@@ -14,9 +14,9 @@ use serde::Serialize;
 
 /// The cluster state, shared between threads.
 ///
-/// This needs an unfair mutex, which rules out `parking_lot`'s. On a busy machine, a lock that is handed to a sleeping
-/// thread sits idle for milliseconds. Calls then time out, each retry adds another proxy thread to the queue, and the
-/// cluster never recovers.
+/// This needs an unfair mutex, which rules out `parking_lot`'s. A fair mutex hands the lock directly to a sleeping
+/// thread, which on a busy machine may take milliseconds to wake up. Calls then time out, each retry adds another proxy
+/// thread to the lock's queue, and the cluster never recovers.
 #[derive(Clone)]
 pub(crate) struct Shared(Arc<Mutex<State>>);
 
@@ -36,7 +36,7 @@ pub(crate) struct State {
     pub(crate) servers: Vec<Server>,
     /// The links, indexed by sender and then by receiver.
     pub(crate) links: Vec<Vec<Traffic>>,
-    /// The first violation of a rule.
+    /// The first failure that was detected, if any.
     #[serde(skip)]
     pub(crate) failure: Option<Failure>,
     /// The leader of each term.
@@ -49,7 +49,7 @@ pub(crate) struct State {
 
 #[derive(Clone, Default, Serialize)]
 pub(crate) struct Server {
-    /// Where it listens for servers and for clients; `None` while it is down.
+    /// The addresses on which the server listens for peers and for clients, in that order; `None` while it is down.
     pub(crate) addresses: Option<(SocketAddr, SocketAddr)>,
     pub(crate) paused: bool,
     pub(crate) status: Status,

@@ -14,7 +14,7 @@ use linearize::{Budget, CheckResult, KvOp, KvOutput, Recorder};
 
 use crate::{Cluster, patience};
 
-/// How long an operation may take once all faults have ended, as in Lab 4.
+/// How long an operation may take once all faults have ended. Lab 4 uses the same limit.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The result of a run.
@@ -29,10 +29,11 @@ pub struct Outcome {
     pub leaders: usize,
 }
 
-/// Runs a schedule on an empty cluster, then heals the cluster, reads every key through every server, and kills it.
+/// Runs a schedule on an empty cluster. Afterwards, heals the cluster, reads every key through every server, and kills
+/// the servers.
 ///
-/// If the run does not pass, it leaves two files in the cluster's folder: `history`, and `schedule` with the steps
-/// taken and their actual times. An error means that no verdict was reached.
+/// If the run does not pass, two files are left in the cluster's folder: `history` lists the client operations, and
+/// `schedule` lists the steps that were taken and their actual times. An error means that no verdict was reached.
 pub fn run(cluster: &Cluster, schedule: &Schedule) -> Result<Outcome> {
     let (history, answered, is_over) = Default::default();
     let trial = &Trial { cluster, began: Instant::now(), history, answered, is_over };
@@ -66,7 +67,9 @@ pub fn run(cluster: &Cluster, schedule: &Schedule) -> Result<Outcome> {
     Ok(Outcome { failure: failure?, operations: trial.answered.load(SeqCst), entries, leaders })
 }
 
-/// Executes a step that starts or ends a fault, and ignores other steps. Ranks are counted from `leader`.
+/// Executes a step that starts or ends a fault, and ignores other steps.
+///
+/// A step identifies servers by rank: rank 0 is `leader`, rank 1 is the next server, and so on.
 pub fn inject(cluster: &Cluster, leader: usize, step: &Step) -> Result<()> {
     let server = |rank: &Rank| (leader + rank) % cluster.options.servers;
     match step {
@@ -123,11 +126,11 @@ impl Trial<'_> {
         cluster.heal()
     }
 
-    /// Executes commands until there are no more, and then reads all keys.
+    /// Runs one client, which executes commands until the channel is closed, and then reads all keys.
     fn client(&self, number: usize, commands: &Receiver<Op>) {
         let mut connection = None;
-        // A client takes a new name in the history after losing its connection, because its last operation is still
-        // pending.
+        // The number of connections lost so far, which is part of the client's name in the history. A lost connection
+        // leaves an operation pending forever, so the client has to continue under a new name.
         let mut lost = 0;
         let mut execute = |op: &Op| {
             let open = connection.take().or_else(|| self.cluster.connect(number / CLIENTS).ok());
@@ -161,7 +164,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Waits until `is_done`. Returns `false` if the cluster stops answering operations first.
+    /// Waits until `is_done` returns `true`. Returns `false` if the cluster stops answering operations first.
     fn wait_until(&self, is_done: impl Fn() -> bool) -> Result<bool> {
         while !is_done() {
             let before = self.answered.load(SeqCst);

@@ -1,12 +1,13 @@
-//! Tests each fault on both requests and replies. Only lower bounds on times are checked, since those also hold on a
-//! busy machine.
+//! Tests each link fault on both requests and replies. The tests check only lower bounds on delays, because upper
+//! bounds would not hold on a busy machine.
 
 use std::time::Instant;
 
 use super::*;
 use crate::state::State;
 
-/// Starts two proxies to an echo server, one with the fault in each direction, and returns their addresses.
+/// Starts two proxies to an echo server, and returns their addresses. The first applies the fault to requests, and the
+/// second to replies.
 fn proxies(link: Link) -> [SocketAddr; 2] {
     let echo = |caller: &mut Connection| loop {
         let mut body = Vec::new();
