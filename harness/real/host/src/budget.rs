@@ -27,7 +27,7 @@ struct State {
 pub(crate) struct Share<'a> {
     budget: &'a Budget,
     bytes: usize,
-    /// Its place in the queue, while it waits.
+    /// The reservation's entry in the queue of waiting threads; `None` once the bytes have been granted.
     turn: Option<Arc<Condvar>>,
 }
 
@@ -36,11 +36,13 @@ impl Budget {
         Budget { limit, state: Mutex::default() }
     }
 
-    /// Waits until `bytes` are available, capping the request at the whole budget. Unwinds if the client disconnects.
+    /// Waits until `bytes` are available, and reserves them. A request for more than the limit reserves the whole
+    /// budget. Unwinds if the client that this thread is serving disconnects.
     pub(crate) fn take(&self, bytes: usize) -> Share<'_> {
         let bytes = bytes.min(self.limit);
         let turn = Arc::new(Condvar::new());
-        // Declared before the guard, so that unwinding releases the lock before `Share::drop` takes it.
+        // Declare `share` before the lock guard `state`, so that unwinding releases the lock before `Share::drop` needs
+        // it.
         let mut share = Share { budget: self, bytes: 0, turn: Some(Arc::clone(&turn)) };
         let mut state = self.state.lock();
         state.queue.push_back(Arc::clone(&turn));

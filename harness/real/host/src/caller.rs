@@ -1,7 +1,7 @@
 //! Tracks which client the current thread is serving, so that a clerk stops retrying when that client disconnects.
 //!
-//! The lab's clerk does not support cancellation, so its next RPC unwinds the stack instead, which drops the clerk.
-//! This does not work for a clerk that makes its RPCs from other tasks: it runs its operation to completion.
+//! The lab's clerk does not support cancellation. Instead, its next RPC unwinds the stack, which drops the clerk. This
+//! does not work for a clerk that makes its RPCs from other tasks, so such a clerk runs its operation to completion.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
@@ -39,7 +39,7 @@ pub(crate) fn on_behalf<T>(backlog: &Arc<Backlog>, work: impl FnOnce() -> T) -> 
     }
 }
 
-/// Returns `true` inside [`on_behalf`].
+/// Returns `true` if the current thread is inside [`on_behalf`], which means that a client is waiting for it.
 pub(crate) fn is_waiting() -> bool {
     CALLER.with_borrow(Option::is_some)
 }

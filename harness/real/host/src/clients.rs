@@ -16,13 +16,16 @@ use crate::net::Connection;
 use crate::resp::{self, MAX_COMMAND, Protocol, Reply};
 use crate::socket::Backlog;
 
-/// Commands over this size in bytes count as large, and are not read from the socket until a slot is free.
+/// The size in bytes above which a command counts as large. A large command is not read from the socket until one of
+/// the `LARGE_COMMANDS` slots is free. Buffered replies are also flushed once they exceed this size.
 const SMALL: usize = 64 << 10;
 
-/// How many large commands a server holds at a time, including those in flight.
+/// The number of slots for large commands, which limits how many a server holds in memory at a time. A command keeps
+/// its slot while it is being executed.
 const LARGE_COMMANDS: usize = 8;
 
-/// The time allowed for receiving a large command once it has a slot, since others may be waiting for that slot.
+/// The time allowed for receiving a large command once it has one of the `LARGE_COMMANDS` slots. The time is limited
+/// because other clients may be waiting for that slot.
 const ARRIVAL: Duration = Duration::from_secs(30);
 
 const NO_TRANSACTIONS: &str =
@@ -38,7 +41,8 @@ pub(crate) struct Clients {
     idle_limit: Duration,
     large_commands: Budget,
     connections: AtomicUsize,
-    /// Commands in progress hold a read lock. Shutdown takes the write lock to wait for them.
+    /// The lock that lets shutdown wait for commands in progress. Each command holds a read lock, and shutdown takes
+    /// the write lock.
     pub(crate) open: RwLock<()>,
 }
 
@@ -62,7 +66,7 @@ impl Clients {
 
     pub(crate) fn serve(&self, connection: &mut Connection) -> io::Result<()> {
         let socket = connection.get_mut().socket();
-        // Otherwise a client that vanishes would keep its thread forever.
+        // Without an idle limit, a client that vanishes without closing its connection would keep this thread forever.
         socket.set_idle_limit(Some(self.idle_limit))?;
         let mut session = Session {
             clients: self,
@@ -103,7 +107,7 @@ impl From<Left> for io::Error {
 #[derive(Default)]
 struct Transaction {
     ops: Vec<Op>,
-    /// For each command its reply, or `None` if that comes from the next of `ops`.
+    /// The reply to each queued command, in order. `None` stands for the result of the next operation in `ops`.
     replies: Vec<Option<Reply>>,
     bytes: usize,
     /// Set if a command was rejected, which aborts the whole transaction.
@@ -118,12 +122,12 @@ struct Session<'a> {
     name: String,
     protocol: Protocol,
     transaction: Option<Transaction>,
-    /// Set after a rejected `WATCH`. The next transaction must fail, because a pipelining client sends it before seeing
-    /// the rejection.
+    /// Set when the client has sent `WATCH`, which is always rejected. The next transaction must then fail, because a
+    /// pipelining client sends it before seeing the rejection.
     wants_watch: bool,
-    /// The slot held by a large command until its reply is sent.
+    /// The slot that the current command holds until its reply is sent, if it is a large command.
     room: Option<Share<'a>>,
-    /// Replies that are not sent yet.
+    /// Encoded replies that have not been sent yet.
     output: Vec<u8>,
 }
 
@@ -166,7 +170,8 @@ impl Session<'_> {
             let has_arrived = |_: &mut &[u8], bytes| {
                 if bytes <= size { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
             };
-            // Leave an incomplete or malformed command in the buffer. It is read again after these have been answered.
+            // Leave an incomplete or malformed command in the buffer. It is read again after the commands before it
+            // have been answered.
             let Ok(request) = resp::read_command(&mut rest, MAX_COMMAND, has_arrived) else {
                 return Ok(commands);
             };
@@ -292,13 +297,13 @@ impl Session<'_> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.room = None; // a client that does not read must not keep others waiting
+        self.room = None; // free the slot first, as `send` blocks if the client is not reading
         self.connection.get_mut().send(&std::mem::take(&mut self.output))
     }
 }
 
 impl Transaction {
-    /// The approximate size of a queued command, excluding its key and value.
+    /// The approximate size of a queued command in bytes, excluding its key and value.
     const OVERHEAD: usize = 16;
 
     fn queue(&mut self, command: Command, executor: &Executor) -> Reply {

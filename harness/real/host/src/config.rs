@@ -1,4 +1,4 @@
-//! The settings of one server.
+//! Reads and validates a server's configuration file.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
@@ -12,7 +12,7 @@ use crate::Address;
 
 /// The contents of a server's TOML file. Paths are relative to that file.
 ///
-/// `A` is [`Address`] if servers may have host names.
+/// `A` is the type of the addresses in `servers`. Use [`Address`] to allow host names as well as IP addresses.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config<A = SocketAddr> {
@@ -44,8 +44,8 @@ pub struct Config<A = SocketAddr> {
     pub call_timeout_ms: Option<NonZeroU64>,
     /// The idle timeout for client connections, in milliseconds. Default: one hour.
     pub client_timeout_ms: Option<NonZeroU64>,
-    /// The size limit of a request or a reply, and so of a snapshot, in bytes. It must be below 4 GiB, and the same on
-    /// all servers. Default: 256 MiB.
+    /// The size limit for an RPC request or reply, in bytes, which also limits the size of a snapshot. It must be below
+    /// 4 GiB, and the same on all servers. Default: 256 MiB.
     pub max_message: Option<u32>,
     /// If set, the server prints [`Event`](crate::Event)s, and stops when its standard input is closed.
     #[serde(default)]
@@ -56,15 +56,16 @@ pub struct Config<A = SocketAddr> {
 }
 
 impl Config {
-    /// The default limit of the Raft state. It is small, because most Rafts pass their whole log to every save.
+    /// The default size limit for the Raft state, in bytes. It is small, because most Raft implementations pass their
+    /// whole log to every save.
     pub const MAX_RAFT_STATE: usize = 256 << 10;
 
-    /// Reads and checks a file in which all servers have IP addresses.
+    /// Reads and validates a configuration file in which all servers are given by IP address.
     pub fn read(file: &Path) -> Result<Config> {
         read(file).with_context(|| file.display().to_string())
     }
 
-    /// Reads and checks a file in which servers have IP addresses or host names.
+    /// Reads and validates a configuration file in which servers are given by IP address or host name.
     pub fn read_with_names(file: &Path) -> Result<Config<Address>> {
         read(file).with_context(|| file.display().to_string())
     }

@@ -4,19 +4,19 @@
 //!  "raftd 1\n" │ mark │ owner │ snapshot │ Raft state │ change │ change │ ... │ zeros
 //! ```
 //!
-//! Each part between the version and the zeros is a [`frame`](crate::frame). From the Raft state on, its number is the *generation*:
-//! the number of saves so far.
+//! Each part between the version string and the zeros is a [`frame`](crate::frame). The frames for the Raft state and
+//! the changes are numbered with their *generation*, which is the number of saves so far.
 //!
 //! - A save with a new snapshot writes a new file, syncs it, renames it, and syncs the folder. If Raft prepared the
 //!   snapshot in advance, most of that file has already been written and synced.
 //! - Any other save appends what has changed in the Raft state, and syncs once.
-//! - After that sync, the *mark* is updated to the durable length. An invalid frame before the mark therefore means
-//!   corruption, which stops the server. An invalid frame after the mark is an interrupted save, which is discarded
-//!   with a warning.
+//! - After that sync, the *mark* is set to the file length that is now durable. An invalid frame within that length
+//!   therefore means corruption, which stops the server. An invalid frame beyond it is an interrupted save, which is
+//!   discarded with a warning.
 //!
-//! The mark itself is not synced until the next save. If the power fails *and* the last save is corrupted, this can be
-//! mistaken for an interrupted save. Like most databases, the format assumes that a write never changes bytes outside
-//! its range.
+//! The mark itself is not synced until the next save. If the power fails *and* the last save is corrupted, the
+//! corruption can therefore be mistaken for an interrupted save. Like most databases, the format assumes that a write
+//! never changes bytes outside its range.
 
 mod change;
 mod folder;
@@ -35,15 +35,18 @@ pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log::TOPIC;
 
-/// For a Raft that uses `save_appended`, the log may exceed the service's limit by the snapshot's size divided by this
-/// (§7). Each byte of log then costs this many bytes of snapshot writes, however much data is stored. A longer log
-/// would need more memory.
+/// Determines how far the log may exceed the service's size limit, for a Raft that uses `save_appended`. The allowance
+/// is the snapshot's size divided by this number (§7).
+///
+/// Each byte of log then costs about this many bytes of snapshot writes, however much data is stored. A larger
+/// allowance would need more memory for the log.
 const SNAPSHOT_PER_LOG: usize = 8;
 
-/// The divisor for a Raft that passes its whole log to every save, and so gets slower as the log grows.
+/// Like `SNAPSHOT_PER_LOG`, but for a Raft that passes its whole log to every save. Such a Raft gets slower as its log
+/// grows, so its allowance is smaller.
 const SNAPSHOT_PER_WHOLE_LOG: usize = 64;
 
-/// A folder that this process has locked.
+/// A data folder that this process has locked.
 pub(crate) struct Locked<'a> {
     path: &'a Path,
     folder: Folder,
@@ -60,7 +63,7 @@ impl Locked<'_> {
         self.folder.is_unused()
     }
 
-    /// See [`open`].
+    /// Like [`open`], but for a folder that is already locked.
     pub(crate) fn open(self, owner: &str) -> Result<Arc<Persister>> {
         let place = self.path.join(folder::CURRENT).display().to_string();
         let (store, state, snapshot) =
@@ -88,15 +91,16 @@ impl Locked<'_> {
     }
 }
 
-/// Returns a persister with the contents of `folder`, whose saves are durable when they return.
+/// Opens the data in `folder` as a persister. Each save is durable by the time it returns.
 ///
-/// If a save fails, the process exits. It is not tried again: after a failed sync, the system may have dropped the
-/// data, and report success the next time.
+/// If a save fails, the process exits. The save is not retried, because after a failed sync the OS may drop the data
+/// and then report success for the next sync.
 pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
     Locked::new(folder)?.open(owner)
 }
 
-/// Simulates a power failure in a dead server's folder, by tearing any write that was not yet synced.
+/// Simulates a power failure by tearing any write in `folder` that has not been synced. The folder's server must not be
+/// running.
 pub fn lose_power(folder: &Path) -> Result<()> {
     let path = folder.join(folder::CURRENT);
     if path.exists()

@@ -11,8 +11,8 @@ use crate::budget::Budget;
 use crate::extended::{BatchClerk, ExtendedServer};
 use crate::resp::{Reply, to_bytes};
 
-/// The limit on the bytes of in-flight writes per server. The leader saves the writes from all servers in one step, and
-/// sends no heartbeats while it does so.
+/// The maximum total size of the writes that one server has in flight, in bytes. It is limited because the leader saves
+/// the writes from all servers in one step, and sends no heartbeats while it does so.
 const IN_FLIGHT: usize = 4 << 20;
 
 /// An operation on a key.
@@ -32,7 +32,7 @@ impl Op {
     }
 }
 
-/// How clerks are created.
+/// The constructor for clerks, which either execute one operation at a time or support batches.
 #[derive(Clone, Copy)]
 pub(crate) enum NewClerk {
     Plain(fn(Vec<ClientEnd>) -> Box<dyn Clerk>),
@@ -64,12 +64,15 @@ impl Executor {
         Executor { ends, new_clerk, reader, spare: Mutex::default(), in_flight }
     }
 
-    /// Returns `true` if [`Executor::execute`] is atomic.
+    /// Returns `true` if the clerks support batches, in which case [`Executor::execute`] is atomic.
     pub(crate) fn has_batches(&self) -> bool {
         matches!(self.new_clerk, NewClerk::Batch(_))
     }
 
-    /// Reads a key. Reads that have arrived together, with no write between them, may share `index`.
+    /// Reads a key, bypassing the log if possible.
+    ///
+    /// `index` caches the read index between calls. Reads that arrived together, with no write between them, may share
+    /// it.
     pub(crate) fn get(&self, key: String, index: &mut Option<LogIndex>) -> Reply {
         if let Some(reader) = &self.reader {
             *index = index.or_else(|| reader.read_index().ok());
@@ -77,8 +80,8 @@ impl Executor {
                 return value_reply(value);
             }
         }
-        // This server knows no leader or is lagging, so read through the log. Clear the index, so that the next read
-        // cannot see an older state than this one.
+        // This server cannot bypass the log, knows no leader or is lagging, so read through the log. Clear the cached
+        // index, so that the next read cannot see an older state than this read does.
         *index = None;
         self.execute(vec![Op::Get { key }]).remove(0)
     }
@@ -109,7 +112,8 @@ fn execute_one(clerk: &mut dyn Clerk, op: &Op) -> Reply {
         }
         Op::Append { key, value } => {
             clerk.append(key, value);
-            // The lab's append returns nothing, so this length may include later writes.
+            // Redis replies with the new length, but the lab's `append` returns nothing. A separate read is needed, so
+            // the length may include later writes.
             Reply::Integer(clerk.get(key).chars().count())
         }
     }
@@ -137,7 +141,8 @@ fn execute_batch(clerk: &mut BatchClerk, ops: Vec<Op>) -> Vec<Reply> {
     names.into_iter().zip(results).map(reply).collect()
 }
 
-/// The lab's service does not distinguish an empty value from a missing key, so both are reported as nil.
+/// Converts a value to a reply. The lab's service does not distinguish an empty value from a missing key, so both are
+/// reported as nil.
 fn value_reply(value: String) -> Reply {
     if value.is_empty() { Reply::Nil } else { Reply::Bulk(to_bytes(value)) }
 }

@@ -8,38 +8,43 @@ use parking_lot::Mutex;
 use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, RaftView, ServerId, Term};
 use raftext::{Applied, Change, Configuration, ExtendedView, Extension, Options, Refused};
 
-/// Whether to use the Lab 6 extensions. The data folder remembers the choice, and servers that disagree reject each
-/// other's connections.
+/// Whether a server starts with the Lab 6 extensions.
+///
+/// The choice is stored in the data folder. Servers that made different choices reject each other's connections.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Start {
-    /// Keep the choice stored in the data folder. With no data, use the extensions if the solution has them.
+    /// Keep the choice stored in the data folder. If the folder has no data, use the extensions if the solution has
+    /// them.
     #[default]
     AsBefore,
-    /// Without the extensions.
+    /// Start without the extensions.
     Plain,
-    /// With the extensions, from now on.
+    /// Start with the extensions, and keep using them on later starts.
     Extended,
-    /// With the extensions, as a new server that waits to be added to a running cluster.
+    /// Start with the extensions, as a new server that waits to be added to a running cluster.
     Join,
 }
 
 /// Constructors for a Lab 6 solution's servers and clerks.
 #[derive(Clone, Copy)]
 pub struct Lab6 {
-    /// The extensions that the Raft implements.
+    /// The extensions that the solution's Raft implements.
     pub parts: &'static [Extension],
-    /// Starts a server of the key/value service on a Raft with the extensions.
+    /// Starts a key/value server whose Raft uses the extensions.
     pub server: fn(Startup) -> Arc<dyn ExtendedServer>,
     /// Creates a clerk that executes batches, if the service supports them.
     pub batch_clerk: Option<fn(Vec<ClientEnd>) -> BatchClerk>,
 }
 
-/// The operations of a batch: `"get"`, `"put"` or `"append"`, a key, and a value.
+/// A list of operations to execute together. Each consists of a name (`"get"`, `"put"` or `"append"`), a key and a
+/// value.
 pub type Batch = Vec<(&'static str, String, String)>;
 
-/// Executes a batch as one operation. Returns the value for each get, unless the results are too large, and the new
-/// number of characters for each append.
+/// A clerk that executes a batch atomically, and returns one result per operation.
+///
+/// The result of a get is the value, or `None` if the results are too large. The result of an append is the new length
+/// of the value, in characters.
 pub type BatchClerk = Box<dyn FnMut(Batch) -> Vec<Option<String>> + Send>;
 
 /// The arguments for starting a server and its Raft.
@@ -49,29 +54,30 @@ pub struct Startup {
     pub peers: Vec<ClientEnd>,
     /// This server's position in `peers`.
     pub me: usize,
-    /// Its disk.
+    /// The server's persistent storage.
     pub persister: Arc<Persister>,
-    /// The size limit for the saved Raft state, in bytes.
+    /// The size limit for the saved Raft state, in bytes; `None` disables snapshots.
     pub max_raft_state: Option<usize>,
-    /// For `Raft::with_options`.
+    /// The options to pass to `Raft::with_options`.
     pub options: Options,
-    /// Adapts the service's apply channel for use by the Raft.
+    /// The adapter between Raft's apply channel and the service's.
     pub relay: Arc<Relay>,
 }
 
-/// A key/value server with the Lab 6 extensions. All methods except the first two delegate to its Raft.
+/// A key/value server with the Lab 6 extensions. All methods except `service` and `read_at_index` delegate to its Raft.
 pub trait ExtendedServer: Send + Sync {
-    /// Returns the handlers of its RPCs, including those of its Raft.
+    /// Returns the server's RPC handlers, including Raft's.
     fn service(&self) -> Service;
     /// Returns the value of a key once `index` has been applied, or `None` if that takes too long.
     fn read_at_index(&self, index: LogIndex, key: &str) -> Option<String>;
-    /// Returns its term, and whether it believes that it is the leader.
+    /// Returns the server's current term, and whether it believes that it is the leader.
     fn get_state(&self) -> (Term, bool);
-    /// Returns its view of its own state, if it has one.
+    /// Returns the server's Raft state, or `None` if its Raft does not implement `view`.
     fn view(&self) -> Option<RaftView>;
-    /// Returns its configuration, if it exposes one.
+    /// Returns the server's cluster configuration, or `None` if its Raft does not expose it.
     fn extended_view(&self) -> Option<ExtendedView>;
-    /// Returns an index that is recent enough for a read that starts at the time of the call.
+    /// Returns a read index. Once that index has been applied, the state is recent enough for a read that started at
+    /// the time of this call.
     fn read_index(&self) -> Result<LogIndex, Refused>;
     /// Starts a leadership transfer to `target`.
     fn transfer_leadership(&self, target: ServerId) -> Result<(), Refused>;
@@ -88,7 +94,8 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts the task that passes messages on to `service`, and returns the channel for the Raft.
+    /// Starts a task that forwards applied entries to `service`, and returns the channel on which Raft should send
+    /// them.
     pub fn to(self: Arc<Self>, service: Sender<ApplyMsg>) -> Sender<Applied> {
         let (apply, deliveries) = channel::unbounded();
         labrt::thread::spawn(move || {

@@ -1,4 +1,4 @@
-//! Frames: numbered, checksummed messages, used both on the wire and on disk.
+//! Encodes and decodes *frames*, which are numbered, checksummed messages. They are used both on the wire and on disk.
 //!
 //! ```text
 //!  length of the body: u32 │ number: u64 │ CRC-32 of everything else: u32 │ body        (little-endian)
@@ -6,10 +6,11 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 
-/// The size of a frame with an empty body.
+/// The size of a frame's header in bytes, which is also the size of a frame with an empty body.
 pub const HEADER: usize = 16;
 
-/// Up to this size, copying a frame into one buffer is cheaper than making several system calls.
+/// The size in bytes up to which the parts of a frame are copied into one buffer. For small parts, that is cheaper than
+/// making several system calls.
 const SMALL: usize = 64 << 10;
 
 /// Encodes a frame whose body is the concatenation of `parts`. Fails if the body is 4 GiB or larger.
@@ -29,7 +30,7 @@ pub(crate) fn send(to: &mut impl Write, number: u64, parts: &[&[u8]]) -> io::Res
     to.flush()
 }
 
-/// Returns the bytes of a frame before its body.
+/// Returns the header of a frame whose body is the concatenation of `parts`.
 pub(crate) fn header(number: u64, parts: &[&[u8]]) -> io::Result<Vec<u8>> {
     let length: usize = parts.iter().map(|part| part.len()).sum();
     let length =

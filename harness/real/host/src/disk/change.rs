@@ -7,7 +7,8 @@ use std::ops::Range;
 
 use labgob::Bytes;
 
-/// The log is assumed to begin within this many bytes. If it does not, changes are larger, but still correct.
+/// The log is assumed to begin within this many bytes of the start of the Raft state. If it does not, diffs are larger,
+/// but still correct.
 const HEAD: usize = 64;
 
 pub(super) fn between(old: &[u8], new: &[u8]) -> Vec<u8> {
@@ -24,7 +25,7 @@ pub(super) fn between(old: &[u8], new: &[u8]) -> Vec<u8> {
     encode(&new[..to], from..from + kept, &new[to + kept..])
 }
 
-/// Encodes the change that keeps a range of the old state, and puts it between `head` and `tail`.
+/// Encodes a diff whose result is `head`, followed by the range `kept` of the old state, followed by `tail`.
 pub(super) fn encode(head: &[u8], kept: Range<usize>, tail: &[u8]) -> Vec<u8> {
     labgob::to_bytes(&(Bytes::from(head), kept.start, kept.end, Bytes::from(tail)))
 }

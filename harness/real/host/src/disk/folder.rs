@@ -9,23 +9,24 @@ use anyhow::{Result, bail};
 
 pub(super) const CURRENT: &str = "state";
 
-/// The file name prefix for drafts, which are files that will later replace the current one.
+/// The file name prefix for drafts. A draft is a new state file that will replace the current one once it is complete.
 const DRAFT: &str = "state.new";
 
-/// An empty marker file that shows that the folder has been used, so that a lost state file can be detected.
+/// The name of an empty file that marks the folder as used, so that a lost state file can be detected.
 pub(super) const USED: &str = "used";
 
 pub(super) trait Files {
     type File;
 
-    /// Returns the current file and its contents, if there is one.
+    /// Opens the current state file, and returns it with its contents. Returns `None` if the folder has never been
+    /// used.
     fn open(&self) -> io::Result<Option<(Self::File, Vec<u8>)>>;
-    /// Creates the empty draft with this number.
+    /// Creates an empty draft file with the number `draft`.
     fn create(&self, draft: usize) -> io::Result<Self::File>;
     fn write(&self, file: &Self::File, at: usize, bytes: &[u8]) -> io::Result<()>;
     fn truncate(&self, file: &Self::File, length: usize) -> io::Result<()>;
     fn sync(&self, file: &Self::File) -> io::Result<()>;
-    /// Makes a draft the current file.
+    /// Renames a draft so that it replaces the current state file.
     fn rename(&self, draft: usize) -> io::Result<()>;
     fn remove(&self, draft: usize) -> io::Result<()>;
     fn sync_folder(&self) -> io::Result<()>;
@@ -53,7 +54,7 @@ impl Folder {
             Err(TryLockError::WouldBlock) => bail!("another process is using it"),
             Err(TryLockError::Error(error)) => return Err(error.into()),
         }
-        // Remove any drafts left by a crash, since each takes as much space as the data.
+        // Remove any drafts left by a crash, since each takes about as much space as the state file.
         for entry in fs::read_dir(&path)? {
             let entry = entry?;
             if entry.file_name().to_string_lossy().starts_with(DRAFT) {
@@ -114,7 +115,8 @@ impl Files for Folder {
     }
 
     fn close(&self, file: File) {
-        // Close it in the background, because freeing its blocks takes about a millisecond per megabyte.
+        // Close the file in the background. It has been unlinked, so closing it frees its blocks, which takes about a
+        // millisecond per megabyte.
         let _ = std::thread::Builder::new().spawn(move || drop(file));
     }
 }

@@ -1,4 +1,4 @@
-//! A server's state file: recovery at startup, and the writes that make each save durable.
+//! Manages a server's state file: recovers its contents at startup, and makes each save durable.
 
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Weak};
@@ -14,14 +14,15 @@ use crate::log::TOPIC;
 
 pub(super) const FORMAT: &[u8] = b"raftd 1\n";
 
-/// The position of the first frame after the mark.
+/// The file offset of the first frame after the version string and the mark (the frame that holds the synced length).
 pub(super) const START: usize = FORMAT.len() + frame::HEADER;
 
-/// The file is preallocated with this many zeros at a time, because syncing is faster if its size has not changed.
+/// The number of zero bytes by which the file is extended when it runs out of space. Space is preallocated because
+/// syncing is faster if the file's size has not changed.
 const GROWTH: usize = if cfg!(test) { 64 } else { 64 << 10 };
 
-/// Snapshots are synced in pieces of this size, because a concurrent save's sync may have to wait for all unsynced
-/// data.
+/// The number of bytes of a large snapshot that are written between syncs. This bounds the unsynced data, all of which
+/// a concurrent save's sync may have to wait for.
 const PIECE: usize = 2 << 20;
 
 /// The error for a file that has lost saved data.
@@ -40,21 +41,23 @@ pub(super) struct Store<F: Files> {
     pub(super) files: F,
     owner: String,
     current: Mutex<Current<F::File>>,
-    /// The drafts in use, by number. Never locked during a write, so that a save does not wait for a snapshot.
+    /// The state of each draft file, indexed by draft number. This lock is never held during a write, so that a save
+    /// does not wait for a snapshot to be written.
     drafts: Mutex<Vec<Slot<F::File>>>,
 }
 
 struct Current<File> {
-    /// `None` only while the store is being opened.
+    /// The open state file. It is `None` only while the store is being opened.
     file: Option<File>,
     generation: u64,
-    /// The Raft state, or `None` after an appending save, because the persister then modifies the state in place.
+    /// The last saved Raft state, against which the next save is diffed. It is `None` after a `Write::Appended`,
+    /// because the persister then modifies its state in place.
     state: Option<Arc<Vec<u8>>>,
     state_size: usize,
     snapshot: Arc<Vec<u8>>,
-    /// The end of the last frame.
+    /// The file offset at which the last frame ends.
     end: usize,
-    /// The end of the preallocated zeros.
+    /// The size of the file, including the preallocated zeros.
     size: usize,
 }
 
@@ -68,7 +71,8 @@ struct Draft<File> {
 enum Slot<File> {
     Free,
     Busy,
-    /// A draft that is kept for a future save of this snapshot, for as long as Raft holds the snapshot.
+    /// A draft that already contains this snapshot, ready for when Raft saves it. The draft is kept for as long as Raft
+    /// holds a reference to the snapshot.
     Prepared(Weak<Vec<u8>>, Draft<File>),
 }
 
@@ -82,7 +86,8 @@ struct Contents {
 }
 
 impl<F: Files> Store<F> {
-    /// Returns the store, its Raft state and its snapshot. Pass these to [`Store::remember`] before the first write.
+    /// Opens the store, and returns it with the recovered Raft state and snapshot. Pass the state and the snapshot to
+    /// [`Store::remember`] before the first write.
     pub(super) fn open(files: F, owner: &str) -> Result<(Store<F>, Vec<u8>, Vec<u8>)> {
         let opened = match files.open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -192,7 +197,7 @@ impl<F: Files> Store<F> {
         self.files.write(file, FORMAT.len(), &frame::encode(current.end as u64, &[])?)
     }
 
-    /// Replaces the file by one with the current snapshot and this state.
+    /// Replaces the state file with a new file that contains the current snapshot and `state`.
     fn rewrite(&self, current: &mut Current<F::File>, state: &[u8]) -> io::Result<()> {
         let Draft { number, file, end } = match self.take_prepared(&current.snapshot) {
             Some(draft) => draft,
@@ -229,7 +234,7 @@ impl<F: Files> Store<F> {
         Ok(Draft { number, file, end })
     }
 
-    /// Writes a frame to a draft, and returns its end.
+    /// Writes a frame to a draft at the offset `at`, and returns the offset at which the frame ends.
     fn write_frame(
         &self,
         file: &F::File,
@@ -275,7 +280,8 @@ impl<F: Files> Store<F> {
     }
 }
 
-/// Returns the length up to which a file is known to be synced, or `None` if the mark is torn.
+/// Reads a state file's mark, which is the length up to which the file is known to be synced. Returns `None` if the
+/// mark is torn.
 pub(super) fn mark(file: &[u8]) -> Option<u64> {
     frame::read(&mut file.get(FORMAT.len()..)?, 0, &mut Vec::new()).ok()
 }

@@ -15,12 +15,13 @@ struct Model {
     files: Vec<ModelFile>,
     /// Maps each draft number to its file.
     drafts: BTreeMap<usize, usize>,
-    /// The current file as programs see it, and (in `durable`) as recorded on disk.
+    /// The current state file as a running program sees it, as an index into `files`. After a crash, the current file
+    /// may instead be `durable`, the one that the directory on disk names.
     current: Option<usize>,
     durable: Option<usize>,
-    /// Everything that a restart could have found after a crash at any point so far.
+    /// Every version of the state file that a restart could have found, had there been a crash at any point so far.
     crashes: BTreeSet<Option<Vec<u8>>>,
-    /// The name of an operation to turn into a no-op.
+    /// The name of a file operation that the model ignores, such as `"sync"`. Empty if it performs all operations.
     skipped: &'static str,
 }
 
@@ -143,7 +144,7 @@ fn start(model: Model) -> Result<ModelStore> {
 fn recovered(file: Option<Vec<u8>>) -> Result<(Vec<u8>, Vec<u8>)> {
     let current = file.as_ref().map(|_| 0);
     let files = vec![ModelFile { synced: file.unwrap_or_default(), ..ModelFile::default() }];
-    // Skip writes, because the crash states of this restart are not needed.
+    // Ignore writes, so that the model does not enumerate the ways in which this restart could itself crash.
     let model = Model { files, current, skipped: "write", ..Model::default() };
     let (_, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
     Ok((state, snapshot))
@@ -161,7 +162,7 @@ fn save(store: &ModelStore, state: Vec<u8>, snapshot: Option<&Arc<Vec<u8>>>) -> 
 enum Save {
     Whole,
     ThenRestart,
-    /// It appends these entries to a state with a header of one byte.
+    /// An appending save that adds this many entries. The previous state must have a one-byte header.
     Appended(u8),
     Snapshot(&'static str),
     Prepared(&'static str),
