@@ -1,4 +1,4 @@
-//! Code that exists only for earlier releases: their paths, and the wording of their output files.
+//! Backward compatibility with earlier releases: their module paths, and the wording of their output files.
 
 pub(crate) mod adopt;
 pub(crate) mod wording;
@@ -24,7 +24,7 @@ pub mod suite {
     pub use crate::testing::suite::TestBinary;
 }
 
-/// Functions from before a course could choose its labs.
+/// Functions from earlier releases, in which a course could not choose its labs. They assume Labs 3 and 4.
 pub(crate) mod labs_3_and_4 {
     use std::path::Path;
 

@@ -31,9 +31,10 @@ pub struct Grade {
     pub lacks_replays: bool,
     pub problem: Option<Problem>,
     pub findings: Vec<Finding>,
-    /// Maps each ignored file to the reason. Also lists the parts that do not compile with the staff's crates.
+    /// Maps each ignored file to the reason it was ignored. The `notes` and `remarks` modules also store entries here,
+    /// such as the parts that do not compile with the staff's crates.
     pub ignored: BTreeMap<String, String>,
-    /// Workspaces and archives with other versions of the work, which were not graded.
+    /// The workspaces and archives in the submission that hold other versions of the work and were not graded.
     #[serde(default)]
     pub passed_over: Vec<String>,
     pub confinement: Confinement,
@@ -52,7 +53,7 @@ pub enum Problem {
     /// The scan found code that the policy rejects.
     Rejected(String),
     Uncompiled(String),
-    /// The grader or its machine failed. The text is for staff.
+    /// The grader or its machine failed. The error message is meant for staff.
     Grader(String),
 }
 
@@ -102,11 +103,12 @@ pub struct TestGrade {
     pub graded: bool,
     pub skipped: Option<String>,
     pub records: Vec<Record>,
-    /// A message that the tester would not have sent. This invalidates all records.
+    /// A description of the forged message, if the test process sent one that the real tester would never send. A
+    /// forgery invalidates all of the test's records.
     pub forged: Option<String>,
-    /// The last output of the most recent process that exited early.
+    /// The tail of the output from the last test process that exited without sending a record.
     pub printed: String,
-    /// How the grader or its machine failed during the test.
+    /// The error message, if the grader or its machine failed during the test.
     pub disturbed: Option<String>,
     /// `true` if a run was stuck, or was stopped at the limit on wall time or CPU time.
     pub timed_out: bool,
@@ -129,7 +131,7 @@ impl Grade {
             || self.tests.iter().any(|test| test.trouble().is_some())
     }
 
-    /// Returns `true` if this needs manual review, because it has no score or the scan flagged some code.
+    /// Returns `true` if the submission needs manual review, because it has no score or the scan flagged some code.
     pub(crate) fn needs_attention(&self) -> bool {
         self.needs_staff() || !self.findings.is_empty()
     }
@@ -155,7 +157,7 @@ impl Grade {
         }
     }
 
-    /// Returns the notices for the student that concern the whole submission. The result may be empty.
+    /// Returns the notices for the student that concern the whole submission, or an empty string if there are none.
     pub fn notice(&self) -> String {
         let mut notes = Vec::new();
         if !self.passed_over.is_empty() {
@@ -213,8 +215,8 @@ impl TestGrade {
         }
     }
 
-    /// Resets this test for another attempt. Failures that the machine cannot have caused are kept, because they might
-    /// not reproduce.
+    /// Returns a copy of this result that is reset for another attempt. It keeps any failures that the grading machine
+    /// cannot have caused, because a second attempt might not reproduce them.
     pub(crate) fn reopened(&self) -> TestGrade {
         use Verdict::{Deadlock, Liveness, Missing, Panic, Pass, Safety, Tester};
         let is_real = test_names::is_real(&self.terms.about.test);
@@ -319,7 +321,7 @@ impl TestGrade {
     }
 }
 
-/// Renders a failure that was not analysed.
+/// Renders the short report for a failure that was not rerun for a full analysis.
 fn brief_report(record: &Record) -> String {
     let mut brief = RunRecord::new(record.clone());
     brief.does_not_repeat = unrepeatable::warning(record);

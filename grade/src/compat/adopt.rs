@@ -1,4 +1,5 @@
-//! Recognizes the grader's own files in an output folder that has no checksums.
+//! Recognizes the grader's own files in an output folder that has no checksums, so that they are not mistaken for files
+//! that a user wrote or edited.
 
 use std::fs;
 use std::path::Path;
@@ -36,7 +37,7 @@ pub(crate) fn adopt_class(
             details.insert(row.submission.clone(), Details::of(&grade, &folder));
         }
     }
-    // In their tables, scan findings did not set `needs_staff`.
+    // In the CSV files of earlier releases, scan findings did not set `needs_staff`.
     let earlier_grades = csv::submissions_by(book, |marks| marks.needs_staff)?;
     let mut standings = book.standings_in(circumstances);
     for standing in &mut standings {
@@ -44,7 +45,7 @@ pub(crate) fn adopt_class(
     }
     let earlier_students = csv::students_of(book, &standings)?;
 
-    // Nor did they show ignored files to staff.
+    // Earlier releases did not show ignored files to staff.
     let without_ignored = |(name, own): (&String, &Details)| {
         (
             name.clone(),
@@ -109,8 +110,11 @@ pub(crate) fn adopt_submission(
     adopt_as_it_is(ledger, &folder.join(GRADE))
 }
 
-/// Accepts any of `versions`, in either wording, as the unedited file. An edited file is taken to come from the last
-/// version in its released wording, which [`Ledger::write_report`] recognizes.
+/// Records the checksums of all `versions` of a file, in both the current and the released wording, so that the file
+/// counts as unedited if it matches any of them.
+///
+/// If it matches none, it is assumed to be an edited copy of the last version in the released wording.
+/// [`Ledger::write_report`] uses that version to decide whether the file is up to date.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);
     let all: Vec<_> = current.clone().map(str::to_owned).chain(current.map(as_released)).collect();

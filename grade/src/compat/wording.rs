@@ -1,16 +1,17 @@
 //! Reconstructs the reports of releases up to 1782c429, so that their output folders can be migrated.
 //!
-//! Those folders do not record which results a report shows, so the only way to tell whether an edited one is up to date
-//! is to render it again as it was written. The first run adds a fingerprint of the results to the report's stamp, and
-//! from then on its wording does not matter.
+//! Those folders do not record which results each report shows. The only way to tell whether an edited report is up to
+//! date is therefore to render it again in its original wording and compare checksums. The first grading run in such a
+//! folder adds a fingerprint of the results to the report's stamp (its checksum file), and from then on the wording
+//! does not matter.
 //!
-//! This module is frozen. If a later rewording causes a mismatch, nothing is lost: the file is kept, and reported as
-//! outdated.
+//! This module is frozen: do not update it when a report is reworded. If a rewording causes a mismatch, nothing is
+//! lost, because the edited file is kept and merely reported as outdated.
 
 use crate::class::grade::Grade;
 use crate::policy::Detail;
 
-/// Pairs of released and current wording.
+/// The phrases that have been reworded, as `(released wording, current wording)` pairs.
 const REWORDED: &[(&str, &str)] = &[
     (
         "Repack the submission, and repeat the command.",
@@ -135,7 +136,7 @@ pub(crate) fn with_released_layout(grade: &Grade) -> Grade {
     let detailed = grade.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
     for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
     {
-        // A blank field, unlike an empty one, keeps its label.
+        // An empty field is rendered without its label, so add a newline to make the label appear.
         for field in [&mut report.expected, &mut report.observed, &mut report.hint] {
             field.push('\n');
         }
@@ -150,14 +151,14 @@ pub(crate) fn as_released(text: &str) -> String {
         .fold(text.to_owned(), |text, (released, current)| text.replace(current, released))
 }
 
-/// Converts an output file's contents to those of release 1782c429, whose advice cited pages by their paths in the
-/// staff workspace.
+/// Converts the contents of an output file to the wording of release 1782c429, whose advice referred to book pages by
+/// their paths in the staff workspace.
 pub(crate) fn with_workspace_paths(text: &str) -> String {
     text.replace("book/en/src/raft/", "raft/book/en/")
         .replace("book/en/src/kvraft/", "kvraft/book/en/")
 }
 
-/// Returns `true` if a page starts and ends like those written by releases that recorded no checksums.
+/// Returns `true` if `page` starts and ends like a `grade similar` page from a release that recorded no checksums.
 pub(crate) fn is_unstamped_similarity_page(page: &str) -> bool {
     let start = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Similar submissions</title>";
     let ends = ["</pre>\n</div></details>\n", "on the other side.</p>\n"];

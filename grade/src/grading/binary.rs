@@ -1,4 +1,5 @@
-//! The test binary of a submission.
+//! Copies a submission's test binary to a separate folder, restricts who can read it, and prepares it to run in the
+//! sandbox.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +14,8 @@ use crate::sandbox::{Sandbox, user};
 /// A copy of a test binary, in a separate folder.
 pub(crate) struct Binary {
     folder: Scratch,
-    /// The temporary folder around a readable binary's. It cannot be listed, so other users cannot find the binary.
+    /// The temporary parent of `folder` if the binary is readable, and `None` otherwise. The parent cannot be listed,
+    /// so other users cannot find the binary.
     cover: Option<Scratch>,
 }
 
@@ -25,8 +27,8 @@ impl Binary {
         Ok(binary)
     }
 
-    /// Makes a copy that can read its own symbols. It opens itself by its absolute path, so it cannot be in the private
-    /// build folder.
+    /// Makes a readable copy, so that the process can load its own debug symbols. The process opens the binary by its
+    /// absolute path, so the copy must be outside the private build folder.
     pub(crate) fn readable(built: &Path) -> Result<Binary> {
         let cover = Scratch(env::temp_dir().join(format!("raftlab-grade-{}", secret()?)));
         create_folder(&cover.0, 0o711)?;
@@ -39,12 +41,12 @@ impl Binary {
         self.cover.is_some()
     }
 
-    /// Copies a program to the folder.
+    /// Copies the executable at `built` into this binary's folder as `name`.
     pub(crate) fn add(&self, built: &Path, name: &str) -> Result<()> {
         let path = self.folder().join(name);
         fs::copy(built, &path).with_context(|| path.display().to_string())?;
-        // If `grade` is not root, the binary runs as its owner, so the owner must not have read permission either. The
-        // macOS loader may need to read it.
+        // If `grade` is not root, the binary runs as the user who owns the file, so even the owner must not have read
+        // permission. Outside Linux the file stays readable, because the macOS loader may need to read it.
         let mode = match (cfg!(target_os = "linux"), user::is_root()) {
             (true, true) => 0o711,
             (true, false) => 0o111,
@@ -59,10 +61,10 @@ impl Binary {
 
     /// Returns a command that runs the binary in its folder.
     pub(crate) fn command(&self, sandbox: &Sandbox) -> Result<Command> {
-        // The path is relative, because the sandbox's user may not enter the folders above.
+        // Use a relative path, because the sandbox's user is not allowed to traverse the parent folders.
         let mut command = sandbox.command(Path::new("./lab"))?;
         command.current_dir(self.folder());
-        // Otherwise malloc would reserve address space for each thread.
+        // By default, malloc reserves an arena per thread, which counts against the address space limit.
         command.env("MALLOC_ARENA_MAX", "1");
         command.envs(sandbox.cluster.then_some(("RAFTD", real::RAFTD)));
         Ok(command)

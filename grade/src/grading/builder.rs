@@ -33,21 +33,24 @@ const RAFTD: &str = "target/debug/raftd";
 
 /// Cargo's profile settings for the student crates.
 ///
-/// A submission's settings differ from the initial build's to force a rebuild. Cargo detects changed sources only by
-/// timestamp, so if the clock were behind that of the initial build, the staff's solution would be graded instead.
+/// Submissions are built with different settings from the initial build, which forces cargo to rebuild these crates.
+/// Cargo detects changed sources only by timestamp. If the clock had gone back since the initial build, cargo would
+/// otherwise reuse the staff's solution, and that would be graded instead of the submission.
 type Profile = [&'static str; 2];
 const INITIAL: Profile = ["codegen-units=2", "debug=false"];
-/// For a binary that runs thousands of times. Reports can cite a line without debug information.
+/// The profile for a graded binary, which runs thousands of times. It omits debug information, because reports can cite
+/// source lines without it.
 const GRADED: Profile = ["codegen-units=1", "debug=false"];
-/// What `cargo test` uses, so that the same calls are inlined.
+/// The profile for a binary that prints call stacks. It matches the student's own `cargo test`, so that the same calls
+/// are inlined.
 const AS_AT_HOME: Profile = ["codegen-units=256", "debug='line-tables-only'"];
 
-/// Why a submission is built.
+/// The purpose of a submission's build.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Grading,
-    /// To print the call stack of a panic. The process must read its own binary for that, so the binary may contain
-    /// nothing secret.
+    /// The binary is used to print the call stack of a panic. That requires the process to read its own binary, so the
+    /// binary must not contain anything secret.
     CallStacks,
 }
 
@@ -61,11 +64,11 @@ pub(crate) struct Builder {
     base: Files,
     /// The starter sources for all labs. Empty if the workspace is a handout.
     skeleton: Files,
-    /// The staff's sources of the crates that some lab uses in place of the student's.
+    /// The reference solutions for the crates that some lab uses in place of the student's version.
     reference: Files,
     /// The hidden tests, which are not in `base`.
     hidden: Files,
-    /// The folder for copies and binaries.
+    /// The folder for temporary copies of the workspace and of test binaries.
     work: PathBuf,
     pub(crate) compiler: Compiler,
     /// The test binaries of the unmodified workspace.
@@ -75,13 +78,13 @@ pub(crate) struct Builder {
     pub(crate) suite: Vec<About>,
     /// Maps each test in `suite` to its lab's name.
     lab_of_test: BTreeMap<String, String>,
-    /// Prevents other grading runs from building here.
+    /// The lock that prevents other grading runs from building in `root`.
     _lock: File,
 }
 
 impl Builder {
-    /// Builds the unmodified workspace. Submissions then compile quickly, and the tests are known even if no
-    /// submission compiles.
+    /// Builds the unmodified workspace. This initial build speeds up the submissions' builds, and provides the list of
+    /// tests even if no submission compiles.
     pub(crate) fn open(
         root: &Path,
         pristine: Files,
@@ -138,8 +141,8 @@ impl Builder {
         let files = workspace::overlay(&pristine, &skeleton).into_iter();
         let is_hidden = |path: &str| labs.all().iter().any(|lab| path.starts_with(&lab.hidden()));
         let (hidden, mut base): (Files, Files) = files.partition(|(path, _)| is_hidden(path));
-        // These files contain more solutions. Empty them instead of deleting them, because cargo needs some of them to
-        // exist.
+        // The `staff` folder and the mutants also contain solutions. Empty those files instead of deleting them,
+        // because cargo needs some of them to exist.
         for (path, contents) in &mut base {
             let is_in_corpus = labs.all().iter().any(|lab| path.starts_with(&lab.mutants));
             if (path.starts_with("staff/") || is_in_corpus) && !path.ends_with("/Cargo.toml") {
@@ -163,13 +166,13 @@ impl Builder {
         })
     }
 
-    /// Returns `true` if this test of the suite is built by this recipe.
+    /// Returns `true` if the test described by `about` belongs to the binary that `recipe` builds.
     pub(crate) fn is_of(&self, about: &About, recipe: &Recipe) -> bool {
         self.lab_of_test.get(&about.test) == Some(&recipe.lab.name)
             && self.labs.recipe_for(recipe.lab, about) == *recipe
     }
 
-    /// Returns `true` if a submission has a version of a crate that is not the staff's.
+    /// Returns `true` if the submission's version of the crate `name` differs from the reference solution.
     pub(crate) fn differs(&self, submission: &Files, name: &str) -> bool {
         let own = workspace::sources(submission, &[name]);
         own.iter().any(|(path, contents)| self.reference.get(path) != Some(contents))
@@ -245,7 +248,8 @@ impl Builder {
         if with_raftd && cargo::reached_tests(&output) {
             ensure_raftd(&run(cargo::RAFTD_ARGUMENTS.map(str::to_owned).into())?)?;
         }
-        // In case the scan misses a `#[path]`, the hidden tests are added only after the student's crates are built.
+        // Add the hidden tests only after the student's crates are built. That way the student's code cannot include
+        // them through a `#[path]` attribute that the scan missed.
         let has_hidden = self.hidden.keys().any(|path| path.starts_with(&lab.hidden()));
         let adds_hidden = has_hidden && cargo::reached_tests(&output);
         if adds_hidden {
@@ -271,7 +275,8 @@ impl Builder {
     }
 }
 
-/// Returns the skeletons with the lines of all labs, since a handout may include more labs than are graded.
+/// Returns the skeleton files, each concatenated from every lab's version of that file. All labs are included because
+/// a handout may contain more labs than are graded.
 fn skeleton_of_all(labs: &Labs, pristine: &Files) -> Files {
     let mut files = Files::new();
     for (name, folder) in labs.all().iter().flat_map(|lab| &lab.skeleton) {
@@ -282,7 +287,8 @@ fn skeleton_of_all(labs: &Labs, pristine: &Files) -> Files {
     files
 }
 
-/// Checks that `raftd` built. It uses no more of a submission than the tests do, so a failure needs manual review.
+/// Checks that `raftd` built. It uses only parts of the submission that the tests also use, so a build failure is not
+/// blamed on the student and needs manual review.
 fn ensure_raftd(built: &Output) -> Result<()> {
     ensure!(
         built.status.success(),
@@ -311,10 +317,11 @@ fn without_private_code(files: &Files) -> Result<Files> {
 /// rustc's error code for an ambiguous name.
 const AMBIGUOUS_NAME: &str = "E0659";
 
-/// Renames these crates' `log` dependency. Removing it would change the lock file.
+/// Renames the `log` dependency of these crates, so that it cannot clash with a student's `log` module. Removing the
+/// dependency instead would change the lock file.
 ///
-/// Earlier handouts did not have this dependency. Work based on one may refer to its own `log` module with
-/// `use super::*; use log::Entry;`, which is ambiguous if a crate has the same name.
+/// Earlier handouts did not have this dependency. Code based on them may refer to its own `log` module with
+/// `use super::*; use log::Entry;`, which is ambiguous if there is also a crate named `log`.
 fn hide_log(files: &mut Files, crates: &[&str]) -> Result<()> {
     for name in crates {
         let path = format!("{name}/Cargo.toml");
@@ -330,7 +337,8 @@ fn hide_log(files: &mut Files, crates: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Forbids `unsafe` in the manifests of the students' crates, which no attribute in their sources can override.
+/// Forbids `unsafe` in the student crates. The lint is set in their manifests, so that no attribute in their sources
+/// can override it.
 fn hardened(mut files: Files, labs: &Labs) -> Result<Files> {
     for name in crates_of(labs.all()) {
         let path = format!("{name}/Cargo.toml");

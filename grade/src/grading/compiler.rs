@@ -18,7 +18,7 @@ use crate::sandbox::{self, Sandbox, which};
 use crate::testing::cargo;
 use crate::testing::process::{self, End};
 
-/// A build may take this many times its CPU limit in wall time.
+/// A build's wall time limit, as a multiple of its CPU time limit.
 const WALL_PER_CPU: u64 = 4;
 
 /// The environment variables that are passed through to cargo.
@@ -28,7 +28,7 @@ const VARIABLES: [&str; 6] = [
     // Needed by the macOS linker.
     "DEVELOPER_DIR",
     "SDKROOT",
-    // If the build folder's layout differed from the initial build's, cargo would rebuild everything.
+    // These select the build folder's layout. If it differed from the initial build's, cargo would rebuild everything.
     "CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT",
     "RUSTC_BOOTSTRAP",
 ];
@@ -71,8 +71,8 @@ impl Compiler {
     ) -> Result<Output> {
         let mut sandbox = self.sandbox.clone();
         sandbox.read.push(root.to_owned());
-        // Cargo fails if it cannot read a config file in an ancestor folder, such as the one with the staff workspace's
-        // aliases.
+        // Cargo fails if it cannot read a config file in an ancestor folder. The staff workspace has such a file, for
+        // its cargo aliases.
         sandbox.read.extend(root.ancestors().map(|folder| folder.join(".cargo/config.toml")));
         sandbox.write.push(root.join("target"));
         let cargo = which(&cargo::program())?;
@@ -104,7 +104,8 @@ impl Compiler {
         Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }
 
-    /// Builds a small library and links a program with it, in a folder below `work`.
+    /// Checks that builds work in the sandbox, by building a small library and a program that uses it in a temporary
+    /// folder inside `work`.
     pub(crate) fn try_out(&self, work: &Path) -> Result<()> {
         let folder = Scratch::new(work)?;
         let files = [
@@ -122,8 +123,8 @@ impl Compiler {
     }
 }
 
-/// Applies the settings that must match between the initial build and submission builds for cargo to reuse its
-/// artifacts. The command must run in `root`.
+/// Applies the settings that the initial build and the submission builds must share, so that cargo can reuse the
+/// initial build's artifacts. The command must run in `root`.
 pub(crate) fn configure(cargo: &mut Command, root: &Path) {
     cargo
         .envs(cargo::FOLDERS.map(|name| (name, "target")))
@@ -132,7 +133,7 @@ pub(crate) fn configure(cargo: &mut Command, root: &Path) {
         .env_remove("RUSTFLAGS");
 }
 
-/// Returns the variables of [`HOMES`], each with its folder.
+/// Returns each variable in [`HOMES`] with its value, or with the default folder if it is unset.
 fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
     HOMES.into_iter().filter_map(|(variable, usual)| {
         let named = env::var_os(variable).map(PathBuf::from);

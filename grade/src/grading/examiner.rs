@@ -27,7 +27,7 @@ use crate::{outputs, policy};
 /// The time budget for shrinking a failing run, in seconds.
 const SHRINK_SECONDS: &str = "3";
 
-/// Recording and shrinking a run gets the time budget of this many seeds.
+/// The time limit for recording and shrinking a run, as a multiple of the limit for one seed.
 const ANALYSIS_SEEDS: u64 = 6;
 
 /// The maximum size of a replay or timeline, in MiB.
@@ -38,7 +38,8 @@ pub(crate) struct Examiner<'a> {
     pub(crate) secret: &'a str,
     pub(crate) limits: &'a policy::Limits,
     pub(crate) stop: &'a AtomicBool,
-    /// If `true`, every run gets the full timeout before it counts as stuck.
+    /// If `true`, every run gets the full timeout before it counts as stuck, even if an earlier run already found an
+    /// infinite loop (`--patient`).
     pub(crate) is_patient: bool,
 }
 
@@ -102,23 +103,24 @@ impl Examiner<'_> {
 
     /// Reruns a failed seed the way the student would, and returns the full report with the replay and timeline files.
     ///
-    /// Returns `None` if the run does not fail in the same way, and an error if it produces no result. The process
-    /// learns no other seed, and nothing that it writes affects a score.
+    /// Returns `None` if the run does not fail in the same way, and an error if it produces no result. The test process
+    /// is given only this seed, and nothing that it writes affects the score.
     pub(crate) fn analyse(
         &self,
         binary: &Binary,
         failed: &RunRecord,
     ) -> Result<Option<(String, Files)>> {
         let stem = outputs::stem(failed);
-        // The runner names its files after the run that failed, which need not be the first of its seed's batch.
+        // One seed can expand into a batch of runs with derived seeds. The runner names its files after the seed of the
+        // run that failed, which may differ from the seed in the record.
         let seed = seed_to_rerun(failed);
         let own_stem = outputs::stem(&Record { seed, ..failed.base.clone() });
         let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
         for place in ["target", "target/lab"] {
             create_folder(&binary.folder().join(place), 0o711)?;
         }
-        // The process can write to these files, but cannot create any. Keep them open, so that it cannot swap one for a
-        // link.
+        // Create the output files here, because the sandboxed process can write to files but cannot create them. Keep
+        // them open, so that the process cannot swap one for a link.
         let endings = ["json", "html", "txt", "replay"];
         let [record, files @ ..] = endings.map(|ending| -> Result<_> {
             let path = binary.folder().join(path(ending));
@@ -147,11 +149,13 @@ impl Examiner<'_> {
             bail!("{}; its last output was {:?}", end.words(&limits), clip(last_line, 300));
         };
         let mut again: RunRecord = serde_json::from_str(last)?;
-        // Shrinking changes the observations, but the record keeps the original run's trace, so compare that instead.
+        // Check that the rerun failed in the same way. Shrinking changes the `observed` text, so for a shrunk run,
+        // compare the trace instead: the record keeps the original run's trace.
         let observed =
             |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
         let is_same = match again.shrunk {
-            // With symbols, the message of a panic inside a library also names its caller.
+            // A readable binary has debug symbols, so a panic inside a library also names its caller, and the message
+            // differs from the graded run's.
             _ if binary.is_readable() => {
                 again.trace == failed.trace && again.verdict == failed.verdict
             }
@@ -171,10 +175,11 @@ impl Examiner<'_> {
             }
         }
 
-        // The sandbox's paths and CPU time mean nothing to the student, who gets the files next to the report.
+        // Omit the sandbox's file paths and CPU time, which mean nothing to the student. The student finds the files
+        // next to the report.
         again.artefacts.clear();
         again.cpu = None;
-        // The test's result text already starts with these notes.
+        // Drop the notes, because `TestGrade::text` already shows them above this report.
         let notes: Vec<String> = again.notes().map(str::to_owned).collect();
         again.warnings.retain(|warning| !notes.contains(warning));
         let replay = format!("LAB_REPLAY={stem}.replay cargo test {} -- --exact", failed.test);
@@ -194,7 +199,8 @@ fn seed_to_rerun(failed: &RunRecord) -> Seed {
     seed.and_then(|(_, value)| value.parse().ok()).unwrap_or(failed.seed)
 }
 
-/// Returns `true` if a run killed its process, or ran out of room for another task's stack.
+/// Returns `true` if a run may have hit a resource limit: its process died, or there was no room for another task's
+/// stack.
 fn may_have_hit_a_limit(record: &RunRecord) -> bool {
     record.verdict == Verdict::Missing || record.cause == Some(Cause::TooManyTasks)
 }

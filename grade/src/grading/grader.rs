@@ -48,10 +48,11 @@ pub(crate) struct Grading {
     /// A hash of the workspace.
     pub(crate) sources: String,
     pub(crate) policy: Policy,
-    /// Omitted when it has the default value, so that runs that predate this setting can resume.
+    /// The choice of labs and reference crates. Omitted when it has the default value, so that runs that predate this
+    /// setting can resume.
     #[serde(default, skip_serializing_if = "Choice::is_empty")]
     pub(crate) choice: Choice,
-    /// The filters of `--tests`.
+    /// The test filters given with `--tests`.
     #[serde(default)]
     pub(crate) tests: Vec<String>,
 }
@@ -95,8 +96,8 @@ struct Underway {
 }
 
 impl Grader<'_> {
-    /// Checks that the skeleton builds in the sandbox and that a test produces a record there. If not, no submission
-    /// would work either. The test need not pass.
+    /// Checks that the skeleton builds in the sandbox, and that a test produces a record there, whether or not it
+    /// passes. If either check fails, no submission could be graded on this machine.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
         let first = self.terms.first().context("no graded tests found")?;
         let seeds = self.terms.iter().map(|terms| terms.seeds).max().unwrap_or(1);
@@ -136,7 +137,7 @@ impl Grader<'_> {
         })
     }
 
-    /// Grades submissions. It fails only if results cannot be written.
+    /// Grades the submissions, using `jobs` workers. Fails only if the results cannot be written.
     pub(crate) fn grade_all(&self, entries: &[&Entry], jobs: usize) -> Result<()> {
         self.results.checkpoint()?;
         let tasks = entries.iter().map(|entry| Task::Prepare(entry));
@@ -185,8 +186,10 @@ impl Grader<'_> {
         Ok(left.into_iter().map(|n| Task::Test(Arc::clone(&shared), n)).collect())
     }
 
-    /// Updates a grade's list of ignored files. A finished grade from release 36622d98 also lists routine files, such as
-    /// `.DS_Store`. That list is kept while it is accurate, so that annotated reports do not become outdated.
+    /// Updates a grade's list of ignored files.
+    ///
+    /// A finished grade from release 36622d98 also lists routine files, such as `.DS_Store`. Such a list is kept as
+    /// long as it is accurate, so that reports that staff have annotated do not become outdated.
     fn update_ignored(&self, grade: &mut Grade, entry: &Entry, submission: &Submission) {
         let is_listed = |submission: &Submission| {
             grade.ignored_files().into_iter().eq(&self.ignored_in(submission))
@@ -199,7 +202,8 @@ impl Grader<'_> {
         }
     }
 
-    /// Returns the grade from an earlier run, minus any results that need manual review, or else an empty grade.
+    /// Returns the grade stored by an earlier run, without any results that need manual review. Returns an empty grade
+    /// if there is nothing to resume.
     fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
         let mut grade = self.empty_grade(entry, submission)?;
         if let Some(mut stored) = self.stored(&grade)? {
@@ -209,12 +213,12 @@ impl Grader<'_> {
             }
             grade.keep_unrepeatable(stored);
         }
-        // Remove any replays of different work that was graded under the same name.
+        // Remove any replays left over from a different submission that was graded under the same name.
         self.results.clear_feedback(&entry.name)?;
         Ok(grade)
     }
 
-    /// Returns the stored grade for the same sources and settings as this one.
+    /// Returns the stored grade for this submission, if it was made from the same sources and settings as `grade`.
     fn stored(&self, grade: &Grade) -> Result<Option<Grade>> {
         let stored = self.results.stored(&grade.submission, &self.formats)?;
         Ok(stored.filter(|stored| stored.key == grade.key))
@@ -253,7 +257,7 @@ impl Grader<'_> {
         let open = underway.lock().grade.tests[n].clone();
         let graded = self.examiner.test(&binaries[&n].binary, loops, open);
         let Underway { grade, left, counted, next_checkpoint } = &mut *underway.lock();
-        // A test that was stopped does not count as run.
+        // If grading was interrupted, discard this result, so that the test counts as not run.
         let counts = !self.is_stopped();
         if counts {
             grade.tests[n] = graded;
@@ -319,7 +323,8 @@ impl Grader<'_> {
         Ok(())
     }
 
-    /// Analyses a panic again, to add its call stack. If that fails, the feedback still says how to get the stack.
+    /// Reruns a panicking test with a binary that can print call stacks. Returns `None` if that does not apply or
+    /// fails, in which case the ordinary report tells the student how to get the stack.
     fn analyse_panic(&self, compiled: &Compiled, failed: &RunRecord) -> Option<(String, Files)> {
         if failed.verdict != Verdict::Panic || failed.is_unwritten() {
             return None;

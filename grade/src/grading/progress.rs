@@ -22,8 +22,8 @@ struct State {
     /// A progress line for each submission that is being graded.
     lines: BTreeMap<String, ProgressBar>,
     done: usize,
-    /// How many finished submissions took time to grade. Excludes those that were rejected, or graded before an
-    /// interruption.
+    /// The number of finished submissions that took time to grade, which is used to estimate the time remaining. It
+    /// excludes submissions that could not be read, or were already graded before an interruption.
     worked: usize,
 }
 

@@ -11,7 +11,7 @@ use crate::sandbox::{self, Sandbox};
 /// The path of `raftd` in the sandbox.
 pub(crate) const RAFTD: &str = "./raftd";
 
-/// The maximum number of threads in a cluster. Each uses 1 MiB of address space.
+/// The maximum number of threads in a cluster of server processes. Each thread uses 1 MiB of address space.
 const THREADS: u64 = 2048;
 
 /// Returns `true` if the policy includes real-process tests. Fails if it does but this machine cannot sandbox them.
@@ -31,8 +31,8 @@ pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
 /// Returns the resource limits for real-process tests.
 pub(crate) fn limits(usual: &Limits) -> Limits {
     Limits {
-        // A run normally takes 15 s. On a busy machine it waits up to five minutes, then gives up without blaming the
-        // server.
+        // A run normally takes 15 s, but on a busy machine the test waits for up to five minutes before it gives up
+        // without blaming the server.
         wall_seconds: usual.wall_seconds.max(600),
         cpu_seconds: usual.cpu_seconds.max(60),
         memory_mib: usual.memory_mib + THREADS,

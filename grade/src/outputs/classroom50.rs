@@ -10,7 +10,7 @@ use crate::class::grade::Grade;
 /// Reads the fields that describe the submission from the autograder's environment, or returns `None` outside Classroom
 /// 50.
 ///
-/// `datetime` returns the time of the graded commit, such as `2026-11-25T20:00:00Z`.
+/// `datetime` is a callback that returns the time of the graded commit, such as `2026-11-25T20:00:00Z`.
 pub fn identity(
     lookup: impl Fn(&str) -> Option<String>,
     datetime: impl FnOnce() -> Result<String>,

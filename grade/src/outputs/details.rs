@@ -1,5 +1,5 @@
-//! The details of a grade that staff see in addition to its marks. They are derived from `grade.json`, not stored
-//! separately.
+//! Collects the details of a grade that staff see in addition to its scores. They are derived from `grade.json`, not
+//! stored separately.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,34 +8,34 @@ use super::{FEEDBACK, stem};
 use crate::class::grade::{Grade, Remark, TestGrade};
 use crate::files::has_extension;
 
-/// The details of each submission that has marks.
+/// The details of each graded submission, keyed by the submission's name.
 pub(crate) type AllDetails = BTreeMap<String, Details>;
 
 /// One submission's details. Each string has one line per item, and is empty if there are none.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Details {
-    /// Why the submission was not tested, or how the grader failed in its tests.
+    /// The reason that the submission was not tested, or the grader's own errors during its tests.
     pub(crate) problem: String,
     pub(crate) findings: String,
     pub(crate) passed_over: String,
     /// The Rust files that were ignored, such as a `build.rs`.
     pub(crate) ignored_code: String,
-    /// The other files and folders that were ignored.
+    /// The ignored files and folders that are not Rust files.
     pub(crate) ignored: String,
     /// The tests that timed out.
     pub(crate) timed_out: String,
     pub(crate) remarks: Vec<Remark>,
     /// The note that only MIT's tests were graded, if present.
     pub(crate) mit_only: Option<String>,
-    /// The tests with a failed run, keyed by index.
+    /// The first failure of each test that failed, keyed by the test's index in the grade.
     pub(crate) failures: BTreeMap<usize, Failure>,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) struct Failure {
-    /// The first line of its report.
+    /// The first line of the failure report.
     pub(crate) title: String,
-    /// The name of its timeline in the student's feedback, if there is one.
+    /// The file name of the failure's timeline in the student's feedback folder, if there is one.
     pub(crate) timeline: Option<String>,
 }
 

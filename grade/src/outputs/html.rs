@@ -4,7 +4,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 pub(crate) use super::junit::escaped;
 
-/// Returns the beginning of a page, up to its heading.
+/// Returns the beginning of a page, up to and including its `<h1>` heading.
 pub(crate) fn head(title: &str, style: &str) -> String {
     let (title, common) = (escaped(title), include_str!("html.css"));
     format!(

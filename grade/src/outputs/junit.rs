@@ -1,4 +1,4 @@
-//! JUnit XML, in the dialect of cargo-nextest.
+//! Writes a grade as JUnit XML, in the dialect that cargo-nextest uses.
 
 use std::fmt::Write as _;
 
@@ -55,13 +55,13 @@ pub fn report(grade: &Grade) -> Result<String> {
     Ok(xml)
 }
 
-/// Returns the name of the element that describes the problem, or `None` if every seed passed.
+/// Returns the name of the XML element that reports why a test did not pass, or `None` if every seed passed.
 fn element(test: &TestGrade) -> Option<&'static str> {
     let name = if test.graded && test.trouble().is_none() { "failure" } else { "error" };
     (!test.is_clean()).then_some(name)
 }
 
-/// Returns the attributes that count tests.
+/// Returns the XML attributes that give the number of tests, failures and errors.
 fn counts<'a>(tests: impl IntoIterator<Item = &'a TestGrade>) -> String {
     let elements: Vec<_> = tests.into_iter().map(element).collect();
     let count = |name| elements.iter().filter(|element| **element == Some(name)).count();

@@ -1,7 +1,8 @@
 //! Writes a grading run's output files, with one module per format.
 //!
-//! `results` manages the output folder. It writes through a `Ledger`, which leaves other people's files alone. The
-//! summary and the `page` both show an `overview` of the gradebook, with the `details` of each grade.
+//! `results` manages the output folder. It writes through a `Ledger`, which never overwrites files that a user added or
+//! edited. `summary` (text) and `page` (HTML) present the same data to staff: an `overview` of the gradebook, and the
+//! `details` of each grade.
 
 pub mod classroom50;
 pub mod csv;
@@ -61,7 +62,7 @@ impl Formats {
         [&self.gradescope, &self.classroom50, &self.prairielearn, &self.junit].into_iter().flatten()
     }
 
-    /// Creates the output files' parent folders, which PrairieLearn leaves to the grader.
+    /// Creates the output files' parent folders, because PrairieLearn expects the grader to create them.
     ///
     /// Fails if a file already exists and does not contain results. Classroom 50's file is not checked, because it is
     /// in the student's checkout, which may contain anything.
@@ -102,7 +103,7 @@ impl Formats {
 pub(crate) struct Output<'a> {
     /// The path within the submission's results folder.
     pub(crate) name: &'static str,
-    /// An additional path to write it to.
+    /// An additional path to write the text to, if one was given on the command line.
     also: Option<&'a PathBuf>,
     pub(crate) text: String,
 }
@@ -120,7 +121,7 @@ pub(crate) fn stem(run: &Record) -> String {
     format!("{}-{}", run.test.replace("::", "."), run.seed)
 }
 
-/// A test as students see it. Hidden tests have neither a name nor a report.
+/// A test as students see it. A hidden test gets a placeholder name and no report.
 pub(crate) struct Shown<'a> {
     pub(crate) number: String,
     pub(crate) name: String,

@@ -11,7 +11,7 @@ use crate::class::gradebook::{
 };
 use crate::class::unused::{Fact, Kind, Unused};
 
-/// The minimum number of results needed to flag a test that nearly everyone fails.
+/// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
 const MANY: usize = 5;
 
 const UNREADABLE: &str = "needs staff, cannot be read";
@@ -59,7 +59,8 @@ const URGENT: [(&str, &str); 15] = [
     ("the last by name is not the best", "Use --times to specify which submission is the latest."),
 ];
 
-/// The least urgent concerns. They are listed after all others, including per-lab remarks such as a compile failure.
+/// The least urgent concerns, each with advice. They are listed last, after the concerns that are in neither table,
+/// such as a lab that does not compile.
 const MINOR: [(&str, &str); 13] = [
     (TIMED_OUT, "If the machine was overloaded, delete these results and rerun the grader."),
     (PASSED_OVER, "Check that the right version was graded."),
@@ -86,20 +87,20 @@ pub(crate) struct Overview<'a> {
     pub(crate) standings: Vec<Standing<'a>>,
     /// The tests that at least one submission fails, lowest pass rate first.
     pub(crate) rates: Vec<Rate>,
-    /// The most urgent first.
+    /// The issues that staff should review, most urgent first.
     pub(crate) concerns: Vec<Concern<'a>>,
 }
 
-/// How many submissions pass a test on all seeds.
+/// A test's pass rate: how many submissions pass it on all seeds.
 pub(crate) struct Rate {
-    /// The test's index.
+    /// The test's index in the gradebook.
     pub(crate) test: usize,
     pub(crate) clean: usize,
-    /// Number of submissions with a result.
+    /// The number of submissions that have a result for the test.
     pub(crate) tested: usize,
 }
 
-/// A reason to look at some submissions or students.
+/// An issue that staff should review, with the submissions or students that it affects.
 pub(crate) struct Concern<'a> {
     pub(crate) title: &'a str,
     pub(crate) cases: Vec<Case<'a>>,
@@ -109,7 +110,7 @@ pub(crate) struct Case<'a> {
     /// The name of the submission or of the student.
     pub(crate) name: &'a str,
     pub(crate) row: Option<&'a Row>,
-    /// More about this case, such as the compiler's errors; it may be empty.
+    /// Details about this case, such as the compiler's errors. May be empty.
     pub(crate) text: String,
 }
 
@@ -178,7 +179,8 @@ impl<'a> Overview<'a> {
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
 
-    /// Returns `true` if some student has no score, is not excused, and has no work in another shard.
+    /// Returns `true` if some student who is not excused has no score. Students with a submission that belongs to
+    /// another shard do not count.
     pub(crate) fn lacks_a_score(&self) -> bool {
         let rows = self.book.rows_by_student();
         self.standings.iter().any(|standing| {
@@ -197,7 +199,7 @@ impl<'a> Overview<'a> {
     }
 }
 
-/// Returns the mean and the median, if there are scores.
+/// Returns the mean and the median, or `None` if `scores` is empty.
 pub(crate) fn averages(scores: &[f64]) -> Option<(f64, f64)> {
     let mut scores = scores.to_vec();
     scores.sort_by(f64::total_cmp);
@@ -243,7 +245,7 @@ fn concerns<'a>(
         }
     }
     for Standing { student, row, notes, .. } in standings {
-        // Findings are listed above, with their lines.
+        // The loop above has already listed the scan findings, along with their source lines.
         for note in notes.iter().filter(|note| **note != FINDINGS) {
             let facts = unused.of(student).filter(|fact| fact.kind.title() == *note);
             let text = facts.map(Fact::for_staff).collect::<Vec<_>>().join("\n");
@@ -256,7 +258,7 @@ fn concerns<'a>(
     concerns
 }
 
-/// Returns the title and the text of each reason to look at a submission.
+/// Returns the title and details of each concern that applies to a submission.
 fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(&'a str, &'a str)> {
     let text = |field: fn(&Details) -> &str| details.map_or("", field);
     let problem = text(|details| &details.problem);

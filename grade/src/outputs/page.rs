@@ -18,7 +18,7 @@ const TESTS: usize = 12;
 /// The number of names shown for a concern before it is expanded.
 const NAMES: usize = 2;
 
-/// The maximum number of characters shown from a text. The student's report has the full text.
+/// The maximum number of characters shown from an error message or other long text. The student's report has the rest.
 const TEXT: usize = 4000;
 
 const FOOTER: &str = "<p class=dim>Do not share this page: it lists hidden tests and all students. \
@@ -257,7 +257,7 @@ fn link(name: &str, row: Option<&Row>) -> String {
     }
 }
 
-/// Returns a link to a file of a submission's feedback.
+/// Returns a link to a file in a submission's feedback folder.
 fn feedback(label: &str, row: &Row, file: &str) -> String {
     format!(r#"<a href="{}">{}</a>"#, address(&[&row.submission, FEEDBACK, file]), escaped(label))
 }

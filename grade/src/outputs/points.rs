@@ -1,14 +1,14 @@
-//! Rounds each test's points so that they still add up to their part's total.
+//! Rounds each test's points in such a way that they still add up to their part's total.
 //!
-//! A part worth 20 points may have 25 tests. The points earned and the points lost are each apportioned among the tests
-//! by the largest remainder method. As a result, a passing test shows full points and a test that earns nothing shows
-//! none, but a test's maximum can differ by one unit between submissions.
+//! Points need not divide evenly: a part worth 20 points may have 25 tests. The points earned and the points lost are
+//! each apportioned among the tests by the largest remainder method. As a result, a passing test shows full points and
+//! a test that earns nothing shows none, but a test's maximum can differ by one unit between submissions.
 
 use std::cmp::Reverse;
 
 use crate::class::grade::{Grade, TestGrade};
 
-/// The points of a test.
+/// A test's score and its maximum score.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Points<T> {
     pub(super) score: T,
@@ -20,7 +20,7 @@ pub(super) fn whole(grade: &Grade) -> Vec<Points<u64>> {
     grade.parts().flat_map(|(_, tests)| divide(tests, 1.0, floor)).collect()
 }
 
-/// Returns the points of each test with two decimals.
+/// Returns each test's points, rounded to two decimal places.
 pub(super) fn hundredths(grade: &Grade) -> Vec<Points<f64>> {
     let all = grade.parts().flat_map(|(_, tests)| divide(tests, 100.0, nearest));
     all.map(|one| Points { score: one.score as f64 / 100.0, most: one.most as f64 / 100.0 })
@@ -37,13 +37,15 @@ fn divide(tests: &[TestGrade], scale: f64, round: fn(f64) -> u64) -> Vec<Points<
     let score = if all_lost > 0.0 { round(all_earned) } else { most };
 
     let earned = apportion(score, earned.into_iter());
-    // Break ties in the opposite order, so that two tests that each earn 2.5 of 5 points are both still worth 5.
+    // Break ties in the opposite order for lost points. If two tests each earn 2.5 of 5 points, the one whose score is
+    // rounded up then has its loss rounded down, so both are still worth 5.
     let lost = apportion(most.saturating_sub(score), lost.into_iter().rev());
     let both = earned.into_iter().zip(lost.into_iter().rev());
     both.map(|(score, lost)| Points { score, most: score + lost }).collect()
 }
 
-/// Rounds each share down, then gives the rest of `total` to the largest remainders. Ties go to the earlier share.
+/// Rounds each share down, then distributes the rest of `total` to the shares with the largest remainders. Ties go to
+/// the earlier share.
 fn apportion(total: u64, shares: impl Iterator<Item = f64>) -> Vec<u64> {
     let shares: Vec<f64> = shares.collect();
     let mut units: Vec<u64> = shares.iter().copied().map(floor).collect();
@@ -79,7 +81,7 @@ mod tests {
     use crate::fixtures::about;
     use crate::policy::Policy;
 
-    /// Returns a grade of a part with this number of tests and points. `draw` decides how many of 4 seeds pass.
+    /// Returns a grade for one part that has `tests` tests and is worth `points`. Test `n` passes `draw(n)` of 4 seeds.
     fn grade(tests: u32, points: f64, draw: impl Fn(u64) -> u64) -> Grade {
         let suite: Vec<_> =
             (0..tests).map(|n| about(&format!("raft_3D::t{n}"), 1 + n % 3)).collect();

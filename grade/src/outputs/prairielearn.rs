@@ -7,14 +7,14 @@ use super::points::{self, Points};
 use super::{Shown, shown};
 use crate::class::grade::Grade;
 
-/// The maximum length of a text, in bytes.
+/// The maximum length of the overall message and of each test's output, in bytes.
 const LONGEST: usize = 6000;
 
-/// PrairieLearn discards a results file that is larger than this many bytes.
+/// The maximum size of the results file, in bytes. PrairieLearn discards a larger file.
 const LARGEST_FILE: usize = 1 << 20;
 
-/// Formats a grade. If the submission was not tested or the grader failed, it is not `gradable`, which costs neither
-/// points nor an attempt.
+/// Formats a grade. If the submission was not tested or the grader failed, the result is marked as not `gradable`, so
+/// the student loses no points and does not use up an attempt.
 pub fn results(grade: &Grade) -> Result<String> {
     let mut longest = LONGEST;
     loop {

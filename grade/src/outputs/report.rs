@@ -1,4 +1,4 @@
-//! `feedback/report.txt`, for the student.
+//! Writes `feedback/report.txt`, the report that a student receives.
 
 use std::fmt::Write as _;
 
@@ -48,8 +48,8 @@ pub(super) fn with_preface(grade: &Grade, preface: &str) -> Result<String> {
     Ok(report)
 }
 
-/// Returns the paragraphs about factors other than the tests: late penalties and unused input. `score` is the score
-/// from the tests alone.
+/// Returns the report's opening paragraphs, which cover everything besides the tests: late penalties, and input that
+/// the grader noted but did not use. `score` is the score from the tests alone.
 pub(super) fn preface(
     book: &Gradebook,
     circumstances: &Circumstances,

@@ -25,14 +25,14 @@ use crate::print::print;
 
 pub(crate) const GRADE: &str = "grade.json";
 
-/// After writing the class-wide files, wait this many times as long as that took before writing them again. They grow
-/// with the class, so writing them after every submission would take quadratic time.
+/// The minimum pause between writes of the class-wide files, as a multiple of the time that the last write took. The
+/// files grow with the class, so writing them after every submission would take quadratic time.
 const REST: u32 = 20;
 
 pub(crate) struct Results {
     ledger: Ledger,
     circumstances: Circumstances,
-    /// A fingerprint of the roster, submission times and policy, which reports show along with the grades.
+    /// A fingerprint of the roster, submission times and policy. Reports depend on these as well as on the grades.
     course: String,
     state: Mutex<State>,
 }
@@ -59,7 +59,7 @@ impl Results {
         ledger.ensure_free(FILES.into_iter().chain(sheet.map(|sheet| &*sheet.file)))
     }
 
-    /// Starts to collect results, in a folder that has passed [`check`](Self::check).
+    /// Starts collecting results in `folder`, which must have passed [`check`](Self::check).
     pub(crate) fn new(
         folder: &Path,
         book: Gradebook,
@@ -118,7 +118,8 @@ impl Results {
         Ok(())
     }
 
-    /// Writes a file in a grade's folder. An edited file counts as up to date if its results are the same.
+    /// Writes a file in a submission's folder. If a user has edited the file, it is left alone, and counts as up to
+    /// date as long as the results that it shows have not changed.
     fn write_output(
         &self,
         grade: &Grade,
@@ -133,7 +134,8 @@ impl Results {
         };
         let path = Path::new(&grade.submission).join(name);
         self.ledger.write_report(&path, contents, fingerprint, || {
-            // If `contents` were edited in a shard, we cannot render them in an older wording, so treat them as changed.
+            // `contents` may come from a file that was edited in a shard's folder. Such a file cannot be rendered in an
+            // older wording, so treat it as changed.
             let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
                 return Vec::new();
             };
@@ -146,14 +148,14 @@ impl Results {
     pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         let json = serde_json::to_string(grade)? + "\n";
         let fingerprint = self.note_fingerprint(grade, json.as_bytes());
-        // Classroom 50's file also shows data from the environment.
+        // The fingerprint does not cover the environment data in Classroom 50's file, so omit it under Classroom 50.
         self.write_outputs(grade, formats, formats.identity.is_none().then_some(&fingerprint))?;
         self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
     }
 
     /// Records and returns a fingerprint of the data in a grade's reports. `json` is the serialized grade.
     fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> String {
-        // The score is derived data, but a later release might compute it differently.
+        // Include the score even though it is derived from the grade: a later release might compute it differently.
         let fingerprint = format!("{} {} {}", self.course, checksum(json), grade.score());
         self.state.lock().fingerprints.insert(grade.submission.clone(), fingerprint.clone());
         fingerprint
@@ -259,7 +261,8 @@ fn write_class(
     grades: &BTreeMap<String, String>,
 ) -> Result<()> {
     let files = class_files(overview)?;
-    // Programs read the other files, so any difference in those matters.
+    // Only the summary and the page may be reworded without becoming outdated. The other files are read by programs, so
+    // any difference in them matters.
     let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
     let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
     let results: String = tables.chain(grades.values()).map(String::as_str).collect();

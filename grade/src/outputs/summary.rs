@@ -6,21 +6,22 @@ use std::path::Path;
 use super::overview::{Concern, Overview, Rate, averages, step};
 use crate::class::grade::rounded;
 
-/// The usable screen height. One line is reserved for the prompt, and one for a blank line above the summary.
+/// The number of terminal lines that the brief summary may use. This leaves one line for the prompt, and one for a
+/// blank line above the summary.
 const LINES: usize = 22;
 const COLUMNS: usize = 100;
 
 /// The maximum number of tests shown on screen.
 const TESTS: usize = 5;
 
-/// The number of columns reserved for names after a long title.
+/// The number of columns reserved for names in a line. A long title is truncated to leave this much room.
 const NAMES: usize = 18;
 
-/// The width of the longest bar of the distribution.
+/// The maximum width of a bar in the score histogram, in columns.
 const BAR: usize = 40;
 
 impl Overview<'_> {
-    /// Returns the summary with every test that fails, and every name.
+    /// Returns the unabridged summary, which lists every failed test and every affected student or submission.
     pub(crate) fn in_full(&self) -> String {
         let mut rates: Vec<String> = self.rates.iter().map(|rate| self.rate(rate)).collect();
         for (line, _) in
@@ -91,7 +92,7 @@ impl Overview<'_> {
         format!("{percent:>7} % {clean:>4} of {tested:<4} {test}")
     }
 
-    /// Returns a heading, and the lines of at most `most` tests.
+    /// Returns a heading, followed by one line for each of the `most` tests with the lowest pass rates.
     fn lowest_rates(&self, most: usize) -> Vec<String> {
         let mut heading = match self.rates.len() {
             0 => return Vec::new(),
@@ -105,7 +106,7 @@ impl Overview<'_> {
         [heading + ":"].into_iter().chain(rates).collect()
     }
 
-    /// Returns at most `most` lines. If there are more concerns, the last line summarizes the rest.
+    /// Lists the most urgent concerns in at most `most` lines. If they do not all fit, the last line sums up the rest.
     fn first_concerns(&self, most: usize) -> Vec<String> {
         let shown = if self.concerns.len() > most { most - 1 } else { self.concerns.len() };
         let (shown, others) = self.concerns.split_at(shown);
@@ -138,7 +139,7 @@ fn cases(concern: &Concern, columns: usize) -> String {
     list(concern.title, &names, columns)
 }
 
-/// Returns a line with a title, the number of names, and as many of these as fit.
+/// Returns a line with the title, the number of names, and as many names as fit in `columns`.
 fn list(title: &str, names: &[&str], columns: usize) -> String {
     let count = format!(" ({}): ", names.len());
     let separator = if names.iter().any(|name| name.contains(',')) { "; " } else { ", " };

@@ -1,4 +1,4 @@
-//! What a grading does with the files that are in its folder already.
+//! Tests how a grading run treats files that are already in its output folder.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use crate::common::{command, graded, refused, root, scratch, sources, text, toy}
 
 const MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// Zoë's submission, named as Canvas does.
+/// The name of Zoë's submission, in the format that Canvas uses.
 const ZOE: &str = "zoë_11_900_lab";
 
-/// Returns a folder with the workspace `toy`, and a correct submission.
+/// Creates a folder that contains the `toy` workspace and a correct submission, and returns its path.
 fn course(name: &str) -> PathBuf {
     let toy = toy(name);
     let folder = toy.parent().unwrap().to_owned();
@@ -66,7 +66,7 @@ fn edits_survive_a_repeated_grading_and_a_regrade() {
     assert!(printed.contains("4A: does not compile (1): zoë_11\n"), "{printed}");
     assert!(text(&read("students.csv")).contains("\nzoë_11,25,35,"));
 
-    // Many ways to copy a folder leave out hidden files.
+    // Delete the hidden checksum folder, as happens when a folder is copied without its hidden files.
     fs::remove_dir_all(folder.join("out/.written-by-grade")).unwrap();
     let output = command(&folder, &run(&[])).output().unwrap();
     assert!(output.status.success() && !text(&output.stderr).contains("edited"), "{output:?}");
@@ -98,7 +98,8 @@ fn the_list_has_a_byte_order_mark_only_on_request() {
     assert_eq!(graded(&folder, &run(&["--list", "--bom"])), format!("\u{feff}{plain}"));
 }
 
-/// A merge into a copy of the grading needs no build, and writes the same files as a resumed grading.
+/// This test merges each stored output folder into a copy of itself. That writes the same files as resuming the grading
+/// run would, but needs no build.
 #[test]
 fn edits_are_detected_in_folders_from_earlier_releases() {
     for release in releases_with("grading.tar.gz") {
@@ -153,7 +154,7 @@ fn rewording_does_not_outdate_edited_reports() {
     let reports = ["zoë_11/feedback/report.txt", "summary.txt", "index.html"];
     for name in reports {
         edit(&folder.join("out").join(name));
-        // A release with other messages would have ended the stamp with another checksum.
+        // Simulate a release with different wording, which would have stored a different checksum for the report.
         edit(&folder.join(format!("out/.written-by-grade/{name}.sum")));
     }
     graded(&folder, &run(&[]));

@@ -1,4 +1,5 @@
-//! Invents the grading of a class on the released list of tests, without running any. All names are made up.
+//! Generates fake grading results for a class, without running any tests. The test names come from a stored release,
+//! and the student names are made up.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +20,7 @@ use crate::common::root;
 
 pub(crate) const SECRET: &str = "s3cret";
 
-/// Names that mean something in an address, in HTML, or to a terminal.
+/// Student names with characters that need special handling in a URL, in HTML or in a terminal.
 pub(crate) const ODD_NAMES: [&str; 6] = [
     "王小明",
     "Zoë O'Hara #1",
@@ -29,7 +30,7 @@ pub(crate) const ODD_NAMES: [&str; 6] = [
     "back\\slash \u{1b}[2J",
 ];
 
-/// What the compiler says about some submissions.
+/// The compiler error for the submissions that do not compile.
 pub(crate) const ERROR: &str = "error[E0308]: mismatched types\n  --> src/lib.rs:31:9\n   |\n\
     31 |     let peers: Vec<Peer> = \"</pre><script>alert(1)</script>\";";
 
@@ -39,8 +40,8 @@ const SYLLABLES: [&str; 8] = ["bar", "den", "kol", "lin", "mor", "sa", "tu", "vi
 const TITLES: [&str; 4] =
     ["no agreement", "two leaders in one term", "a committed entry was lost", "too many <RPCs>"];
 
-/// Writes a grading with a submission for each of `students` to a folder, as a shard that has them all. Its tests are
-/// those whose parts begin with one of `labs`.
+/// Writes fake results for a class of `students` students to `folder`, as a single shard that covers the whole class.
+/// It includes the tests whose part names begin with one of the digits in `labs`.
 pub(crate) fn grading(folder: &Path, students: usize, labs: &[char]) {
     let time = |day: u64| Time::try_from(format!("2026-11-{day}T12:00:00Z")).unwrap();
     let late = Some(Late { due: time(10), free_days: 0, percent_per_day: 10.0 });
@@ -95,12 +96,13 @@ fn name(n: usize) -> String {
     format!("{first} {}{}", last[..1].to_uppercase(), &last[1..])
 }
 
-/// Returns a number from 0 to 1 that depends only on the arguments.
+/// Returns a pseudorandom number between 0 and 1 that depends only on the arguments.
 fn chance(what: &str, n: usize) -> f64 {
     f64::from(u32::try_from(hash::seed("", what, n as u64).0 % 1000).unwrap()) / 1000.0
 }
 
-/// Returns the grade of the `n`-th student. Most pass most tests, and some have each kind of trouble.
+/// Returns the grade of the `n`-th student. Most students pass most tests, but a few are given problems such as a
+/// compile error or a damaged archive.
 fn grade(n: usize, submission: String, tests: &[Terms]) -> Grade {
     let tests = tests.iter().cloned().map(TestGrade::new).collect();
     let mut grade = Grade { submission, complete: true, tests, ..Grade::default() };
@@ -146,7 +148,7 @@ fn grade(n: usize, submission: String, tests: &[Terms]) -> Grade {
     grade
 }
 
-/// Writes the results of a submission. Its timelines have only a title.
+/// Writes a submission's results. Its timelines are stubs that contain only a title.
 fn write(grade: &Grade, folder: &Path) {
     fs::create_dir_all(folder.join("feedback")).unwrap();
     fs::write(folder.join("grade.json"), serde_json::to_string(grade).unwrap()).unwrap();

@@ -1,4 +1,4 @@
-//! What is written for a grade, in each format, and about a class.
+//! Tests the grader's output files: each format for a single grade, and the class-wide files.
 
 mod folder;
 mod invented;
@@ -84,7 +84,7 @@ fn rejected() -> Grade {
     grade
 }
 
-/// Returns the variables of a Classroom 50 autograder.
+/// Looks up a variable in a fake Classroom 50 autograder environment.
 fn environment(name: &str) -> Option<String> {
     let variables = [
         ("CLASSROOM", "cs6840"),
@@ -99,8 +99,8 @@ fn environment(name: &str) -> Option<String> {
     found.map(|(_, value)| (*value).to_owned())
 }
 
-/// `tests/outputs` has a sample of each file. Their fields are those of "Autograder Specifications" in Gradescope's
-/// documentation, of the schema `classroom50/result/v1`, and of JUnit as cargo-nextest writes it.
+/// The expected files are in `tests/outputs`. Their fields follow Gradescope's "Autograder Specifications", the
+/// `classroom50/result/v1` schema, and cargo-nextest's JUnit dialect.
 #[test]
 fn output_files_equal_the_samples() {
     let time = || Ok("2026-11-25T20:00:00Z".to_owned());
@@ -129,7 +129,7 @@ fn output_files_equal_the_samples() {
     ] {
         let text = text.unwrap().replace("\r\n", "\n");
         assert_eq!(text, fs::read_to_string(format!("tests/outputs/{file}")).unwrap(), "{file}");
-        // Students can read all other files.
+        // Students can read every file except these two, so only these two may name the hidden test.
         let hides = !["results.json", "grades.csv"].contains(&file);
         assert_eq!(text.contains("raft_3B::c"), !hides, "{file}");
     }

@@ -1,4 +1,4 @@
-//! The page and the summary of a class.
+//! Tests the overview page and the summary that staff get for a class.
 
 use std::collections::BTreeSet;
 use std::{env, fs};
@@ -8,7 +8,8 @@ use regex::Regex;
 use super::invented::{self, ODD_NAMES, SECRET};
 use crate::common::{command, scratch, text};
 
-/// Merges an invented grading, and returns the folder that has it as `graded`, and what was printed.
+/// Generates fake results for a class and runs `grade merge` on them. Returns the folder whose `graded` subfolder holds
+/// the output, and the command's standard output.
 fn merged(name: &str, students: usize, labs: &[char]) -> (std::path::PathBuf, String) {
     let folder = scratch(name);
     invented::grading(&folder.join("shard"), students, labs);
@@ -27,7 +28,7 @@ fn decoded(address: &str) -> String {
     text(&bytes)
 }
 
-/// `make browser-tests` opens the page that this leaves. `STUDENTS=200` makes the class larger.
+/// `make browser-tests` opens the page that this test leaves behind. Set `STUDENTS=200` for a larger class.
 #[test]
 fn every_report_and_timeline_is_linked_and_text_stays_text() {
     let students = env::var("STUDENTS").map_or(24, |number| number.parse().unwrap());

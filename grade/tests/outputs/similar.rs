@@ -1,4 +1,4 @@
-//! `grade similar`, on the labs of the workspace.
+//! Tests `grade similar` with this workspace's labs.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::common::{graded, refused, root, scratch};
 #[test]
 fn each_chosen_lab_is_compared_by_itself() {
     let folder = scratch("similar");
-    // Any Rust code will do. Ada and Bob share their Raft, and Bob and Cyd their Lab 5.
+    // Any Rust code will do as a submission. Ada and Bob have the same Raft, and Bob and Cyd have the same Lab 5.
     let code =
         |name: &str| fs::read(root().join(format!("grade/student/src/testing/{name}.rs"))).unwrap();
     for (student, raft, shardkv) in [

@@ -1,4 +1,4 @@
-//! Decompresses a file all the way to its end, across frame boundaries.
+//! Decompresses a whole file as one stream, even if it consists of several frames.
 //!
 //! A compressed file is a sequence of frames (members in gzip, streams in bzip2 and xz), each with its own checksum.
 //! Parallel compressors write many frames. A frame may be followed by zeros, because `tar` pads its output when writing
@@ -10,12 +10,12 @@ use flate2::bufread::GzDecoder;
 
 use super::stream::skip_zeros;
 
-/// The maximum number of frames. A limit is needed because even an empty frame takes time to process.
+/// The maximum number of frames in a file. A limit is needed because even an empty frame takes time to process.
 const MAX_FRAMES: u32 = 300_000;
 
 type Source<'a> = &'a mut dyn BufRead;
 
-/// Starts decompressing the frame at the beginning of a source.
+/// A function that starts decompressing the next frame in a source. Each compression format has one.
 pub(super) type Open = for<'a> fn(Source<'a>) -> io::Result<Box<dyn Frame<'a> + 'a>>;
 
 /// A reader for one frame's contents. It reports end of file only if the checksum is correct.
@@ -27,7 +27,7 @@ pub(super) trait Frame<'a>: Read {
 /// A reader for the concatenated contents of all frames.
 pub(super) struct Frames<'a> {
     open: Open,
-    /// `None` after the last frame, and after an error.
+    /// The frame that is being read. `None` after the last frame, and after an error.
     current: Option<Box<dyn Frame<'a> + 'a>>,
     count: u32,
 }
@@ -84,11 +84,11 @@ mod formats {
 
     use super::{Frame, Open, Source};
 
-    /// The memory limit for xz, in KiB. `xz -9` needs 65 MiB.
+    /// The memory limit for the xz decoder, in KiB. A file compressed with `xz -9` needs 65 MiB.
     const XZ_MEMORY: u32 = 80 << 10;
 
-    /// The maximum zstd window. `zstd --long` and `zstd --ultra -22` use this size, and `zstd -d` accepts no more by
-    /// default.
+    /// The maximum zstd window size, in bytes. `zstd --long` and `zstd --ultra -22` use this size, and it is also the
+    /// default limit of `zstd -d`.
     const ZSTD_WINDOW: u64 = 128 << 20;
 
     pub(crate) const BZIP2: Open = |source| Ok(Box::new(BzDecoder::new(source)));
@@ -125,7 +125,7 @@ mod formats {
     struct Zstd<'a> {
         source: Source<'a>,
         decoder: FrameDecoder,
-        /// The number of bytes read so far.
+        /// The number of decompressed bytes read so far.
         size: u64,
     }
 
@@ -139,7 +139,7 @@ mod formats {
             let count = decoder.read(buffer)?;
             *size += count as u64;
             if count == 0 {
-                // Both the checksum and the size are optional. A missing size is reported as 0.
+                // A frame may omit its checksum and its size. The decoder reports a missing size as 0.
                 let stored = decoder.get_checksum_from_data();
                 if stored.is_some() && stored != decoder.get_calculated_checksum() {
                     return Err(io::Error::other("frame checksum mismatch"));

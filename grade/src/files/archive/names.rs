@@ -1,7 +1,8 @@
 //! Converts file names to text in a way that keeps distinct names distinct.
 //!
-//! Archives rarely record the encoding of their names, and a name is too short to guess it from. Bytes that are not
-//! valid UTF-8 are therefore escaped, as in `\xD0`. So are control characters, since the names get printed.
+//! Archives rarely record the encoding of their file names, and a name is too short to guess its encoding. Bytes that
+//! are not valid UTF-8 are therefore escaped, as in `\xD0`. Control characters are escaped too, because the names are
+//! printed.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -35,8 +36,8 @@ fn escape(bytes: &[u8], text: &mut String) {
 
 /// Converts an archive member's path to text, with a single `/` between components.
 ///
-/// Some Windows programs use `\` as the separator. In Shift JIS, GBK and Big5, that byte can also be the last byte of a
-/// character.
+/// Some Windows programs use `\` as the separator, so it is converted to `/`. It is left in the name where it appears
+/// to be the last byte of a multibyte character, which is possible in Shift JIS, GBK and Big5.
 pub(crate) fn of_member(path: &[u8]) -> String {
     let (is_utf8, has_slashes) = (str::from_utf8(path).is_ok(), path.contains(&b'/'));
     let ends_a_character = |at: usize| {

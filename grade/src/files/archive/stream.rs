@@ -1,7 +1,7 @@
 //! Reads an archive's files sequentially, detecting the format from the first bytes.
 //!
-//! Every byte is read and every checksum is verified, whichever files the caller wants. Damage may only be detected
-//! late, so if the walk fails, the caller must discard what it has seen.
+//! Every byte is read and every checksum is verified, even in files that the caller skips. Corruption may be detected
+//! only after a file has been visited, so if `walk` fails, the caller must discard all the files that it received.
 //!
 //! Nothing is written to disk and links are not resolved, so path traversal is impossible.
 
@@ -16,14 +16,14 @@ use super::frames::{self, Frames, Open};
 use super::names::of_member;
 use super::tars::{self, BLOCK};
 
-/// The maximum size of an archive, packed or unpacked. This bounds the running time, but leaves room for a `target`
-/// folder.
+/// The maximum size of an archive in bytes, packed or unpacked. This bounds the running time, but still allows a
+/// submission to include cargo's `target` folder.
 const MAX_STREAM: u64 = 4 << 30;
 
-/// The maximum number of files.
+/// The maximum total number of files in the archives that share a `Budget`.
 const MAX_FILES: u64 = 300_000;
 
-/// Common archive extensions. Each is listed before any shorter extension that is a suffix of it.
+/// Common archive extensions. The first match wins, so `.tar.gz` must come before `.gz`.
 const ENDINGS: [&str; 14] = [
     ".tar.gz", ".tar.bz2", ".tar.xz", ".tar.zst", ".tgz", ".tbz2", ".tbz", ".txz", ".tzst", ".tar",
     ".zip", ".gz", ".7z", ".rar",
@@ -34,11 +34,11 @@ pub(super) const DAMAGED: &str = "the archive is damaged";
 /// A file in an archive or folder.
 pub(crate) enum Member<'a> {
     File(&'a mut dyn Read),
-    /// A member whose contents are unavailable, such as a link, with the reason.
+    /// A member whose contents are unavailable, such as a link. The string gives the reason.
     Other(&'static str),
 }
 
-/// Where a member is in its archive.
+/// The location of a member within its archive.
 #[derive(Clone, Copy)]
 pub(crate) struct Place<'a> {
     /// The raw path, in any encoding and with `/` or `\` as the separator. See [`of_member`].
@@ -84,7 +84,7 @@ impl Budget {
 }
 
 impl Format {
-    /// Returns the format of a file with this [`head`], or `None` if it is not an archive.
+    /// Detects a file's format from its first bytes (see [`head`]). Returns `None` if the file is not an archive.
     pub(crate) fn of(head: &[u8]) -> Option<Format> {
         Some(match head {
             _ if tars::is_header(head) => Format::Tar,
@@ -152,7 +152,7 @@ fn decompress(
     if tars::is_header(&head) {
         return tars::walk(&mut BufReader::new(stream), budget, visit);
     }
-    // The size is not known in advance, so cap the read at the remaining budget.
+    // The file's size is not known in advance, so limit the read to the remaining budget.
     let allowed = MAX_STREAM.saturating_sub(budget.unpacked.get()) + 1;
     let mut contents = (&mut stream).take(allowed);
     let visited =
@@ -177,8 +177,8 @@ pub(super) fn visit_and_verify(
     }
 }
 
-/// A reader that remembers its first error. Otherwise a visitor could mistake it for damage to a nested archive and
-/// carry on.
+/// A reader that remembers its first error, so that the error is reported even if the visitor ignores it. A visitor
+/// could mistake a read error for damage to a nested archive, and carry on.
 struct Watched<'a> {
     inner: &'a mut dyn Read,
     failure: Option<io::Error>,

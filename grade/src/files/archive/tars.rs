@@ -10,16 +10,17 @@ use super::stream::{
     Budget, DAMAGED, Member, NOT_REGULAR, Place, Visit, skip_zeros, visit_and_verify,
 };
 
-/// The size of a header.
+/// The size of a tar block in bytes. A header fills one block.
 pub(super) const BLOCK: usize = 512;
 
-/// The maximum total size of one file's headers, which are read into memory.
+/// The maximum total size of one file's headers, in bytes. It is limited because headers are read into memory.
 const MAX_HEADERS: u64 = 1 << 20;
 
-/// The start of the index that `pixz` appends to a tar.
+/// The magic number at the start of the index that the `pixz` compressor appends to a tar.
 const PIXZ_INDEX: [u8; 8] = 0xdbae_14d6_2e32_4ca6_u64.to_le_bytes();
 
-/// Returns `true` if this is a tar header. It tests the checksum, because the oldest format has no magic number.
+/// Returns `true` if `head` is a tar header. This checks the header's checksum, because the oldest tar format has no
+/// magic number.
 pub(super) fn is_header(head: &[u8]) -> bool {
     if head.len() != BLOCK {
         return false;
@@ -30,10 +31,11 @@ pub(super) fn is_header(head: &[u8]) -> bool {
     header.cksum().is_ok_and(|sum| recomputed.cksum().is_ok_and(|right| sum == right))
 }
 
-/// Calls `visit` for everything but folders, and reads the stream to its end.
+/// Calls `visit` for every member except folders, and reads the stream to its end.
 pub(super) fn walk(stream: &mut dyn BufRead, budget: &Budget, visit: &mut Visit) -> Result<()> {
-    // `tar --update` appends newer versions of files, and all tools unpack the last one, so duplicates in the first tar
-    // are replacements. That does not hold for concatenated tars, because some tools stop after the first.
+    // Within the first tar, a repeated path replaces the earlier file: `tar --update` appends newer versions, and all
+    // tools unpack the last one. Files in later concatenated tars do not count as replacements, because some tools stop
+    // after the first tar.
     walk_one(stream, true, budget, visit)?;
     loop {
         budget.count_unpacked(skip_zeros(stream).context(DAMAGED)?)?;
@@ -73,7 +75,7 @@ fn walk_one(
     let mut archive = tar::Archive::new(Metered { inner: stream, allowed: &allowed });
     for entry in archive.entries()? {
         let mut entry = entry.context(DAMAGED)?;
-        // Charge the size in the header up front, so that a huge file is rejected before it is unpacked.
+        // Charge the declared size to the budget up front, so that a huge file is rejected before it is unpacked.
         budget.count_unpacked(since_last_file().saturating_add(entry.size()))?;
         budget.count_files(1)?;
         allowed.set(entry.size());
@@ -99,7 +101,8 @@ fn walk_one(
     Ok(())
 }
 
-/// A reader that fails after a byte limit. The owner can raise the limit while a library holds the reader.
+/// A reader that fails once it exceeds a byte limit. The limit is in a `Cell`, so that it can be changed while the
+/// `tar` crate owns the reader.
 struct Metered<'a> {
     inner: &'a mut dyn Read,
     allowed: &'a Cell<u64>,

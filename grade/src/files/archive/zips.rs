@@ -23,19 +23,19 @@ const FILE: &[u8] = b"PK\x03\x04";
 /// The signatures that may follow the central directory: its end record, the Zip64 end record, or a digital signature.
 const ENDS: [&[u8]; 3] = [b"PK\x05\x06", b"PK\x06\x06", b"PK\x05\x05"];
 
-/// An upper bound on the data between the central directory and the end of a zip.
+/// The maximum number of bytes to examine after the central directory, where only the end records should be.
 const MAX_END: u64 = 256 << 10;
 
-/// The length of the marker at the start of a split zip that has only one part.
+/// The length in bytes of the marker that precedes the first file in a split zip that has only one part.
 const SPLIT_MARK: u64 = 4;
 
-/// The maximum size of an LZMA-compressed file, since the decoder may hold all of it in memory.
+/// The maximum unpacked size of an LZMA-compressed file, in bytes. The decoder may hold the whole file in memory.
 const MAX_LZMA: u64 = 80 << 20;
 
 /// Calls `visit` for every member except folders. Every file is unpacked, unless it is encrypted or uses an unknown
 /// compression method.
 pub(super) fn walk(file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
-    // `ZipArchive` would keep only the last of several files with the same name.
+    // Avoid `ZipArchive`, because it keeps only the last of several files with the same name.
     let mut zip = ZipIterable::try_new(file, Config::default()).context(DAMAGED)?;
     budget.count_files(zip.len() as u64)?;
 
@@ -50,7 +50,8 @@ pub(super) fn walk(file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -
         }
         end_of_directory = compare_headers(&entry, entries.reader_mut()).context(DAMAGED)?;
     }
-    // If a zip is truncated, the library may find the central directory of a nested zip instead.
+    // Check that the central directory covers the whole file. If a zip is truncated, the library may have found the
+    // central directory of a nested zip instead.
     let is_whole = first_file <= SPLIT_MARK && is_end(entries.reader_mut(), end_of_directory)?;
     ensure!(is_whole, "{DAMAGED}: it has files that its directory does not list");
 
@@ -98,7 +99,8 @@ fn is_end(file: &mut (impl Read + Seek), position: u64) -> io::Result<bool> {
     Ok(ENDS.iter().any(|end| rest.starts_with(end)) && !has_a_file)
 }
 
-/// Checks that a file's local and central headers agree, and returns the offset after the central one.
+/// Checks that a file's local header agrees with its central directory header. Returns the offset at which the central
+/// directory header ends.
 ///
 /// The library's own check is too strict: it also compares timestamps and flags that do not matter here.
 fn compare_headers(entry: &ZipFileEntry, file: &mut (impl Read + Seek)) -> Result<u64> {
@@ -115,8 +117,8 @@ fn compare_headers(entry: &ZipFileEntry, file: &mut (impl Read + Seek)) -> Resul
 
 /// The field offsets in a header (sections 4.3.7 and 4.3.12 of PKWARE's APPNOTE).
 struct Layout {
-    /// The offset of the flags. In both headers, the method, checksum, name length and extra field length are at the
-    /// same offsets from here.
+    /// The offset of the flags field. The method, checksum, name length and extra field length are located relative to
+    /// it, at the same distances in both kinds of header.
     flags: usize,
     comment_length: Option<usize>,
     name: usize,
@@ -130,9 +132,9 @@ struct Header {
     method: u16,
     checksum: u32,
     name: Vec<u8>,
-    /// The extra field that has the name in UTF-8.
+    /// The contents of the Unicode path extra field, which holds the name in UTF-8. `None` if there is no such field.
     unicode_name: Option<Vec<u8>>,
-    /// The position after the header.
+    /// The offset in the zip at which the header ends.
     end: u64,
 }
 

@@ -9,13 +9,13 @@ use anyhow::{Context as _, Result, ensure};
 use super::LOCK;
 use crate::files::{Files, scratch, workspace};
 
-/// The folder for copies and binaries.
+/// The folder for temporary copies of the workspace and of test binaries.
 pub(super) const WORK: &str = "target/work";
 
 /// The folders that are emptied at the start of each grading run.
 const TEMPORARY: [&str; 2] = [WORK, "target/tmp"];
 
-/// The manifest of written sources, with one checksum and path per line.
+/// The manifest that lists the source files written by the grader, with one checksum and path per line.
 const WRITTEN: &str = "target/grade.written";
 
 /// Locks a build folder, waiting for any other grading run that is using it.
@@ -40,7 +40,7 @@ pub(super) fn open(root: &Path) -> Result<File> {
     Ok(lock)
 }
 
-/// Makes the folder contain exactly these sources. It fails if that would destroy a file that was added or edited.
+/// Makes `root` contain exactly these sources. Fails if that would destroy a file that a user added or edited.
 pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
     let mut written: BTreeSet<String> = sources.iter().map(line).collect();
     // If the manifest is missing, the folder is new or comes from a release that did not write one.

@@ -26,8 +26,8 @@ pub(super) struct Compiled<'a> {
 }
 
 impl Compiled<'_> {
-    /// Returns a second build that can print call stacks, if one can be made. Few submissions panic, so it is built on
-    /// demand.
+    /// Returns a second binary that can print call stacks, or `None` if it cannot be built. Few submissions panic, so
+    /// it is built on demand.
     pub(super) fn with_call_stacks(
         &self,
         Grader { builder, examiner, .. }: &Grader,
@@ -48,8 +48,8 @@ struct Builds<'a, 's> {
 }
 
 impl Grader<'_> {
-    /// Returns the binaries for the tests that can run. Tests are skipped if their lab has a problem. If that leaves no
-    /// lab, the problem is recorded for the whole submission.
+    /// Returns the binaries for the tests that can run. If a lab has a problem, such as a compile error, its tests are
+    /// skipped. If every lab has one, the problem is recorded for the whole submission instead.
     pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries<'_>> {
         for test in &mut grade.tests {
             let name = &test.terms.about.lab;
@@ -89,7 +89,7 @@ impl Grader<'_> {
         Ok(binaries)
     }
 
-    /// Returns the submission's ungraded files, each with the reason.
+    /// Returns the submission's ignored files, each with the reason that it is not graded.
     pub(super) fn ignored_in(&self, submission: &Submission) -> BTreeMap<String, String> {
         let labs = &self.builder.labs;
         let mut ignored = submission.ignored.clone();
@@ -114,8 +114,8 @@ impl<'a> Builds<'a, '_> {
         open.map(|(n, _)| n).collect()
     }
 
-    /// Like [`binary`](Self::binary), but falls back to the student's version of a replaced crate if the work compiles
-    /// only with that.
+    /// Like [`binary`](Self::binary), but if the student's code does not compile against a reference crate, retries
+    /// with the student's own version of that crate.
     fn binary_or_alternative(
         &mut self,
         recipe: &Recipe<'a>,
@@ -208,8 +208,8 @@ impl<'a> Builds<'a, '_> {
     }
 }
 
-/// Returns the problem of the earliest lab (the last in `failed`), with any different problems from other labs
-/// appended.
+/// Merges the problems of several labs into one. It starts with the earliest lab's problem, which is last in `failed`,
+/// and appends any different problems from the other labs.
 fn combined(grade: &Grade, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
     let (_, mut first) = failed.pop()?;
     for (tests, other) in failed.iter().rev() {

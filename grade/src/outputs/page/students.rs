@@ -1,4 +1,4 @@
-//! The table of all students on the page.
+//! Renders the table of students on the overview page.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -15,7 +15,7 @@ use crate::files::text;
 use crate::outputs::html::escaped;
 use crate::outputs::overview::{Overview, step};
 
-/// With more parts than this, the table has one column per crate instead of one per part.
+/// The maximum number of parts that get a column each. With more parts, the table has one column per crate instead.
 const PARTS: usize = 12;
 
 const LEGEND: &str = "<p class=dim>Click a name to open its report. Submissions that do not count are indented. \
