@@ -24,14 +24,15 @@ const OUTCOMES: usize = 4;
 /// Maximum number of source locations listed for a server's waiting tasks.
 const PLACES: usize = 4;
 
-/// What a healthy server's loops wait for, as labrt describes it.
+/// The things that a healthy server's idle loops wait for, in the words that `labrt` uses to describe a wait.
 const IDLE: [&str; 4] =
     ["its sleep to end", "a message", "a condition variable", "one of several channel operations"];
 
-/// A peer counts as neglected once the others have been sent this many requests, over at least [`SILENCE`].
+/// The number of requests that a server must send to other peers before a peer that gets none counts as neglected. The
+/// requests must also span at least [`SILENCE`].
 const SKIPPED: usize = 5;
 
-/// Longer than any heartbeat interval.
+/// How long a peer must go without requests to count as neglected. This is longer than any heartbeat interval.
 const SILENCE: Micros = 500_000;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -39,7 +40,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         return Vec::new();
     }
     let all = subject.exchanges();
-    // The absence of calls before a partial recording begins proves nothing.
+    // If only the end of the run was recorded, start at the first recorded call. Earlier calls are simply unknown, so
+    // the summary must not claim that there were none.
     let first_call = all
         .first()
         .map_or(subject.end, |first| first.sent().next_multiple_of(1000).min(subject.end));
@@ -71,7 +73,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     lines.into_iter().map(|text| Step::new(subject.end, Weight::Decisive, text)).collect()
 }
 
-/// Names the background tasks that have exited.
+/// Returns one line for each background task that has exited.
 fn exits(group: &Group<'_>) -> impl Iterator<Item = String> {
     group
         .logged(EXITED)
@@ -84,7 +86,8 @@ fn is_up(subject: &Subject<'_>, group: &Group<'_>, server: usize) -> bool {
     last.is_none_or(|event| event.what == EventKind::Started)
 }
 
-/// Describes each server, and merges equal descriptions. Each key lists the servers that share a description.
+/// Describes each server, and merges servers that have the same description. Returns a map from the list of server
+/// names to their shared description.
 fn merged(
     group: &Group<'_>,
     servers: &[usize],
@@ -106,11 +109,12 @@ struct Traffic<'a> {
 }
 
 impl<'a> Traffic<'a> {
-    /// Summarizes the traffic of one of the `listed` servers. Returns an empty string if that would only repeat the
-    /// other servers' lines.
+    /// Summarizes what `server` sent and received. `listed` holds all the servers that get a summary line. Returns an
+    /// empty string if this line would only repeat what their lines say.
     fn of_server(&self, group: &Group<'_>, server: usize, listed: &[usize]) -> String {
         let name = group.peer(server);
-        // Assume that this server could have called any method that some server has called.
+        // The line also names the methods that this server never called. Assume that it could have called any method
+        // that some server called.
         let of_servers = self.all.iter().filter(|sent| sent.call.from < sent.group.run.servers);
         let possible: BTreeSet<&str> = of_servers.map(Exchange::method).collect();
         let used: BTreeSet<&str> = self.calls_of(&name).map(Exchange::method).collect();
@@ -134,8 +138,8 @@ impl<'a> Traffic<'a> {
         if used.is_empty() { String::new() } else { sent }
     }
 
-    /// Lists the running peers that are not being sent the group's most frequent request, such as the leader's
-    /// heartbeats.
+    /// Finds the group's most frequent kind of request, such as the leader's heartbeats, and returns a line for each
+    /// running peer that the sender has stopped sending it to.
     fn neglected_peers(&self, group: &Group<'_>) -> Vec<String> {
         let servers = group.run.servers;
         let between_servers = group.run.calls.iter().filter(|call| {
@@ -157,7 +161,7 @@ impl<'a> Traffic<'a> {
         let mut lines = Vec::new();
         for peer in (0..servers).filter(|peer| *peer != sender && is_up(self.subject, group, *peer))
         {
-            // Some servers, such as MapReduce workers, only make calls.
+            // Skip servers that are never called. MapReduce workers, for example, only make calls.
             if between_servers.clone().all(|call| call.to != peer) {
                 continue;
             }
@@ -217,8 +221,8 @@ fn words(outcome: Outcome) -> String {
     }
 }
 
-/// Returns `true` for a loop that is just waiting for work: it either has a timeout, or waits at the same line as a
-/// task on another server.
+/// Returns `true` if a task appears to be an idle loop that is waiting for work. Its wait must either have a timeout,
+/// or be at the same source line as a wait on another server.
 fn is_idle(group: &Group<'_>, wait: &Waiting) -> bool {
     if !wait.holds.is_empty() {
         return false;
@@ -240,7 +244,7 @@ fn waits(group: &Group<'_>, server: usize) -> String {
     let place = |tasks: &[&Waiting]| {
         let Waiting { task, what, at, holds, .. } = tasks[0];
         let mut text = format!("for {what}");
-        // Omit absolute paths: a wait that is called by an iterator has a location inside `std`.
+        // Omit the location if it is an absolute path. A blocking call made by an iterator has a location inside `std`.
         text.extend((!Path::new(at).has_root()).then(|| format!(" at {at}")));
         text.extend(is_handler(tasks[0]).then(|| format!(" in the handler of {task}")));
         text.extend(holds.first().map(|lock| format!(", holding the lock taken at {lock}")));

@@ -11,10 +11,10 @@ use super::{Step, Subject, Weight};
 /// Maximum number of distinct calls quoted per operation.
 const ATTEMPTS: usize = 10;
 
-/// Maximum number of distinct calls quoted between servers.
+/// Maximum number of recent calls quoted for the servers involved in a failure. Similar calls count as one.
 const LAST_CALLS: usize = 5;
 
-/// The shortest series of refusals worth quoting. Shorter ones are normal in many protocols.
+/// The minimum number of consecutive refusals that is worth quoting. Shorter streaks are normal in many protocols.
 const STREAK: usize = 8;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -30,7 +30,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
-    // A track may be named after something that servers pass around, such as a file.
+    // A track may be named after something that servers pass around, such as a file. Quote the calls that contain the
+    // track's name as a value.
     for track in subject.tracks.iter().filter(|_| subject.run.groups.is_empty()) {
         let name = format!("\"{}\"", track.name);
         let is_value = |json: &str| json.split(&name).skip(1).any(|rest| !rest.starts_with(':'));
@@ -66,12 +67,12 @@ pub(super) fn grouped<'s, 'a: 's, Key: Ord>(
     groups.into_values().collect()
 }
 
-/// Returns a key that identifies a call's link and method.
+/// Returns a grouping key made of a call's caller, callee and method.
 fn link<'a>(exchange: &Exchange<'a>) -> impl Ord + use<'a> {
     (exchange.call.from, exchange.callee(), exchange.method())
 }
 
-/// Quotes the first of several calls that look the same, and counts them.
+/// Quotes the first of several similar calls, and adds how many there were.
 fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
     let step = alike[0].quote(weight);
     let [_, .., last] = alike else { return step };
@@ -86,7 +87,7 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
     for alike in kinds.iter().rev().take(ATTEMPTS) {
-        // The client cannot know whether such a request took effect.
+        // If no reply arrived, the client cannot know whether its request took effect.
         let is_in_doubt = matches!(alike[0].outcome(), Outcome::Unanswered | Outcome::ReplyMissing);
         let weight = if steps.is_empty() {
             Weight::Decisive
@@ -100,8 +101,8 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
     steps
 }
 
-/// Quotes the first call that a client makes between this operation and its next one. An acknowledgement, for example,
-/// can change what a server remembers of the operation.
+/// Quotes the first call that a client makes after `operation` returns and before its next operation begins. Such a
+/// call, for example an acknowledgement, can change what a server remembers about the operation.
 fn follow_up(subject: &Subject<'_>, operation: &Operation, all: &[Exchange<'_>]) -> Option<Step> {
     let own = subject.run.operations.iter().filter(|op| op.client == operation.client);
     let next = own.map(|op| op.from).filter(|from| *from > operation.from).min();
@@ -110,8 +111,8 @@ fn follow_up(subject: &Subject<'_>, operation: &Operation, all: &[Exchange<'_>])
     Some(meanwhile.find(|sent| sent.caller() == operation.client)?.quote(Weight::History))
 }
 
-/// Quotes the longest series of identical refusals on a link. Its first and last calls show whether the caller is
-/// making progress.
+/// Quotes the longest streak of identical refusals between one caller and callee. The first and last calls of the
+/// streak show whether the caller is making progress.
 fn refusals(recent: &[Exchange<'_>]) -> Vec<Step> {
     let is_answered = |sent: &&Exchange<'_>| matches!(sent.outcome(), Outcome::Answered(_));
     let links = grouped(recent.iter().filter(is_answered), link);
@@ -134,14 +135,15 @@ fn refusals(recent: &[Exchange<'_>]) -> Vec<Step> {
     ]
 }
 
-/// Quotes two things from the link that used the most of a budget: its largest call, and its costliest repeated call.
+/// Finds the caller, callee and method with the highest total `cost`. Among those calls, quotes the largest one and the
+/// repeated call that cost the most in total.
 fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -> Vec<Step> {
     let total = |calls: &[Exchange<'a>]| calls.iter().map(cost).sum::<usize>();
     let links = grouped(recent, link);
     let Some(calls) = links.iter().max_by_key(|calls| total(calls)) else { return Vec::new() };
 
     let largest = (0..calls.len()).max_by_key(|&position| calls[position].bytes()).unwrap_or(0);
-    // The preceding calls show whether the same data is being sent again.
+    // Also quote the two calls before the largest, which show whether the same data is being sent again.
     let sized = calls[largest.saturating_sub(2)..=largest].iter();
     let mut steps: Vec<Step> = sized
         .map(|sent| sent.quote(Weight::History).with(&format!("{} bytes", sent.bytes())))
@@ -154,12 +156,14 @@ fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -
     steps
 }
 
-/// Quotes the last calls of the servers that hold the subject, one for each caller, method and outcome.
+/// Quotes the last calls to or from the servers involved in the failure (the holders), one for each combination of
+/// caller, method and outcome.
 fn last_of_holders(subject: &Subject<'_>, recent: &[Exchange<'_>]) -> Vec<Step> {
     let holders = |Exchange { group, call }: &Exchange<'_>| {
         [call.from, call.to].iter().filter(|peer| group.holders.contains(peer)).count()
     };
-    // The subject's clients already have their calls quoted, and other clients' calls do not matter.
+    // If the failure is about clients, consider only calls made by servers. The calls of the clients involved are
+    // already quoted, and other clients' calls do not matter.
     let candidates = recent.iter().filter(|Exchange { group, call }| {
         group.run.verdict.is_some()
             && (call.from < group.run.servers || !subject.is_about_clients())

@@ -11,10 +11,11 @@ const LONGEST: usize = 170;
 /// Once a list reaches this many characters, its remaining items are omitted.
 const LONGEST_LIST: usize = 24;
 
-/// A longer string is shown as just its beginning and its size.
+/// Maximum length of a string that is shown in full. A longer one is shown as just its beginning and its size.
 const LONGEST_STRING: usize = 50;
 
-/// A number with more digits than this is a random id, so only its first digits are shown.
+/// Maximum number of digits in a number that is shown in full. A longer one is taken to be a random ID, so only its
+/// first digits are shown.
 const LONGEST_NUMBER: usize = 20;
 
 enum Bracket {
@@ -24,7 +25,8 @@ enum Bracket {
     Variant,
 }
 
-/// Formats a message like `Err(WrongGroup)` or `{term:3 hint:None}`, with `...` for the rest of a long list.
+/// Formats a JSON message compactly, as in `Err(WrongGroup)` or `{term:3 hint:None}`. The rest of a long list is
+/// replaced by `...`.
 pub fn short(json: &str) -> String {
     let mut text = String::new();
     let mut open = Vec::new();
@@ -67,18 +69,20 @@ pub fn short(json: &str) -> String {
     clip(&text, LONGEST)
 }
 
-/// A message's booleans and enum variants, which distinguish kinds of message in any protocol.
+/// A summary of a message that keeps only its booleans and enum variants. These tell the kinds of message apart in any
+/// protocol.
 #[derive(Default, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Gist {
-    /// Such as `success:false` or `Err(WrongLeader)`; empty if the message has only data.
+    /// The summary, such as `success:false` or `Err(WrongLeader)`. Empty if the message has no booleans or variants.
     pub(super) text: String,
-    /// `true` if it contains `true` or `Ok`, and no `Err`. This is a heuristic, so it only affects what is quoted.
+    /// Whether the message looks like a success: it contains `true` or `Ok`, and no `Err`. This is a heuristic, so it
+    /// only affects what is quoted.
     pub(super) agrees: bool,
 }
 
 pub(super) fn gist(json: &str) -> Gist {
     let mut text = String::new();
-    // For each open brace, whether it begins a variant.
+    // One entry for each open brace: `true` if the brace begins an enum variant.
     let mut open = Vec::new();
     let close = |text: &mut String| text.push_str(if text.ends_with('(') { "..)" } else { ")" });
     let mut rest = json;
@@ -97,7 +101,7 @@ pub(super) fn gist(json: &str) -> Gist {
         } else if let Some(flag) = flag {
             format!("{}{flag}", token.trim_matches('"'))
         } else {
-            // `None` in a field is data, but a whole reply of `None` is an outcome.
+            // Keep `None` only if it is the whole message, where it is an outcome. In a field, it is just data.
             let is_tag = !rest.starts_with(':') && (token != "null" || token == json);
             let Some(name) = rust_name(token).filter(|_| is_tag) else { continue };
             clip(name, LONGEST_LIST)
@@ -113,8 +117,8 @@ pub(super) fn gist(json: &str) -> Gist {
     Gist { text, agrees }
 }
 
-/// Returns the name of a variant if this token begins one, and moves `rest` to its contents. serde writes a variant as
-/// an object with a single key.
+/// If `token` begins an enum variant, returns the variant's name and advances `rest` to its contents. serde writes a
+/// variant as an object with a single key.
 fn variant<'a>(token: &str, rest: &mut &'a str) -> Option<&'a str> {
     let key = first_token(rest).filter(|_| token == "{")?;
     let name = rust_name(key)?;

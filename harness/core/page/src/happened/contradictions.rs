@@ -1,7 +1,7 @@
-//! Finds the first step at which a service or its clerk contradicts itself. A report shows it as `earlier`.
+//! Finds the first step at which a service or its clerk contradicts itself, which a report shows on its `earlier` line.
 //!
 //! This works for any implementation, because it only compares calls with each other and with the results of
-//! operations. A reply is interpreted only if its name is unambiguous.
+//! operations. A reply is interpreted only if the name of its enum variant or flag has an unambiguous meaning.
 
 use std::cmp::Reverse;
 
@@ -15,19 +15,20 @@ use super::replies::{
 };
 use super::{RECENTLY, Subject, UNAPPLIED};
 
-/// This many refusals cannot be explained by a change of leader.
+/// The minimum number of "wrong group" replies from a shard's owner that counts as a contradiction. A change of leader
+/// cannot explain this many.
 const MANY: usize = 8;
 
 /// A step that is incorrect regardless of what else the solution does.
 #[derive(Debug)]
 pub struct Contradiction {
-    /// The server or client that took it.
+    /// The name of the server or client that took the step.
     pub node: String,
-    /// When it was taken.
+    /// The virtual time of the step.
     pub at: Micros,
-    /// What was observed, as a sentence without its final period.
+    /// A description of the contradiction, as a sentence without its final period.
     pub text: String,
-    /// Where to look, completing a sentence that starts with "check".
+    /// Advice on where to look for the bug, phrased to follow the word "check".
     pub hint: &'static str,
 }
 
@@ -39,7 +40,7 @@ pub fn first(run: &Run) -> Option<Contradiction> {
     let attempts = |operation: &Operation| {
         let own = by_caller.iter().find(|calls| calls[0].caller() == operation.client);
         let own = own.map_or(&[][..], Vec::as_slice);
-        // The next operation may begin at the instant when this one returns.
+        // Exclude calls sent at the instant when the operation returns, because they may belong to the next operation.
         let [from, to] = [operation.from, operation.to.unwrap_or(Micros::MAX)]
             .map(|at| own.partition_point(|call| call.sent() < at));
         let mut attempts = own[from..to].to_vec();
@@ -49,7 +50,7 @@ pub fn first(run: &Run) -> Option<Contradiction> {
         attempts.sort_by_key(replied);
         attempts
     };
-    // A clerk may report that the outcome is unknown.
+    // An operation that returned may still have no result, because a clerk may report that the outcome is unknown.
     let has_result = |op: &&Operation| {
         let answer = op.answer.as_deref().unwrap_or_default();
         op.to.is_some() && !has_name(answer, &["maybe"]) && !has_name(answer, &ERRORS)
@@ -87,7 +88,7 @@ fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contra
     })
 }
 
-/// Finds a put that one attempt rejected and another accepted.
+/// Finds a put that was rejected on one attempt and accepted on another.
 fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
     let is_result = |exchange: &&Exchange<'_>| {
         matches!(meaning(exchange), Meaning::Success | Meaning::Rejection)
@@ -114,7 +115,7 @@ fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradicti
     Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
 }
 
-/// Finds an operation that returned although every reply to it was an error, or none arrived.
+/// Finds an operation that returned a result, although it received only error replies or no reply at all.
 fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
     let Operation { client, call, answer: result, to, .. } = operation;
     let mut replies = attempts.iter().filter(|attempt| has_arrived(attempt));
@@ -134,7 +135,8 @@ fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Optio
     })
 }
 
-/// Finds a group that keeps refusing a pending operation, although the check names it as the key's owner.
+/// Finds a group that keeps refusing a pending operation, although the failed check names that group as the owner of
+/// the operation's key.
 fn refused_by_owner(
     subject: &Subject<'_>,
     operation: &Operation,
@@ -144,7 +146,8 @@ fn refused_by_owner(
         subject.names.contains(&exchange.group.name) && has_arrived(exchange)
     };
     let refusals: Vec<&Exchange<'_>> = attempts.iter().filter(is_owners).collect();
-    // Followers refuse because they are not the leader, so only the other replies say anything about the shard.
+    // Count only "wrong group" replies. A follower refuses because it is not the leader, which says nothing about who
+    // owns the shard.
     let mut of_shard = refusals.iter().filter(|refusal| has_name(&answer(refusal), &WRONG_GROUP));
     let is_lasting = of_shard.clone().count() >= MANY;
     let last =

@@ -1,4 +1,4 @@
-//! Selects the steps to quote from operations, tracks and the holders' log output.
+//! Selects the steps to quote from client operations, timeline tracks, and the log output of the servers involved.
 
 use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
 use labrecord::words::{SUBJECT, clip};
@@ -6,10 +6,10 @@ use labrecord::words::{SUBJECT, clip};
 use super::subject::whole_tracks;
 use super::{EXITED, Group, Step, Subject, UNAPPLIED, Weight};
 
-/// How many steps at the end of a track count as recent.
+/// The number of steps at the end of a track that count as recent. Older steps may be demoted to context.
 const RECENT: usize = 11;
 
-/// If a lab has at most this many tracks, they are treated as relevant to every failure.
+/// The limit for quoting every track. If a failure names no track and the lab has at most this many, all are quoted.
 const FEW_TRACKS: usize = 4;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -36,7 +36,8 @@ fn operations(subject: &Subject<'_>) -> Vec<Step> {
     steps
         .extend(writes.filter(|op| Some(*op) != previous).map(|op| quote(run, op, Weight::Holder)));
     if let Some(previous) = previous {
-        // Concurrent operations that wait in the same place can receive each other's results.
+        // An overlapping operation of the same client is a likely cause: concurrent operations that wait in the same
+        // place can receive each other's results.
         steps.push(if previous.to.is_none_or(|to| to > wrong.from) {
             let remark =
                 format!("it had not returned when the one of {} began", seconds(wrong.from));
@@ -63,8 +64,8 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for track in &subject.tracks {
         let mut own = entries(track, Weight::History);
-        // If a wrong answer contradicts an operation, the steps before that operation did no harm. Otherwise, the steps
-        // long before the end were probably harmless.
+        // Demote older steps to context. If a wrong answer contradicts another operation, the steps before that
+        // operation did no harm. In other cases, the steps long before the end were probably harmless.
         let older = match subject.operations[..] {
             [_, _, ..] => 0..own.partition_point(|step| step.at < subject.since),
             _ => 1..own.len().saturating_sub(RECENT),
@@ -88,8 +89,8 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     steps
 }
 
-/// Returns a track's markers, or its spans if it has no markers. Only the first two markers with the same text are
-/// kept.
+/// Returns a step for each of a track's markers, or for each span if it has no markers. If several markers have the
+/// same text, only the first two are kept.
 fn entries(track: &Track, weight: Weight) -> Vec<Step> {
     let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
     let step = |at, text: &str| Step::new(at, weight, format!("[{}{server}] {text}", track.name));
@@ -107,7 +108,7 @@ fn entries(track: &Track, weight: Weight) -> Vec<Step> {
     steps
 }
 
-/// Quotes a line of a server's own log.
+/// Quotes a line from a server's log output. Returns `None` for other events, and for the harness's own topics.
 fn logged(group: &Group<'_>, event: &Event) -> Option<Step> {
     let EventKind::Log { topic, text } = &event.what else { return None };
     let text = format!("logged on {}: [{topic}] {}", group.peer(event.server?), clip(text, 90));

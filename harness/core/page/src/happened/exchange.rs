@@ -5,7 +5,7 @@ use labrecord::model::{Call, Fate, Leg, Micros, seconds};
 use super::content::{self, Gist};
 use super::{Group, Step, Weight};
 
-/// A message that takes longer than this is quoted with the time of its arrival.
+/// The delay above which a message counts as slow. A slow message is quoted with its arrival time.
 pub(super) const SLOW: Micros = 50_000;
 
 /// A call, and the group in whose recording it appears.
@@ -19,9 +19,9 @@ pub(super) struct Exchange<'a> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outcome {
     Answered(Gist),
-    /// The request arrived, and may be a one-way message. Holds the gist of the request.
+    /// The request arrived, and its method is never answered, so it may be a one-way message. Holds the request's gist.
     Delivered(Gist),
-    /// Its handler has not returned.
+    /// The request arrived, but its handler has not returned.
     Unanswered,
     ReplyMissing,
     NotDelivered,
@@ -40,7 +40,7 @@ impl<'a> Exchange<'a> {
         self.group.peer(self.call.to)
     }
 
-    /// Returns the method without the name of its service.
+    /// Returns the method's name, without the service prefix.
     pub(super) fn method(&self) -> &'a str {
         let method = &self.group.run.methods[self.call.method];
         method.rsplit('.').next().unwrap_or(method)
@@ -84,7 +84,7 @@ impl<'a> Exchange<'a> {
         leg.arrived.is_none() && leg.fate == Fate::Usual && leg.sent + SLOW > self.group.end
     }
 
-    /// Quotes the call at the time when it was sent.
+    /// Returns a step that quotes the call, timestamped with the time at which it was sent.
     pub(super) fn quote(&self, weight: Weight) -> Step {
         let link = format!("{} to {}", self.caller(), self.callee());
         let fate = self.fate(&self.call.request);
@@ -92,8 +92,8 @@ impl<'a> Exchange<'a> {
         self.step(self.call.from, self.sent(), weight, text)
     }
 
-    /// Quotes the late or duplicate message that arrived at this time, with its effect. If there is none, quotes the
-    /// whole call.
+    /// Quotes this call's late or duplicate message that arrived at time `at`, along with its effect on the receiver.
+    /// If there is no such message, quotes the whole call.
     pub(super) fn quote_arrival(&self, at: Micros, weight: Weight) -> Step {
         let Call { from, to, request, reply, copies, .. } = self.call;
         let (caller, callee) = (self.caller(), self.callee());
@@ -141,7 +141,7 @@ impl<'a> Exchange<'a> {
         format!("; reply{when} {}{}", content::short(self.content(reply)), self.fate(reply))
     }
 
-    /// Says what happened to a message, unless it simply arrived.
+    /// Returns a note such as ` (lost)` if a message was late or did not arrive, and an empty string otherwise.
     fn fate(&self, leg: &Leg) -> String {
         if let Some(at) = late_arrival(leg) {
             return format!(" (arrives at {})", seconds(at));

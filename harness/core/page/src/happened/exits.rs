@@ -1,4 +1,4 @@
-//! Finds exited background tasks that may explain a liveness failure. A report shows them as `earlier`.
+//! Finds exited background tasks that may explain a liveness failure. A report shows them on its `earlier` line.
 //!
 //! A task may end by design, so an exit is reported as a plain fact, without a hint.
 
@@ -10,23 +10,24 @@ use super::exchange::{Exchange, SLOW};
 use super::replies::{Meaning, meaning};
 use super::{EXITED, Group, RECENTLY, Subject};
 
-/// A task that exits this soon after its server starts may have been meant only for startup.
+/// The length of a server's startup period. A task that exits within it may be just a startup task, and is ignored.
 const STARTUP: Micros = 1_000;
 
 /// The maximum number of a server's exited tasks to name.
 const NAMED_EXITS: usize = 3;
 
-/// The background tasks that one server has lost.
+/// The background tasks that have exited on one server.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Exits {
-    /// The server, and the time of the first task's last step.
+    /// The place to stop in a debugger: the server, and the time of the last step of the first task to exit.
     pub stop: Stop,
     /// Which tasks exited and when, as a sentence without its final period.
     pub text: String,
 }
 
-/// Returns the exits on the first server that is involved in the failure and has neglected some work since.
+/// Returns the exited tasks of the first server that is involved in the failure and has stopped doing some of its usual
+/// work since a task exited.
 pub fn first(run: &Run) -> Option<Exits> {
     let subject = &Subject::of(run, &())?;
     let all = &subject.exchanges();
@@ -44,7 +45,7 @@ pub fn first(run: &Run) -> Option<Exits> {
         };
         let (first, _) = exits().next()?;
         let node = group.peer(first.server?);
-        // The first may be harmless, and the last a mere consequence, so name several.
+        // Name several exits, because the first may be harmless and the last may be a mere consequence.
         let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
         let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
         Some(Exits { stop: Stop { node, at: first.at }, text })
@@ -63,7 +64,8 @@ fn keeps_working(
     let since =
         || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
 
-    // It must be either the only one that calls its peers, or accepting calls without making any.
+    // The server must be acting either like a leader, which calls all its peers and receives no calls from them, or
+    // like a follower, which accepts their calls and makes none.
     let recent = || {
         since()
             .filter(|later| later.call.from < run.servers && later.sent() + RECENTLY > subject.end)
@@ -76,7 +78,7 @@ fn keeps_working(
         None => peers.all(calls),
         Some(last) => meaning(last) == Meaning::Success && !peers.any(calls),
     };
-    // A task's last requests may be sent just after it exits.
+    // Ignore requests sent just after the exit, because the exited task may have started them.
     let has_called =
         since().any(|later| later.call.from == server && later.sent() > exit.at + SLOW);
 

@@ -7,13 +7,14 @@ use labrecord::words::clip;
 use super::exchange::{Exchange, SLOW};
 use super::{Group, Protocol, Step, Subject, Weight};
 
-/// If a run has at most this many server and link faults, all are quoted. The same goes for message faults.
+/// The limit for quoting every fault. A run with more faults gets only a selection. Message faults are counted
+/// separately from server and link faults.
 const FEW: usize = 8;
 
-/// If there are more message faults, only this many late messages that changed a holder are quoted.
+/// The number of harmful late messages to quote if there are more than `FEW` message faults. See `Mishap::has_harmed`.
 const HARMFUL: usize = 2;
 
-/// Maximum number of characters for the faults of one millisecond.
+/// Maximum number of characters in a step that lists the faults injected within one millisecond.
 const LONGEST: usize = 175;
 
 /// Returns the faults that the test injected into servers, clients and links, as one step per millisecond.
@@ -25,7 +26,8 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
     let faults: Vec<Step> = subject.events(subject.run).filter_map(fault).collect();
     let moments: Vec<&[Step]> = faults.chunk_by(|a, b| a.at / 1000 == b.at / 1000).collect();
 
-    // A paused task resumes with stale state, and no other event shows that.
+    // Give priority to the last task pause on each server that the failure names. A paused task resumes with stale
+    // state, and no other event would show that.
     let last_pause = |server: &usize| {
         let pause = faults.iter().rfind(|fault| protocol.paused_task(&fault.text) == Some(*server));
         pause.map(|pause| pause.at)
@@ -49,7 +51,8 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
     moments.iter().map(step).collect()
 }
 
-/// Returns `true` if a holder has stopped, started, or lost or regained a link in the rest of this millisecond.
+/// Returns `true` if a server involved in the failure stopped, started, or lost or regained a link between `at` and the
+/// end of that millisecond.
 fn hits_a_holder(group: &Group<'_>, at: Micros) -> bool {
     use EventKind::{Crashed, Link, Paused, Resumed, Started};
     let later = &group.run.events[group.run.events.partition_point(|event| event.at < at)..];
@@ -68,7 +71,7 @@ pub(super) fn starts_a_server(subject: &Subject<'_>, fault: &Step) -> bool {
     })
 }
 
-/// Returns a placeholder step for the faults that were not kept, if there are any.
+/// Returns a step that stands in for the faults that are missing from `kept`, or `None` if all were kept.
 pub(super) fn left_out(mut faults: Vec<Step>, kept: &[Step]) -> Option<Step> {
     faults.retain(|fault| !kept.iter().any(|step| step.repeats(fault)));
     let [first, .., last] = &faults[..] else { return faults.pop() };
@@ -80,11 +83,11 @@ pub(super) fn left_out(mut faults: Vec<Step>, kept: &[Step]) -> Option<Step> {
 /// A message that was lost, late or duplicated.
 struct Mishap<'a> {
     exchange: Exchange<'a>,
-    /// When it arrived or, if it never did, when its call began.
+    /// The time at which the message arrived, or the time at which its call began if it never arrived.
     at: Micros,
 }
 
-/// Quotes the messages that were lost, late or duplicated, and a handler that was delayed.
+/// Quotes the messages that were lost, late or duplicated, and possibly one request whose handler was delayed.
 pub(super) fn of_messages(subject: &Subject<'_>) -> Vec<Step> {
     let exchanges = subject.exchanges();
     let mut mishaps = Vec::new();
@@ -119,7 +122,8 @@ impl Mishap<'_> {
         self.exchange.quote_arrival(self.at, weight)
     }
 
-    /// Returns `true` if this message changed a holder after a later message had overtaken it, which is usually a bug.
+    /// Returns `true` if this message was overtaken by a later one, but still changed the state of a server involved in
+    /// the failure. That is usually a bug.
     fn has_harmed(&self) -> bool {
         let Exchange { group, call } = self.exchange;
         let is_reply = call.reply.as_ref().is_some_and(|reply| reply.arrived == Some(self.at));
@@ -135,9 +139,10 @@ impl Mishap<'_> {
     }
 }
 
-/// Quotes a server's request if its handler on a holder took a long time, and changed the holder just before replying.
+/// Quotes a request between servers if its handler took a long time, and then changed the receiver's state just before
+/// replying. The receiver must be involved in the failure.
 fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
-    /// A handler replies within this time after its last change.
+    /// The maximum time between a handler's last state change and its reply.
     const END: Micros = 50;
     let Exchange { group, call } = exchange;
     let replied = call.reply.as_ref()?.sent;

@@ -1,5 +1,5 @@
-//! Indexes the recording of one group of servers, to find the servers that hold the subject (the *holders*) and the
-//! message that caused each step.
+//! Indexes the recording of one group of servers, to find the message that caused each step and the *holders*: the
+//! servers that are involved in the failure's subject.
 
 use std::collections::BTreeSet;
 use std::ptr;
@@ -9,14 +9,14 @@ use labrecord::model::{Call, Event, EventKind, Micros, Run, seconds};
 use super::exchange::Exchange;
 use super::{Protocol, Step, Subject, Weight};
 
-/// A step can be the effect of a message if it follows within this time.
+/// The maximum delay from a message's arrival to a step that it may have caused.
 const REACTION: Micros = 1_000;
 
-/// Messages that arrive this close together may be handled in any order, and the server is observed only after all of
-/// them.
+/// The interval within which messages count as arriving together. Such messages may be handled in any order, and the
+/// server's state is observed only after it has handled them all.
 const TOGETHER: Micros = 100;
 
-/// If more messages than this could have caused a step, none is quoted.
+/// The maximum number of messages to quote as possible causes of a step. If there are more, none is quoted.
 const MOST_CAUSES: usize = 3;
 
 /// How far back to search for a delayed handler that caused a step.
@@ -25,14 +25,15 @@ const HELD_UP: Micros = 2_000_000;
 /// The recording of one group of servers.
 pub struct Group<'a> {
     pub(super) name: &'a str,
-    /// The recording. It includes the verdict only if this group broke a rule.
+    /// The group's recording. It includes the verdict only if this group broke a rule.
     pub run: &'a Run,
-    /// The servers in this group that hold the subject.
+    /// The indices of this group's servers that are involved in the failure. These are usually the servers that the
+    /// failed check named, or that the subject's clients reached.
     pub holders: BTreeSet<usize>,
     pub(super) protocol: &'a dyn Protocol,
-    /// When the subject went wrong.
+    /// The time at which the subject went wrong. Copied from `Subject::end`.
     pub(super) end: Micros,
-    /// Sorted by time.
+    /// Every message arrival in the recording, sorted by time.
     pub(super) arrivals: Vec<Arrival<'a>>,
     /// The methods that were answered at least once. Any other method may be a one-way message, which expects no reply.
     pub(super) answered_methods: BTreeSet<usize>,
@@ -68,7 +69,7 @@ impl<'a> Group<'a> {
         Group { name, run, holders, protocol, end: subject.end, arrivals, answered_methods }
     }
 
-    /// Returns `true` if this is an event of a server that holds the subject.
+    /// Returns `true` if `event` happened on one of the `holders`.
     pub fn holds(&self, event: &Event) -> bool {
         event.server.is_some_and(|server| self.holders.contains(&server))
     }
@@ -81,7 +82,7 @@ impl<'a> Group<'a> {
         })
     }
 
-    /// Creates a step for this server or client.
+    /// Creates a step taken by `peer`, which is a server or a client.
     pub fn step(&self, peer: usize, at: Micros, weight: Weight, text: String) -> Step {
         Step { peer: self.name.is_empty().then_some(peer), ..Step::new(at, weight, text) }
     }
@@ -93,12 +94,12 @@ impl<'a> Group<'a> {
         format!("{prefix}{}", self.run.peers[peer])
     }
 
-    /// Quotes a call whose request or reply arrived at this time.
+    /// Quotes a call whose request or reply arrived at time `at`.
     pub fn message(&self, call: &Call, at: Micros, weight: Weight) -> Step {
         Exchange { group: self, call }.quote_arrival(at, weight)
     }
 
-    /// Quotes the messages that a server was handling when it took a step at this time.
+    /// Quotes the messages that `server` was handling when it took a step at time `at`.
     pub fn causes(&self, server: usize, at: Micros, weight: Weight) -> Vec<Step> {
         let handled = self.handled(server, at);
         if handled.len() > MOST_CAUSES {
@@ -106,8 +107,8 @@ impl<'a> Group<'a> {
         }
         let quote = |cause: &Arrival<'_>| {
             let step = self.message(cause.call, cause.at, weight);
-            // A call is quoted at its send time. On a slow network other steps come in between, so add the arrival
-            // time.
+            // A call is normally quoted at the time it was sent. On a slow network, other steps happen before it
+            // arrives, so add the arrival time unless the delay is short.
             if step.at + 2 * REACTION > cause.at {
                 return step;
             }
@@ -129,8 +130,8 @@ impl<'a> Group<'a> {
         within.copied().filter(move |arrival| arrival.receiver == receiver)
     }
 
-    /// Returns the messages that a server may have been handling at this time: the last one to arrive, those that
-    /// arrived together with it, and any request whose delayed handler replies at this time.
+    /// Returns the messages that `server` may have been handling at time `at`: the last one to arrive, any that arrived
+    /// together with it, and any earlier request whose delayed handler replies at `at`.
     fn handled(&self, server: usize, at: Micros) -> Vec<Arrival<'a>> {
         let last = self.arrivals_at(server, at.saturating_sub(REACTION), at).next();
         let is_handled = |arrival: &Arrival<'_>| {
@@ -141,7 +142,8 @@ impl<'a> Group<'a> {
         self.arrivals_at(server, at.saturating_sub(HELD_UP), at).filter(is_handled).collect()
     }
 
-    /// Describes how handling this call changed a server right after time `at`, using its state or else its disk.
+    /// Describes how handling `call` changed `server` right after time `at`. It reports a change in the server's state
+    /// if one was observed, and otherwise a change in the size of its saved state.
     ///
     /// Returns `None` if the server may also have been handling another call, because the recording does not show which
     /// one caused the change.
@@ -156,7 +158,7 @@ impl<'a> Group<'a> {
         let own = soon.filter(|event| event.server == Some(server)).take_while(is_alone);
 
         let mut states = own.clone().filter(|event| matches!(event.what, EventKind::State(_)));
-        // Without a view, states are only inferred.
+        // Report a state change only if the server exposes its state through `view`. Other states are only inferred.
         if self.run.shows(server)
             && let Some(change) = states.find_map(|event| event.what.describe(server))
         {
@@ -172,7 +174,7 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Returns the servers in a group that the check named, or that the subject's clients reached.
+/// Returns the servers in a group that the failed check named, or that the subject's clients reached.
 fn holders(run: &Run, subject: &Subject<'_>) -> BTreeSet<usize> {
     let mut holders = BTreeSet::new();
     for client in &subject.clients {
@@ -182,12 +184,13 @@ fn holders(run: &Run, subject: &Subject<'_>) -> BTreeSet<usize> {
                     && period.contains(&call.request.sent)
                     && call.request.arrived >= Some(subject.since)
             });
-            // The last server that got a request gave the answer. If there was no answer, any of them may be at fault.
+            // The last server to receive a request is the one that answered. In a liveness or budget failure there may
+            // be no answer, so any server that the client reached may be at fault.
             let count = if subject.is_gradual() { usize::MAX } else { 1 };
             holders.extend(reached.take(count).map(|call| call.to));
         }
     }
-    // If there are several groups, only one that broke a rule has the verdict.
+    // In a run with several groups, only the recording of a group that broke a rule includes the verdict.
     if let Some(verdict) = &run.verdict {
         holders.extend(&verdict.subject.servers);
         if holders.is_empty() {

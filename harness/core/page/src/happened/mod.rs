@@ -5,16 +5,16 @@
 //! ```
 //!
 //! Each line quotes or counts something in the recording. Only the selection is heuristic, so a line can be irrelevant
-//! but never false. The selection does not parse prose, so the text of a failure, a fault or a step can be reworded
-//! freely.
+//! but never false. The selection never parses human-readable text, so the description of a failure, a fault or a step
+//! can be reworded freely.
 //!
-//! - `subject` finds what the failure is about, and `group` finds the servers that hold it (the *holders*).
-//! - `events` selects operations and tracks, `faults` selects faults, and `calls` selects messages. A [`Protocol`] adds
-//!   protocol-specific steps.
+//! - `subject` finds what the failure is about, and `group` finds the servers involved in it (the *holders*).
+//! - `events` selects client operations and entries from timeline tracks, `faults` selects faults, and `calls` selects
+//!   messages. A [`Protocol`] adds protocol-specific steps.
 //! - `activity` summarizes what each server did and did not do before a liveness or budget failure.
 //! - `exchange` describes a call in words, and `content` shortens its messages.
-//! - `contradictions` and `exits` find the step that a report shows as `earlier`. Both use `replies` to interpret a
-//!   service's replies.
+//! - `contradictions` and `exits` find the step that a report shows on its `earlier` line. Both use `replies` to
+//!   interpret a service's replies.
 
 mod activity;
 mod calls;
@@ -39,18 +39,19 @@ pub use self::group::Group;
 pub use self::stop::Stops;
 pub use self::subject::Subject;
 
-/// The name of the track on which the timeline shows these lines. The page opens at this track's span.
+/// The name of the timeline track that shows the `happened` lines. The timeline page initially shows the period that
+/// this track covers.
 pub const TRACK: &str = "happened";
 
-/// The entry in a recording's `gaps` that marks it as having only the end of a run. Stored runs are recognized by this
-/// exact text, so it is part of the format.
+/// The entry in a recording's `gaps` list that says that only the end of the run was recorded. Stored recordings are
+/// recognized as partial by this exact text, so it is part of the file format.
 pub const PARTIAL: &str = "This run is long, so only its faults and its end were recorded, and no rules were checked. \
     LAB_TRACE=always records all of it.";
 
-/// The topic of the events that report the exit of a background task.
+/// The log topic for events that report the exit of a background task.
 pub const EXITED: &str = "task exit";
 
-/// The topic of the event that reports a write that was acknowledged before any server had applied it.
+/// The log topic for the event that reports that a write was acknowledged before any server had applied it.
 pub const UNAPPLIED: &str = "not applied";
 
 /// The suffix that a recording appends to the description of a wait that has no timeout.
@@ -62,20 +63,20 @@ const RECENTLY: Micros = 2_000_000;
 /// Maximum number of terminal rows for the quoted steps.
 const ROWS: usize = 20;
 
-/// Maximum number of those rows for context.
+/// Maximum number of terminal rows for steps with `Weight::Context`. These count towards `ROWS`.
 const CONTEXT_ROWS: usize = 5;
 
-/// The number of characters left in a row after the label and the time.
+/// The number of characters available for a step's text in one terminal row, after the label and the time.
 const ROW: usize = WIDTH - 27;
 
 /// Protocol-specific knowledge about steps and messages. Use `()` if there is none.
 pub trait Protocol {
-    /// Returns the steps of a group's servers that involve the subject of a failure.
+    /// Returns the steps in which a group's servers acted on the failure's subject.
     fn steps<'a>(&self, _: &Subject<'a>, _: &Group<'a>) -> Vec<Step> {
         Vec::new()
     }
 
-    /// Returns a shorter description of a request, if all of its important fields are understood.
+    /// Returns a short description of a request, or `None` unless the protocol recognizes all of its important fields.
     fn brief(&self, _request: &str) -> Option<String> {
         None
     }
@@ -88,7 +89,7 @@ pub trait Protocol {
 
 impl Protocol for () {}
 
-/// How much a step matters, from most to least.
+/// The priority of a step when there is no room to quote them all. Variants are ordered from most to least important.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
     /// The first step that departs from normal behaviour, or a step in which the subject went wrong.
@@ -97,34 +98,36 @@ pub enum Weight {
     Fault,
     /// Any other step in the subject's history.
     History,
-    /// A step of a server that holds the subject. Before the subject's first step, it is only context.
+    /// A step taken by a server involved in the failure (a holder). It is demoted to `Context` if it comes before the
+    /// subject's first step.
     Holder,
-    /// A step that is quoted only if rows remain, latest first.
+    /// Background information, which is quoted only if there are rows to spare. Later steps are preferred.
     Context,
 }
 
 /// A description of something that happened in a run.
 #[derive(Debug, Clone)]
 pub struct Step {
-    /// When it happened.
+    /// The virtual time of the step.
     pub at: Micros,
-    /// How much it matters.
+    /// The step's priority when there is no room to quote every step.
     pub weight: Weight,
-    /// The description.
+    /// The text that the report shows for the step.
     pub text: String,
-    /// The server or client in whose lane a page shows it, as an index into the peers of the whole run.
+    /// The server or client whose timeline lane shows the step, as an index into the whole run's `peers`. `None` if the
+    /// step belongs to no lane.
     pub peer: Option<usize>,
-    /// The call that it quotes, as an index into the calls of its group.
+    /// The call that the step quotes, if any, as an index into its group's `calls`.
     pub call: Option<usize>,
 }
 
 impl Step {
-    /// Creates a step that belongs to no lane.
+    /// Creates a step that is not tied to any server, client or call.
     pub fn new(at: Micros, weight: Weight, text: String) -> Step {
         Step { at, weight, text, peer: None, call: None }
     }
 
-    /// Adds a remark to the end.
+    /// Appends a remark to the step's text.
     #[must_use]
     pub fn with(self, remark: &str) -> Step {
         Step { text: format!("{}; {remark}", self.text), ..self }
@@ -148,7 +151,7 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
 
     let injected = faults::injected(&subject, protocol);
-    // A server's first state has the same timestamp as its restart, so put restarts first.
+    // A restarted server's first state has the same timestamp as the restart, so put restarts first in the list.
     let (restarts, others): (Vec<Step>, Vec<Step>) =
         injected.iter().cloned().partition(|fault| faults::starts_a_server(&subject, fault));
     steps.splice(..0, restarts);
@@ -177,8 +180,8 @@ pub fn lines(steps: &[Step]) -> Option<String> {
 
 /// Keeps as many steps as fit, most important first.
 ///
-/// Among steps of equal weight, the middle ones are dropped first: a history usually goes wrong in its first steps, and
-/// the effect shows in its last.
+/// Among steps of equal weight, the middle ones are dropped first: the cause is usually in the first steps of a
+/// history, and the effect in the last.
 fn cut(steps: &[Step]) -> Vec<Step> {
     let mut positions: Vec<usize> = (0..steps.len()).collect();
     positions.sort_by_key(|&position| (steps[position].weight, steps[position].at));

@@ -5,11 +5,11 @@ use labrecord::model::Micros;
 use super::content::{Gist, gist};
 use super::exchange::Exchange;
 
-/// Substrings of the reply names that mean that a group does not serve a shard.
+/// Lowercase substrings of reply names that mean "this group does not serve the shard".
 pub(super) const WRONG_GROUP: [&str; 6] =
     ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
 
-/// Substrings of the other reply names that mean that a server has no result.
+/// Lowercase substrings of reply names that mean "this server has no result", for reasons other than `WRONG_GROUP`.
 pub(super) const ERRORS: [&str; 9] = [
     "wrongleader",
     "notleader",
@@ -22,12 +22,12 @@ pub(super) const ERRORS: [&str; 9] = [
     "tryagain",
 ];
 
-/// What a reply says about its request.
+/// The outcome that a reply reports for its request.
 #[derive(PartialEq)]
 pub(super) enum Meaning {
     /// The server has no result, so the clerk must try again.
     Error,
-    /// The result of a put whose version does not match.
+    /// The request was executed but rejected, because the version does not match or the key does not exist.
     Rejection,
     Success,
     Unclear,
@@ -46,7 +46,7 @@ pub(super) fn meaning(exchange: &Exchange<'_>) -> Meaning {
     }
 }
 
-/// Returns `true` if an answer has a variant or a true flag whose name contains one of these words.
+/// Returns `true` if `answer` has an enum variant, or a flag set to `true`, whose name contains one of `words`.
 pub(super) fn has_name(answer: &str, words: &[&str]) -> bool {
     let answer = answer.to_lowercase().replace('_', "");
     let mut names = answer.split([' ', '(', ')']).filter(|name| !name.ends_with(":false"));

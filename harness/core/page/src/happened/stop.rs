@@ -7,7 +7,7 @@ use labrecord::{Stop, Verdict};
 
 use super::Subject;
 
-/// The tester observes a server's decision a few steps after it is made, but within this time.
+/// The maximum delay between a server making a decision and the tester observing it, which happens a few steps later.
 const REACTION: Micros = 100;
 
 /// The facts from a recording that are needed to choose where to stop.
@@ -19,7 +19,7 @@ pub struct Stops {
 }
 
 impl Stops {
-    /// Collects those facts from a run. Returns `None` if the run passed.
+    /// Collects the necessary facts from a run's recording. Returns `None` if the run passed.
     pub fn of(run: &Run) -> Option<Stops> {
         let subject = Subject::of(run, &())?;
         let mut arrivals = BTreeMap::<_, Vec<_>>::new();
@@ -31,8 +31,8 @@ impl Stops {
         Some(Stops { at_failure: at_failure(&subject), verdict: subject.verdict.kind, arrivals })
     }
 
-    /// Returns the best place to stop: at the first message that may have caused `violation` or, if there is none, the
-    /// failure. For a panic, this is the panic itself.
+    /// Returns the best place to stop, which is at the first message that may have caused `violation`. If `violation`
+    /// is `None`, the failure is used in its place. For a panic, the place to stop is the panic itself.
     pub fn best(self, violation: Option<Stop>) -> Option<Stop> {
         if self.verdict == Verdict::Panic {
             return self.at_failure;
@@ -45,7 +45,8 @@ impl Stops {
     }
 }
 
-/// Returns a stop at the time of the failure, on the client that it is about or else on the last server that it names.
+/// Returns a stop at the time of the failure. It is on the client that the failure is about, if there is one, and
+/// otherwise on the last server that the failure names.
 fn at_failure(subject: &Subject<'_>) -> Option<Stop> {
     let server = || {
         let group = subject.groups.iter().find(|group| !group.holders.is_empty())?;

@@ -10,28 +10,29 @@ use labrecord::words::{SUBJECT, is_client};
 use super::exchange::Exchange;
 use super::{Group, PARTIAL, Protocol};
 
-/// How long the test is assumed to have waited, if no expectation was recorded.
+/// How long the test is assumed to have waited before it failed, if the recording does not show when the wait began.
 const WAIT: Micros = 2_000_000;
 
-/// A run ends within this time after a check has found something wrong.
+/// The maximum time between a check detecting a problem and the end of the run.
 const NOTICED: Micros = 1_000;
 
-/// What a failure is about.
+/// The things that a failure is about, such as a log index, a term or a client operation.
 pub struct Subject<'a> {
     pub(super) run: &'a Run,
     /// The failure report, which names the index, term or budget.
     pub verdict: &'a FailureReport,
-    /// When the test began to wait, or when the first of the subject's operations began.
+    /// The start of the relevant period: when the first of `operations` began, or when the test began to wait.
     pub since: Micros,
-    /// When it went wrong. A wrong answer may be noticed much later.
+    /// The time at which the subject went wrong. For a wrong answer, this can be long before the test noticed it.
     pub end: Micros,
     pub(super) groups: Vec<Group<'a>>,
-    /// The operation that went wrong, followed by those that it contradicts.
+    /// The client operation that went wrong, followed by the operations that it contradicts. Empty if the failure is
+    /// not about an operation.
     pub operations: Vec<&'a Operation>,
-    /// The clients of these operations, and those that the check has named.
+    /// The clients that made the `operations`, and any others that the failed check named.
     pub(super) clients: Vec<&'a str>,
     pub(super) tracks: Vec<&'a Track>,
-    /// Everything that the check named: clients, tracks and groups.
+    /// The names of all the clients, tracks and groups that the failed check mentioned.
     pub(super) names: Vec<&'a str>,
 }
 
@@ -53,7 +54,7 @@ impl<'a> Subject<'a> {
         let expected = run.checks.iter().find(|check| !check.ok).map(|check| check.from);
         let called = operations.iter().map(|op| op.from).min();
         let since = match verdict.kind {
-            // Costs add up over the whole run.
+            // A budget is used up gradually, so start where the failed check began, or at the beginning of the run.
             Verdict::Budget => expected.unwrap_or(0),
             _ => called.or(expected).unwrap_or(end.saturating_sub(WAIT)),
         };
@@ -73,7 +74,8 @@ impl<'a> Subject<'a> {
         !self.clients.is_empty()
     }
 
-    /// Returns the periods in which a client worked on the subject: its operations, or the whole run if it has none.
+    /// Returns the periods in which `client`'s calls are relevant: the duration of each of its operations in the
+    /// subject, or the whole run if there are none.
     pub(super) fn periods_of(&self, client: &str) -> Vec<Range<Micros>> {
         let own = self.operations.iter().filter(|op| op.client == client);
         let mut periods: Vec<_> = own.map(|op| op.from..op.to.unwrap_or(Micros::MAX)).collect();
@@ -88,7 +90,8 @@ impl<'a> Subject<'a> {
         matches!(self.verdict.kind, Verdict::Liveness | Verdict::Budget)
     }
 
-    /// Returns `true` if only the end of the run is recorded, so that the first state of a server is not a change.
+    /// Returns `true` if only the end of the run was recorded. In that case, a server's first recorded state is not a
+    /// state change.
     pub fn is_partial(&self) -> bool {
         self.run.gaps.iter().any(|gap| gap == PARTIAL)
     }
@@ -111,12 +114,13 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Returns the tracks that a lab has added for the whole run.
+/// Returns the timeline tracks that a lab has added and that are not specific to one server.
 pub(super) fn whole_tracks(run: &Run) -> impl Iterator<Item = &Track> {
     run.tracks.iter().filter(|track| track.server.is_none() && track.name != super::TRACK)
 }
 
-/// Returns the names that the check passed to `Failure::about`. Older names belong to failures that were never raised.
+/// Returns the names that the failed check passed to `Failure::about`. Names logged well before the verdict are
+/// ignored, because they belong to failures that were constructed but never raised.
 fn names<'a>(run: &'a Run, verdict: &FailureReport) -> Vec<&'a str> {
     let name = |event: &'a Event| match &event.what {
         EventKind::Log { topic, text } if topic == SUBJECT => Some(&**text),
@@ -127,7 +131,8 @@ fn names<'a>(run: &'a Run, verdict: &FailureReport) -> Vec<&'a str> {
 
 /// Returns the operation that went wrong, followed by those that it contradicts.
 fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<&'a Operation> {
-    // A check on the servers may fail first even though the client history also has a contradiction.
+    // A check on the servers may fail first, even though the client history also has a contradiction. An operation that
+    // the check did not name is therefore used only if the failure names no index, term or client.
     let may_be_any = verdict.subject.index.is_none()
         && verdict.subject.term.is_none()
         && !names.iter().any(|name| is_client(name));
@@ -168,7 +173,8 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
     [wrong].into_iter().chain(last_write.filter(|_| is_wrong_read)).collect()
 }
 
-/// Returns a write that appears in the log more than once, if a get returned its value after a later put.
+/// Finds an overwritten write that came back: it appears in the log more than once, and `get` returned its value even
+/// though a later put had replaced it.
 fn revived<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_ref()?;
     let writes = || run.operations.iter().filter(|op| !op.reads && op.key == get.key);

@@ -297,7 +297,7 @@ fn a_reply_is_shown_by_its_rust_names() {
     assert!(!content::gist(r#"{"Ok":{"Err":"WrongGroup"}}"#).agrees);
 }
 
-/// Returns a run whose failure is about an operation of C1, which gets these replies a second apart.
+/// Returns a run whose failure is about an operation by client C1, which receives `replies` one second apart.
 fn answered(operation: serde_json::Value, replies: &[&str]) -> Run {
     let mut run = failed(&["C1"]);
     run.operations.push(serde_json::from_value(operation).unwrap());
