@@ -1,8 +1,9 @@
 //! Explains a failure in a child process when the test runs under libtest.
 //!
-//! An explanation repeats its run dozens of times. libtest collects everything that those runs print, and a test cannot
-//! turn that off, so the output of the failing run is buried. A child process hides the reruns, but has to run the
-//! test function again, including setup that may have side effects. The user therefore opts in with `LAB_ISOLATE=yes`.
+//! Explaining a failure reruns it dozens of times. libtest captures everything that those reruns print, and a test
+//! cannot turn that off, so they bury the output of the failing run. A child process hides the reruns, but it has to
+//! run the test function again, including setup that may have side effects. The user must therefore opt in with
+//! `LAB_ISOLATE=yes`.
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;

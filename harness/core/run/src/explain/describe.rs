@@ -18,16 +18,16 @@ use crate::run::{Run, RunOptions, TestCase, budget};
 use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
-/// The maximum length of `observed` in a record, in characters. A panic message can quote an entire log, and messages
-/// to the supervisor have a size limit.
+/// The maximum length of a report's `observed` text, in characters. A panic message can quote an entire log, and
+/// messages to the supervisor have a size limit.
 pub(super) const LONGEST_OBSERVED: usize = 50_000;
 
 /// How many times a short run is rerun to check that its failure depends only on the seed.
 const RERUNS: u64 = 6;
 
 impl TestCase {
-    /// Builds the record for a run, and reports its failure or its notes. `which` is the variable assignment that
-    /// reproduces the run, such as `LAB_SEED=0x5eed`.
+    /// Builds the record for a run, and reports its failure, or prints its warnings if it passed. `which` is the
+    /// environment variable setting that reproduces the run, such as `LAB_SEED=0x5eed`.
     pub(crate) fn describe(
         &self,
         seed: Seed,
@@ -42,7 +42,8 @@ impl TestCase {
                 self.explain_silently(seed, options, run, &mut record);
                 eprint!("{}", record.render(RenderOptions::default()).evidence);
             }
-            // A violation that is only visible through `view` fails a run only in strict mode.
+            // A violation that only `view` reveals does not fail a run by default, so the rerun command sets
+            // `LAB_VIEW=strict`.
             let strict = || Values::from_env().with("LAB_VIEW", "strict");
             notes::print(&self.name, &run.measures, || self.rerun(which, &record, &strict()));
             return record;
@@ -87,8 +88,8 @@ impl TestCase {
         record
     }
 
-    /// Returns `true` if this process leaves explanations to another process. `cargo test` shows only one report, and
-    /// requests it by seed once all verdicts are known.
+    /// Returns `true` if this process reports only verdicts, and leaves explanations to another process. `cargo test`
+    /// shows only one full report, so once all verdicts are known, it starts another worker to explain that seed.
     pub(crate) fn gives_only_verdicts(&self, settings: &Settings) -> bool {
         let is_asked_for_verdicts =
             worker::session().is_some_and(|(link, _)| link.job.order.seeds.is_empty());
@@ -118,10 +119,11 @@ impl TestCase {
             return;
         }
         let muted = worker::mute();
-        // Skip this check under `grade`, where `run_on` has already rerun the test's first failure.
+        // Check that the failure is reproducible, except under `grade`, where `run_on` has already rerun the test's
+        // first failure.
         let is_open = !options.settings.supervised && !run.does_not_repeat;
-        // A short run may take the same steps by chance, so rerun it several times. A long run is compared with its
-        // recording instead.
+        // A short nondeterministic run may repeat its steps by chance, so rerun it several times. A long run is not
+        // rerun here, because it is compared with its recording later.
         let tries = RERUNS.min(LONGEST_RECORDED / run.report.switches.max(1));
         if is_open && self.fails_by_chance(seed, options, run, tries) {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
@@ -173,7 +175,8 @@ impl TestCase {
             environment: measures.environment.lock().clone(),
             coverage: run.situations.clone(),
             budgets: measures.budgets.lock().clone(),
-            // In an exploration or a hunt, offering choices takes more CPU time than the servers do.
+            // Omit the CPU time for an exploration or a hunt, where the harness spends more time on choosing faults
+            // than the servers spend running.
             cpu: self.cpu(run).filter(|_| self.test.method == Method::Seeds),
             ..record.base
         };
@@ -184,7 +187,8 @@ impl TestCase {
 
     /// Returns the run's CPU time and the reference solution's estimated CPU time, in microseconds.
     fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
-        // Check this first: a stuck run has no CPU time, and may have used up the threads that the estimate needs.
+        // Return early if there is no CPU time. A stuck run has none, and may have used up the threads that computing
+        // the estimate needs.
         let spent = run.cpu?;
         let estimate = self.test.estimate?(run.report.virtual_time, &run.measures)?;
         Some((micros(spent), micros(estimate)))

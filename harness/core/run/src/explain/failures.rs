@@ -72,12 +72,13 @@ pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
 }
 
 fn out_of_time(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failure {
-    /// How recently a lock must have blocked a task to be blamed. The limit may expire just after one call has
-    /// returned, before the next one has blocked anything.
+    /// A lock is blamed only if it blocked a task within this time before the limit. The margin is needed because the
+    /// limit may expire just after one slow call has returned, before the next one has blocked anything.
     const RECENTLY: Duration = Duration::from_secs(5);
     let limit = format!("the test ends within {} of virtual time", span(test.time_limit));
     let running = format!("the test was still running {}", at(end.at));
-    // A correct server holds its lock during a slow save, but that wait ends by itself, so it does not count.
+    // Count only lock holders that will not wake up by themselves. A correct server holds its lock during a slow save,
+    // but that wait ends on its own.
     let waits_with_lock = end.tasks.iter().any(|task| !task.will_run && !task.holds.is_empty());
     match &report.blocking_lock {
         Some((until, lock)) if waits_with_lock && *until + RECENTLY > end.at => {
@@ -105,7 +106,7 @@ pub(crate) fn reserved_call(end: &sim::Failure) -> Failure {
         .always()
 }
 
-/// Returns a failure if a lock was held across a call.
+/// Returns a failure if a task held a lock across an RPC.
 pub(crate) fn locked_call(report: &sim::Summary) -> Option<Failure> {
     let warning = report.locked_calls.first()?;
     Some(
@@ -134,13 +135,14 @@ fn of(task: Option<&TaskInfo>) -> String {
 /// of which node was running.
 fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -> bool {
     let is_on_its_node = task.is_some_and(|task| task.node == "main");
-    // A test that names no solution crates may define its servers in the test file, so the location is no help.
+    // A test that names no solution crates may define its servers in the test file. The location then cannot tell the
+    // test from the servers, so decide by the node.
     if solution.is_empty() {
         return is_on_its_node;
     }
     match place.filter(|place| is_in_workspace(place)) {
         Some(place) => !is_in_crates(place, solution),
-        // The panic is outside the workspace, so go by the node: student code runs in tasks on servers and clients.
+        // The panic is outside the workspace, so decide by the node: student code runs on server and client nodes.
         None => is_on_its_node || task.is_none(),
     }
 }
@@ -191,7 +193,8 @@ fn panicked(
     } else {
         (Verdict::Panic, "a server panicked")
     };
-    // The caller is only known in builds with line numbers, so it affects the hint but not the verdict.
+    // If the solution called the code that panicked, point the hint at that call. The caller is known only in builds
+    // with line numbers, so it must not affect the verdict.
     let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
         Some((what, caller)) if is_in_crates(caller, solution) => {
             (format!("{what}, at {hint}"), caller)

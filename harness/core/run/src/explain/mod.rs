@@ -37,7 +37,7 @@ use crate::settings::variables::Values;
 /// analysis time and the size of the timeline.
 const LONGEST_RECORDED: u64 = 150_000;
 
-/// How many steps are recorded at the end of a longer run.
+/// The number of steps that are recorded at the end of a run that is longer than `LONGEST_RECORDED`.
 const END: u64 = 30_000;
 
 impl TestCase {
@@ -49,7 +49,8 @@ impl TestCase {
         run: &Run,
         tries: u64,
     ) -> bool {
-        // Running out of stacks and exceeding the time for a step both depend on the machine, not on the seed.
+        // A rerun that runs out of stacks or exceeds the time limit for a step proves nothing, because both depend on
+        // the machine and not on the seed.
         let is_conclusive =
             |run: &Run| !matches!(run.cause, Some(Cause::TooManyTasks | Cause::StuckTask));
         if !run.is_worth_analysing()
@@ -91,14 +92,16 @@ impl TestCase {
         record: &mut RunRecord,
     ) -> Option<RunOptions> {
         let is_explicable = record.does_not_repeat.is_none() && !record.is_unwritten();
-        // Explorations and hunts do their own shrinking, and a replay is already shrunk.
+        // Shrink only ordinary seeded runs. Explorations and hunts do their own shrinking, and a replay is already
+        // shrunk.
         let is_whole = self.test.method == Method::Seeds && options.settings.replay.is_none();
         let mut smaller = None;
         if is_explicable && is_whole {
             smaller = guarded(record, |record| shrink(self, seed, options, run, record));
         }
         let stack = self.call_stack(seed, options, run);
-        // Discard the shrunk run if its call stack differs: the same helper may be panicking because of another bug.
+        // Discard the shrunk run if its call stack differs. It panics at the same line, but that line may be in a
+        // helper function that a different bug also reaches.
         smaller.take_if(|shrunk| self.call_stack(seed, &shrunk.options, &shrunk.run) != stack);
         if let Some(smaller) = &smaller {
             self.switch_to(seed, smaller, record);
@@ -185,11 +188,11 @@ impl TestCase {
             has_lab_rules.then(|| add_contradiction(&mut recording, record)).flatten();
         let exits = has_lab_rules.then(|| exits::first(&recording)).flatten();
 
-        // Only the labs have `cargo debug`.
+        // A stopping point is useful only with `cargo debug`, which only the labs have.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();
 
-        // The rules need the whole run: they would misjudge a recording that starts partway through.
+        // The rule checks need the whole run: they would misjudge a recording that starts partway through.
         let mut analysis: Box<dyn Analysis> = if is_whole {
             self.test.kit.analyse(recording, is_same)
         } else {
@@ -208,7 +211,7 @@ impl TestCase {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // A task may end by design, so any other explanation is better.
+        // Blame exited tasks only if there is no other explanation, because a task may end by design.
         if let Some(exits) = exits.filter(|_| blame.rule.is_none() && record.earlier.is_none()) {
             record.earlier = Some(earlier(exits.stop.at, exits.text));
             record.stop = stops.and(Some(exits.stop));
@@ -226,8 +229,8 @@ impl TestCase {
     }
 }
 
-/// Adds the service's first contradiction to the report, and returns where it happened. This is direct evidence, so its
-/// hint replaces the one from the failed check, which only saw the symptom.
+/// Adds the first contradiction in the service's replies to the report, and returns where it happened. A contradiction
+/// is direct evidence of a bug, so its hint replaces the hint from the failed check, which only saw the symptom.
 fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
     let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
     let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
@@ -245,8 +248,8 @@ fn earlier(at: Micros, text: String) -> EarlierViolation {
     EarlierViolation { virtual_seconds: Duration::from_micros(at).as_secs_f64(), text }
 }
 
-/// Runs one analysis step and catches any panic, keeping what the step already added to the record. Servers can send
-/// arbitrary values, and their failure must be reported even if a rule cannot handle those.
+/// Runs one analysis step and catches any panic, keeping whatever the step has already added to the record. A buggy
+/// server can send arbitrary values, and the test's failure must still be reported if they make the analysis panic.
 fn guarded<T>(record: &mut RunRecord, step: impl FnOnce(&mut RunRecord) -> Option<T>) -> Option<T> {
     panic::catch_unwind(AssertUnwindSafe(|| step(record))).unwrap_or_else(|_| {
         let warning = "the run could not be analysed; its verdict is not affected";
@@ -261,7 +264,7 @@ fn is_recorded(options: &RunOptions, run: &Run) -> bool {
         Timelines::Always => true,
         Timelines::Never => false,
     };
-    // Some failures would take seconds to reproduce, or would end differently when recorded.
+    // Do not record a failure that would take seconds to reproduce, or that would end differently when recorded.
     let repeats = run.failure.as_ref().is_none_or(budget::repeats);
     is_wanted && repeats && options.settings.engine == Engine::Simulated
 }

@@ -7,8 +7,8 @@ use labsupervisor::worker::{self, say};
 use labworld::Measures;
 use labworld::note::{Flaw, Note};
 
-/// Prints the notes for a passing run, skipping any kind that a test has already printed. `rerun` returns a command
-/// that reproduces the run and treats violations revealed by `view` as failures.
+/// Prints the notes for a passing run, skipping notes that have already been printed. `rerun` returns a command that
+/// reproduces the run and treats violations revealed by `view` as failures.
 pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String) {
     let line = |text: &str| wrap(&format!("  {test}: {text}"), 4) + "\n";
     for remark in measures.remarks.lock().iter() {
@@ -18,7 +18,7 @@ pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String)
         let text = note.to_string();
         match note {
             Note::ShownByView(flaw) => {
-                // The supervisor prints it next to the score.
+                // If there is a supervisor, send it the violation, which it prints next to the score.
                 if let Some((link, _)) = worker::session() {
                     link.send(&Event::Violation(ViewViolation {
                         title: flaw.title,
@@ -37,7 +37,7 @@ pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String)
                 );
             }
             Note::NotChecked(_) => say(&line(&text), Some(&text)),
-            // Print this once per test, so that no pass appears to prove more than it does.
+            // Print this note for every test that it applies to, so that no pass appears to prove more than it does.
             Note::NotCheckedBySpec(_) => say(&line(&text), Some(&line(&text))),
         }
     }

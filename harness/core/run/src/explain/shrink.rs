@@ -21,8 +21,8 @@ use crate::run::repeat::{Allowance, in_parallel, now, workers};
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::{Seeds, Settings, variables};
 
-/// The time budget when the user has set neither `LAB_SHRINK` nor a seed. It is short, so that a failing test does not
-/// take much longer than a passing one.
+/// The time budget for shrinking when the user has set neither `LAB_SHRINK` nor a seed. It is short, so that a failing
+/// test does not take much longer than a passing one.
 const HURRIED: Duration = Duration::from_secs(1);
 
 const NOT_SHRUNK: &str = "the run was not shrunk, because the scenario also fails without any \
@@ -99,9 +99,9 @@ struct Search<'a> {
     seed: Seed,
     failure: &'a Failure,
     record: &'a RunRecord,
-    /// The events of the original run.
+    /// The faults, commands and message faults of the original run.
     all: Happened,
-    /// The options of the smallest run so far.
+    /// The options that reproduce `best`, the smallest failing run so far.
     options: RunOptions,
     best: Run,
     allowance: Allowance,
@@ -110,10 +110,11 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Returns `true` if correct code might fail once faults are removed, as with `assert!(has_noticed_the_crash)`.
+    /// Returns `true` if the scenario may rely on a fault happening, as in `assert!(has_noticed_the_crash)`. Removing
+    /// faults from such a scenario could make correct code fail.
     ///
     /// Lab scenarios check which faults actually happened, so they are safe to shrink. For any other scenario, the only
-    /// way to tell is to run it without faults: if its assertions still hold, they do not depend on any.
+    /// way to tell is to run it without faults: if it passes, its assertions do not depend on any fault.
     fn may_presuppose_a_fault(&self) -> bool {
         if self.failure.always
             || self.case.test.is_lab()
@@ -143,8 +144,8 @@ impl Search<'_> {
             if holds_at_any_pace(self.failure) {
                 self.shorten_waits();
             }
-            // Remove commands only if the broken rule always holds. Otherwise a missing command could itself cause the
-            // failure.
+            // Remove commands only if the broken rule is an invariant that holds in any scenario. For other rules, a
+            // missing command could itself cause the failure.
             if self.failure.always {
                 let commands = names(&self.best.happened.commands);
                 self.reduce(commands, |kept, left| kept.commands = Some(left));
@@ -171,7 +172,8 @@ impl Search<'_> {
         self.reduce(waits, |kept, still_full| kept.faults = Some(&faults | &(&all - &still_full)));
     }
 
-    /// Removes as many of these events as possible while preserving the failure. `keep` restricts a run to a subset.
+    /// Removes as many events from `left` as possible while preserving the failure. `keep` stores a candidate set of
+    /// these events in the `Subset` for a trial run.
     fn reduce<T: Clone + Ord>(
         &mut self,
         mut left: Vec<T>,
@@ -184,8 +186,8 @@ impl Search<'_> {
             subset
         };
 
-        // Try short suffixes first: often none of the events are needed, or only the last few. The final candidate
-        // keeps them all, so that the replay file at least lists them.
+        // First try keeping only the last 0, 1, 2, 4, ... events, because often few or none are needed. The final
+        // candidate keeps them all, so that the replay file at least lists them.
         let count = left.len();
         let sizes = std::iter::once(0)
             .chain((0..).map(|power| 1 << power))
@@ -251,7 +253,8 @@ impl Search<'_> {
     }
 
     fn fails_alike(&self, run: &Run) -> bool {
-        // Reruns have lower limits, so hitting one does not reproduce the failure.
+        // Reruns have lower step and time limits than the original run, so hitting one of those limits does not count
+        // as reproducing the failure.
         let is_cut_short = Some(run.report.switches) > self.options.step_limit
             || Some(run.report.virtual_time) >= self.options.time_limit;
         run.signature == self.best.signature && !is_cut_short
@@ -272,7 +275,8 @@ impl Search<'_> {
     fn save(&self, minimal: bool) -> Option<Shrunk> {
         let (all, left) = (&self.all, &self.best.happened);
         let virtual_seconds = self.best.report.virtual_time.as_secs_f64();
-        // Compare faults before commands: with fewer faults, clients may have time for more commands.
+        // Compare the number of faults first. A run with fewer faults counts as smaller even if that gave its clients
+        // time for more commands.
         let size = |happened: &Happened| {
             (happened.faults.len() + happened.messages.len(), happened.commands.len())
         };

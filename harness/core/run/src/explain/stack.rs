@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 
 use crate::run::{Run, RunOptions, TestCase};
 
-/// Captures the stack of the panic that fails a run. It ignores panics at other locations, which were either caught or
-/// raised during unwinding.
+/// An observer that captures the stack of the panic that fails a run. It ignores panics at other locations, which were
+/// either caught or raised during unwinding.
 struct FatalPanic {
-    /// The location of that panic, as `file:line`.
+    /// The location of the panic to capture, as `file:line`.
     place: String,
     stack: Mutex<Option<Backtrace>>,
 }
@@ -30,7 +30,8 @@ impl Observer for FatalPanic {
 impl TestCase {
     /// Returns the call stack to append to a panic's hint, with a newline before each line.
     ///
-    /// Returns `None` under `grade`: a sweep has too many failures, and a graded binary cannot read its own symbols.
+    /// Returns `None` under `grade`, because a sweep has too many failures to rerun each one, and a graded binary
+    /// cannot read its own debug symbols.
     pub(super) fn call_stack(&self, seed: Seed, options: &RunOptions, run: &Run) -> Option<String> {
         let settings = &options.settings;
         let failure = run.failure.as_ref().filter(|failure| failure.verdict == Verdict::Panic)?;

@@ -16,7 +16,7 @@ use crate::output::artefacts;
 /// The prefix that `todo!` adds to its message.
 const TODO: &str = "not yet implemented: ";
 
-/// Returns the cause of a panic with this message, if it is a `todo!`.
+/// Returns `Cause::Unwritten` if this panic message comes from a `todo!`, and `None` otherwise.
 pub(crate) fn cause(message: &str) -> Option<Cause> {
     let part = part_of(message.strip_prefix(TODO)?).map(|(part, _)| part.to_owned());
     Some(Cause::Unwritten { part })
@@ -93,7 +93,7 @@ fn list_file(name: &str, text: &str, part: &str) -> Vec<String> {
     places
 }
 
-/// Returns the line, part and task of each `todo!("Part ...: ...")` that is not commented out.
+/// Returns the line number, part and description of each `todo!("Part ...: ...")` that is not commented out.
 pub fn todos(text: &str) -> Vec<(usize, &str, &str)> {
     let mut found = Vec::new();
     for (start, opening) in text.match_indices("todo!(") {

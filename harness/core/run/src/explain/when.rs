@@ -1,5 +1,5 @@
-//! `LAB_WHEN`: estimates when a failure became likely, by branching the run at several points in time. See
-//! [`labpage::risk`].
+//! Implements `LAB_WHEN`, which estimates when a failure became likely. It branches the run at several points in time,
+//! and counts how many continuations from each point fail in the same way. See [`labpage::risk`].
 
 use labpage::risk::{self, Sample};
 use labrecord::Seed;
@@ -11,14 +11,15 @@ use labsupervisor::worker;
 use crate::run::repeat::{Allowance, in_parallel, workers};
 use crate::run::{Run, RunOptions, TestCase};
 
-/// The number of continuations from each point in time. All points use the same branches, so two samples differ only if
-/// a choice was made between them.
+/// The number of continuations that are run from each point in time. Every point uses the same branch numbers, so two
+/// samples differ only if a random choice was made between their times.
 const RUNS: u32 = 30;
 
-/// The analysis is skipped unless the allowance covers at least this many runs.
+/// The minimum number of runs that the step budget (`Allowance`) must cover. With fewer, the analysis is skipped.
 const FEWEST: u32 = 4 * RUNS;
 
-/// Returns `true` if the samples pinpoint when the failure became likely. Like [`risk::of`], it ignores the start.
+/// Returns `true` if the samples pinpoint when the failure became likely. Like [`risk::of`], it ignores any jump in the
+/// failure rate from the sample at time 0.
 pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     let jumps =
         samples.array_windows().filter_map(|&[from, to]| Some((from.jump_to(to)?, to.at, from.at)));
@@ -26,7 +27,8 @@ pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     later.max().is_some_and(|(_, to, from)| risk::is_narrow(&(from..to + 1)))
 }
 
-/// Takes as many samples as the allowance permits. Returns none if the run passed or `LAB_WHEN` is off.
+/// Samples the failure rate at as many points in time as the step budget permits. Returns no samples if the run passed
+/// or `LAB_WHEN` is off.
 pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &Run) -> Vec<Sample> {
     let allowance = Allowance::of(options.settings.when.unwrap_or_default());
     if !run.is_worth_analysing() || !allowance.affords(FEWEST, run) {

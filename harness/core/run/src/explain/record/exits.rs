@@ -1,4 +1,5 @@
-//! Finds background tasks that have exited. Nothing else in a recording shows that a server has lost its ticker.
+//! Adds the exits of background tasks to a recording. Nothing else in a recording would show that, for example, a
+//! server's ticker task has stopped.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,12 +14,12 @@ use parking_lot::Mutex;
 
 use super::{is_under_test, label};
 
-/// A task that starts this soon after its server is assumed to be a background task, rather than one spawned for a
-/// single RPC or election.
+/// The length of a server's startup period. A task spawned within it is assumed to be a background task, rather than
+/// one spawned for a single RPC or election.
 const STARTUP: Micros = 1_000;
 
-/// A step this shortly before a task's exit counts as part of the exit. Other tasks may run in between, when it releases
-/// its locks.
+/// The maximum time between a task's last step and its exit for that step to count as part of the exit. The two can
+/// differ because other tasks may run when the exiting task releases its locks.
 const FINAL_STEP: Micros = 1_000;
 
 pub(super) struct Exits {

@@ -25,14 +25,15 @@ impl Listener for Scribe {
         }
         let metadata = event.metadata();
         let topic = lines::topic(event);
+        // Until recording begins, keep only faults and the test's own messages.
         if !self.0.main().has_begun() && ![FAULT, TEST].contains(&topic) {
             return;
         }
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let server = names::server(name);
-        // The topic and the node are not enough to identify the tester: a server may use the tester's topics, and
-        // harness crates also log on server nodes.
+        // Check the module path too, because the topic and the node cannot identify the tester: a server may use the
+        // tester's topics, and harness crates also log on server nodes.
         let is_harness = metadata.module_path().is_some_and(|path| path.starts_with("lab"));
         let is_testers = is_harness || (server.is_none() && !names::is_client(name));
 

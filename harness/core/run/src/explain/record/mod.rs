@@ -36,8 +36,8 @@ impl TestCase {
         trace: u64,
         verdict: Option<&FailureReport>,
     ) -> Run {
-        // The original run already printed any panic. Coroutines keep this run on one thread, so every log line on that
-        // thread belongs to it.
+        // Run quietly, because the original run already printed any panic. Use coroutines to keep this run on one
+        // thread, so that every log line on that thread belongs to it.
         let config =
             Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, options) };
         let choices = Arc::new(Choices::new(options.kept.clone(), false));
@@ -67,9 +67,10 @@ impl TestCase {
             for check in &mut run.checks {
                 check.to = check.to.min(run.end);
             }
-            // Prefer the task list from the failure: some of those tasks were gone by the time the recording stopped.
+            // If the failure includes a task list, prefer it to the recording's: some of those tasks were gone by the
+            // time the recording stopped.
             if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
-                // The tester's own tasks can be part of a deadlock.
+                // In a deadlock, include the tester's own tasks, because they can be part of it.
                 let counts = |task: &&LiveTask| {
                     end.kind == FailureKind::Deadlock || is_in_lab_code(solution, task)
                 };
@@ -77,7 +78,8 @@ impl TestCase {
                 run.waiting = tasks.filter_map(|task| waiting(solution, group, task)).collect();
             }
             exits.add_to(group, run);
-            // No check identifies a client that panicked, so mark it as the subject of the failure here.
+            // A check normally names the client involved in a failure. A panic does not come from a check, so name the
+            // client that panicked here.
             if let Err(sim::Failure { task: Some(task), .. }) = &outcome.result
                 && names::is_client(&task.node)
                 && group.is_empty()
@@ -133,7 +135,7 @@ fn label(task: &TaskInfo) -> String {
     task.name.clone().unwrap_or_else(|| format!("from {}", file_line(task.spawned_at)))
 }
 
-/// Describes what a task is waiting for. Returns `None` unless it is blocked on a server in this group.
+/// Describes what a task is waiting for. Returns `None` unless the task is blocked and runs on a server in `group`.
 fn waiting(solution: &[&str], group: &str, task: &LiveTask) -> Option<Waiting> {
     let (own_group, name) = names::split(&task.info.node);
     // Skip the harness's own polling tasks, which also run on server nodes.
