@@ -99,15 +99,16 @@ fn place(group: &str) -> String {
     if group.is_empty() { String::new() } else { format!("in group {group}: ") }
 }
 
-/// Checks Raft's rules in each group, so that a Raft bug is reported as a Raft bug.
+/// Checks Raft's rules in each group, so that a bug in Raft is not blamed on the service above it. Returns the first
+/// group that has an explanation, with that explanation.
 fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
     let mut clusters = clusters(recording);
-    // Start with the group that broke a rule, which is the one that has a verdict.
+    // Start with the group that broke a rule, which is the one whose recording has a verdict.
     clusters.sort_by_key(|(_, run)| run.verdict.is_none());
     clusters.into_iter().find_map(|(group, run)| {
         let is_blamed = run.verdict.is_some();
-        // Keep only the operations that this group answered. Another group may have refused an operation first, which
-        // says nothing about that group's answers.
+        // Keep only the operations that this group answered. A group may also have refused operations that another
+        // group went on to answer, and those say nothing about its own answers.
         let mut operations = recording.operations.clone();
         operations.retain(|op| op.mark.is_some() && answering_group(recording, op) == Some(&group));
         let run = Run { verdict: Some(recording.verdict.clone()?), operations, ..run.clone() };
@@ -151,10 +152,10 @@ fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
 struct Analysed {
     recording: Run,
     postmortem: Postmortem,
-    /// The name of the group that the explanation is about, if there are several.
+    /// The name of the group that the explanation is about. Empty if the run has only one group.
     group: String,
     explanation: Explanation,
-    /// `true` if the recording covers the entire failed run.
+    /// Whether the recording can be checked against the specification, which requires it to cover the whole failed run.
     is_checkable: bool,
 }
 
