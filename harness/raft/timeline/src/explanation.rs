@@ -13,10 +13,11 @@ use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
 use crate::symptom::Symptom;
 
-/// A violation this close to the failure is the very step that the tester detected.
+/// The interval within which two events count as the same step. A violation this close to the failure is the step that
+/// the tester detected, not an earlier cause.
 const SAME_STEP: Micros = 3_000;
 
-/// How long a timing bug can affect a run.
+/// How long the effects of a timing bug can last.
 const LASTS: Micros = 2_500_000;
 
 /// The cause of a failure, as far as the run shows it.
@@ -24,18 +25,19 @@ const LASTS: Micros = 2_500_000;
 pub struct Explanation {
     /// The first violation that could have caused the failure.
     pub violation: Option<Finding>,
-    /// The same violation, unless it is the step at which the test failed.
+    /// The violation to report as an earlier step. This equals `violation`, except that it is `None` if the violation
+    /// is the very step at which the test failed.
     pub earlier: Option<Finding>,
-    /// What kept the run from making progress.
+    /// The reason that the run made no progress, if one was found.
     pub diagnosis: Option<Diagnosis>,
-    /// A lock that has kept a server from working.
+    /// A description of the lock that kept a server from working, if that could explain the failure.
     pub lock: Option<String>,
-    /// The first safety violation, if no violation could have caused the failure.
+    /// The first safety violation in the run. Set only if no violation could have caused the failure.
     pub unrelated: Option<Finding>,
 }
 
 impl Explanation {
-    /// Explains the failure of a run that has these violations.
+    /// Explains a run's failure, given the rule violations that were found in its recording.
     pub fn of(run: &Run, findings: &[Finding]) -> Explanation {
         let Some(verdict) = &run.verdict else { return Explanation::default() };
         let diagnosis = Diagnosis::of(run);
@@ -73,7 +75,8 @@ impl Explanation {
         self.diagnosis.take_if(|found| found.hint.cause.is_about_timing());
     }
 
-    /// Adds the first violation that could have caused the failure, from a recording that ends before the failure.
+    /// Searches `beginning`, a recording that ends before the failure, for the first violation that could have caused
+    /// the failure, and stores it in this explanation.
     pub fn add_beginning(&mut self, beginning: &Run) {
         let mut lasting = findings(beginning);
         // Ignore the last steps, because their effects are missing from the recording.
@@ -100,8 +103,8 @@ impl Explanation {
         self.diagnosis.as_ref().map(|found| Hint { rule: found.hint.text, evidence: &found.seen })
     }
 
-    /// Returns `true` if this hint should replace the failed check's hint. A hint that is based on a violation or a
-    /// lock is a fact, whereas the check knew only the symptom.
+    /// Returns `true` if this explanation's hint should replace the failed check's hint. A hint based on a violation or
+    /// a blocking lock is direct evidence, whereas the check saw only the symptom.
     #[doc(hidden)]
     pub fn outranks_check(&self, run: &Run) -> bool {
         let is_fact = self.lock.is_some()
@@ -109,7 +112,8 @@ impl Explanation {
         // The hint for a panic or a deadlock is a source location, which must be kept.
         let is_place =
             |verdict: &FailureReport| matches!(verdict.kind, Verdict::Panic | Verdict::Deadlock);
-        // Only the checks know an extension's rules, and breaking one of those may have caused this violation.
+        // If the run uses Raft extensions, keep the check's hint. Only the checks know an extension's rules, and
+        // breaking one of those rules may be what caused this violation.
         is_fact && !run.verdict.as_ref().is_some_and(is_place) && run.extensions.is_empty()
     }
 
@@ -117,7 +121,7 @@ impl Explanation {
     pub fn add_to(&self, report: &mut FailureReport) {
         let Some(Hint { rule, evidence }) = self.hint() else { return };
         let advice = format!("check {rule}");
-        // The check may have come to the same conclusion.
+        // If the failed check already gave the same advice, remove it to avoid repeating it.
         if report.hint == advice {
             report.hint.clear();
         }
@@ -138,7 +142,7 @@ pub(crate) fn add_line(text: &mut String, line: &str) {
     text.push_str(line);
 }
 
-/// Returns `true` if this is about who may vote or lead.
+/// Returns `true` if the violation concerns who may vote or become leader.
 fn is_about_votes(found: &Finding) -> bool {
     match found.rule {
         Rule::OneVote | Rule::Majority | Rule::ElectionSafety => true,
@@ -147,7 +151,8 @@ fn is_about_votes(found: &Finding) -> bool {
     }
 }
 
-/// Returns `true` if this is the symptom that the tester reports, which is always the result of another bug.
+/// Returns `true` if the violation is a symptom that the tester itself reports, such as two leaders in one term. Such a
+/// symptom is always the result of another bug.
 fn is_consequence(found: &Finding) -> bool {
     matches!(
         (found.rule, found.act),
@@ -186,14 +191,15 @@ impl Failure<'_> {
         }
     }
 
-    /// Returns `true` if the unsaved state could have been lost in a crash.
+    /// Returns `true` if the state that a server failed to save in `found` could have been lost in a crash.
     fn has_crashed(&self, found: &Finding) -> bool {
         let FailureReport { kind, at, .. } = self.verdict;
-        // The tester finds these failures in a copy of the disk, so they need no crash.
+        // The tester detects a `NotSaved` failure by inspecting a copy of the disk, so no crash is needed.
         if Symptom::of(self.verdict) == Symptom::NotSaved {
             return true;
         }
-        // Some violations are noticed only after the restart.
+        // Some violations are noticed only after the restart. If one comes shortly before a safety failure, count
+        // earlier crashes too.
         let since = if *kind == Verdict::Safety && found.at + LASTS > *at { 0 } else { found.at };
         let mut own = self.run.events.iter().filter(|event| event.server == Some(found.server));
         own.any(|event| {
@@ -205,14 +211,14 @@ impl Failure<'_> {
     /// Returns `true` if this violation could have made the run slow or expensive.
     fn can_delay(&self, found: &Finding) -> bool {
         let verdict = self.verdict;
-        // Costs add up over the whole run.
+        // For a budget failure, a violation at any time counts, because costs add up over the whole run.
         let is_recent = verdict.kind == Verdict::Budget
             || Symptom::of(verdict) == Symptom::TimeLimit
             || found.at + LASTS >= waiting_since(self.run, verdict.at);
         match found.rule {
             Rule::Elections | Rule::Speech => {
-                // If the diagnosis is not about timing, it already explains why the run lasted long enough for this
-                // step.
+                // A timing violation counts only if the diagnosis, if any, is about timing too. Any other diagnosis
+                // already explains why the run went on long enough for this violation to occur.
                 let fits =
                     self.diagnosis.is_none_or(|diagnosis| diagnosis.hint.cause.is_about_timing());
                 is_recent
@@ -224,14 +230,14 @@ impl Failure<'_> {
             // A vote that is never cleared prevents elections.
             _ if is_about_votes(found) => found.act == Act::Term,
             Rule::OwnTerm | Rule::OnlyForward => false,
-            // With a diagnosis, the clients are waiting because Raft makes no progress.
+            // If there is a diagnosis, the clients are waiting because Raft makes no progress, not because of this bug.
             Rule::Clients => self.diagnosis.is_none(),
             _ => true,
         }
     }
 
-    /// Returns the first of these violations, or a later one of the same kind that is about the failure's index or
-    /// term.
+    /// Picks the violation to report from `causes`. This is the first one, unless a later violation of the same kind is
+    /// a better match for the failure's index or term.
     fn closest<'f>(&self, causes: &[&'f Finding]) -> Option<&'f Finding> {
         let first = *causes.first()?;
         let subject = &self.verdict.subject;
@@ -249,7 +255,7 @@ impl Failure<'_> {
         Some(closest.unwrap_or(first))
     }
 
-    /// Returns the lock that blocked a task, if it could explain both the failure and `cause`.
+    /// Returns a description of the lock that blocked a task, if it could explain both the failure and `cause`.
     fn blocking_lock(&self, cause: Option<&Finding>) -> Option<String> {
         let lock = self.run.blocking_lock.as_ref()?;
         let is_slow = match self.verdict.kind {
