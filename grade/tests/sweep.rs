@@ -108,7 +108,7 @@ fn a_sweep_can_end_at_the_first_failure() {
 #[test]
 fn a_signal_ends_a_sweep_with_the_results_so_far() {
     let toy = toy("signal");
-    sweep(&toy, &["elects", "--runs", "1"]); // builds what the next one needs
+    sweep(&toy, &["elects", "--runs", "1"]); // warm up the build for the next sweep
     let arguments = ["sweep", "--runs", "1000000", "elects", "--out", "out"];
     let mut command = command(&toy, &[&arguments[..], &["--log", "log"]].concat());
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

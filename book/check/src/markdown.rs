@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use walkdir::{DirEntry, WalkDir};
 
-/// Folders of generated files, and the one whose links are written for a hand-out.
+/// Folders of generated files, and the one whose links are written for a handout.
 const SKIPPED: [&str; 4] = [".git", "node_modules", "target", "staff/handout"];
 
 /// What a file refers to, and what can be referred to in it.

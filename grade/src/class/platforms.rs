@@ -28,7 +28,7 @@ use super::sheet::{Sheet, Students};
 use super::table::{Heading, Row, Table};
 use crate::files::text;
 
-/// Those whose names are harder to mistake come first.
+/// The platforms that submissions can be downloaded from. Those with the most distinctive file names are listed first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Platform {
     Blackboard,

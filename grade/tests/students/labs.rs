@@ -160,7 +160,7 @@ fn a_handout_omits_unselected_labs() {
         let contents = text(&tree["book/en/src/SUMMARY.md"]) + &text(&tree["README.md"]);
         for other in labs.all() {
             let is_used = chosen.used().contains(&other);
-            let shown = format!("Lab {} in the hand-out of Lab {}", other.name, lab.name);
+            let shown = format!("Lab {} in the handout of Lab {}", other.name, lab.name);
             assert_eq!(
                 tree.contains_key(&format!("{}/lab.toml", other.folder)),
                 is_used,

@@ -185,7 +185,7 @@ fn a_supplied_raft_gives_away_no_other_lab() {
 
 /// Lab 5 passes on the supplied crates, and Lab 6 starts from the supplied Raft.
 #[test]
-#[ignore = "builds a hand-out: some minutes"]
+#[ignore = "builds a handout: some minutes"]
 fn the_supplied_crates_work() {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supplied-build");
     let solution = workspace::sources(&handout::staff(root()).unwrap(), &["shardkv"]);

@@ -24,7 +24,7 @@ pub(crate) struct Asked {
 
 /// Ends all faults, and checks that each kind of request that the scenario made can succeed.
 pub(crate) fn play(cluster: &ExtCluster) {
-    tracing::info!(target: topic::TEST, "the story is over, and so are its faults");
+    tracing::info!(target: topic::TEST, "the scenario is over, and so are its faults");
     let asked = cluster.history().asked;
     cluster.set_conditions(Conditions::reliable());
     for server in cluster.servers() {

@@ -387,7 +387,7 @@ fn start_cluster(
     let setup = Setup {
         system: solution.raft,
         servers: SERVERS,
-        conditions: Conditions::reliable(), // leaves those of the world as they are
+        conditions: Conditions::reliable(), // leaves the world's network conditions unchanged
         service: ServiceKind::Kv { max_raft_state },
     };
     labrunner::start_cluster(world, name, &setup, Boot::Service(boot))

@@ -214,7 +214,7 @@ impl Wire {
         let to_pause =
             (watched.pause_at == Some(call) && !watched.is_spared).then(|| watched.node.clone());
         let is_step = group.is_some() && watched.count_attempt(request.bytes) <= ATTEMPTS;
-        drop(controllers); // what follows may let other tasks run
+        drop(controllers); // release the lock, because the code below may yield to other tasks
 
         if let Some(group) = group {
             self.keep(OldRequest {

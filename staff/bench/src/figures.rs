@@ -28,7 +28,7 @@ pub(crate) fn print(clean: bool) -> Result<()> {
         time_row(&what, folder.cargo_test(part)?.as_secs_f64());
     }
     rpcs_and_switches();
-    println!("\nAn edit and `cargo test PART` in a hand-out, once for each design.\n");
+    println!("\nAn edit and `cargo test PART` in a handout, once for each design.\n");
     edits_and_runs(&mut folder)
 }
 

@@ -1,4 +1,4 @@
-//! Measures what a learner waits for: builds and runs in a hand-out, with the designs of the corpus as solutions.
+//! Measures what a learner waits for: builds and runs in a handout, with the designs of the corpus as solutions.
 
 use std::fs;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub(crate) const PARTS: [(&str, &str); 6] = [
 /// all later code change.
 const EDITED: &str = "pub fn kill(&self) {";
 
-/// A default hand-out in a temporary folder.
+/// A default handout in a temporary folder.
 pub(crate) struct Folder {
     root: tempfile::TempDir,
     handout: Files,

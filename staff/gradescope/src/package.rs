@@ -21,7 +21,7 @@ pub(crate) struct Package {
     root: PathBuf,
     /// The files of the staff's workspace.
     staff: Files,
-    /// The labs of the course, and those that the filters name. Every workspace has them all, as the hand-out does.
+    /// The labs of the course, and those that the filters name. Every workspace has them all, as the handout does.
     course: Labs,
     /// The labs that are graded.
     labs: Labs,

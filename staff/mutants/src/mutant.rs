@@ -31,7 +31,7 @@
 //! reference or the design itself.
 //!
 //! `source:` names the public report of a bug. `ungraded: alone::` names the tests without points that must fail a server
-//! that is correct by the hand-out. `only-view:` says why a mistake does no harm that a test could see from outside.
+//! that is correct by the handout. `only-view:` says why a mistake does no harm that a test could see from outside.
 //! All of these labels are model-labelled.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,7 @@ pub(crate) struct Mutant {
     pub(crate) step: String,
     /// The role in which it is taken: `leader`, ..., `client`, or `any` server.
     pub(crate) by: String,
-    /// The prefix of the ungraded tests that must fail it, if the hand-out does not demand what it lacks.
+    /// The prefix of the ungraded tests that must fail it, if the handout does not demand what it lacks.
     pub(crate) ungraded: Option<String>,
     /// Why no test can fail it from outside, if so. It must then fail with `LAB_VIEW=strict`.
     pub(crate) only_view: Option<String>,

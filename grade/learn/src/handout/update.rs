@@ -41,7 +41,7 @@ const UNFINISHED: &str = ".handout-unfinished";
 /// Entries that are ignored when deciding whether a folder is empty.
 const NOT_WORK: [&str; 3] = [".DS_Store", ".git", folder::DRAFT];
 
-/// What to do with files of the hand-out that the user has deleted.
+/// What to do with files of the handout that the user has deleted.
 #[derive(Debug, Clone, Copy, Default, clap::Args)]
 pub struct Deleted {
     /// Restore handout files that were deleted from the folder.

@@ -120,12 +120,12 @@ fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, 
                 links[write].append = after;
                 links[after].follows = true;
             } else {
-                return Err(vec![get, links[known.append].seen_by]); // continued in two ways
+                return Err(vec![get, links[known.append].seen_by]); // two different appends follow one value
             }
             if known.value == at {
                 break;
             } else if known.value != NONE {
-                return Err(vec![get, known.seen_by]); // executed twice
+                return Err(vec![get, known.seen_by]); // one append follows two different values
             }
             links[write].value = at;
             links[write].seen_by = get;

@@ -30,4 +30,4 @@ pub fn poll(patience: Duration, interval: Duration, mut holds: impl FnMut() -> b
 }
 
 #[cfg(test)]
-mod tests; // in a separate file, because `is_testers` goes by the spawning file
+mod tests; // a separate file, because `is_testers` classifies a task by the file that spawned it

@@ -150,7 +150,7 @@ impl Cluster {
     /// disconnected can hang for 7 s. `old` must be able to call servers that are in a newer term.
     pub fn expect_to_step_down(&self, old: ServerId) {
         if !self.all_faults_applied() {
-            return; // without the faults, it may be the current leader
+            return; // if shrinking omitted a fault, the server may still be the current leader
         }
         let Some((term, true)) = self.look(old) else { return };
         let deadline = sim::elapsed() + ANSWERED_WITHIN;
@@ -174,7 +174,7 @@ impl Cluster {
     /// `old` steps down or changes its term, since it may then start elections itself.
     pub fn expect_newer_leader(&self, than: Term, old: ServerId) {
         if !self.all_faults_applied() {
-            return; // without the faults, `old` may be the current leader, or hear from others
+            return; // if shrinking omitted a fault, `old` may still lead or may not be isolated
         }
         let before = self.look(old);
         let deadline = sim::elapsed() + ELECTED_WITHIN;

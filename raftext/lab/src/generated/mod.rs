@@ -1,21 +1,27 @@
 //! The generated graded tests. Each consists of many short runs, for which the seed chooses the
 //! cluster's settings and a few *scenes*: short sequences of faults and requests.
 //!
-//! ```text
-//!  seed ─▶ Setting ─▶ scenes, perhaps under the faults of Lab 3 ─▶ the faults end ─▶ ending
-//!           servers     links          a leader among cut links             progress, and then
-//!           voters      slow_election  messages outlast timeouts and roles  transfers, reads and
-//!           leases      coup           a leader is replaced unawares        changes, as far as the
-//!           snapshots   rivals         short-lived leaders begin changes    part has taught them
-//!                       changes        one leader makes many changes
-//!                       half_change    only the old or the new voters
-//!                       demotion       a learner gets a voter's messages
-//!                       lost_change    a change is overwritten
-//!                       interruption   a change in mid-exchange
-//!                       failed_transfers  their targets stay away
-//!                       chain          requests in unfinished scenes
-//!                       random         faults and requests at any time
-//! ```
+//! A run has three phases:
+//!
+//! 1. The seed chooses a `Setting`: the number of servers and voters, and whether to use leases and snapshots.
+//! 2. The scenes are played, in some runs under Lab 3's random faults.
+//! 3. The faults end, and the cluster must make progress. It must then handle transfers, reads and membership changes,
+//!    if the part under test includes them.
+//!
+//! | scene | situation |
+//! | --- | --- |
+//! | `links` | some of the links around a leader are cut |
+//! | `slow_election` | messages are delayed until timeouts have expired and roles have changed |
+//! | `coup` | a leader is replaced without noticing |
+//! | `rivals` | short-lived leaders each begin a membership change |
+//! | `changes` | one leader makes many membership changes |
+//! | `half_change` | during a change, only the old or only the new voters are reachable |
+//! | `demotion` | a learner receives messages that were meant for a voter |
+//! | `lost_change` | a membership change is overwritten |
+//! | `interruption` | something changes in the middle of a message exchange |
+//! | `failed_transfers` | the targets of leadership transfers stay unreachable |
+//! | `chain` | requests arrive during scenes that are cut short |
+//! | `random` | faults and requests occur at any time |
 //!
 //! A scene does not target one particular bug. It steers the cluster towards a kind of situation,
 //! and does nothing if the servers behave differently.

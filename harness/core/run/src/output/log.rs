@@ -219,7 +219,7 @@ impl Listener for Printer {
 
     fn hear(&self, event: &Event<'_>) {
         if !sim::active() {
-            return; // logged while the harness observes a server, and not by the server's own work
+            return; // skip lines that a server logs only because the harness is inspecting it
         }
         // The tester also starts copies of servers in separate simulations, which have their own clocks. Skip those.
         if sim::local::<IsWatched>().is_none_or(|watched| !watched.0.load(Ordering::Relaxed)) {

@@ -21,7 +21,7 @@ impl Listener for Scribe {
 
     fn hear(&self, event: &Event<'_>) {
         if !sim::active() {
-            return; // logged while the harness observes a server, and not by the server's own work
+            return; // skip lines that a server logs only because the harness is inspecting it
         }
         let metadata = event.metadata();
         let topic = lines::topic(event);

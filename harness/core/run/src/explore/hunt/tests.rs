@@ -54,7 +54,7 @@ fn a_hunt_continues_from_its_corpus() {
     let mut first = begin(1);
     try_for(100, &mut first);
     first.corpus.write(&file).unwrap();
-    begin(2).corpus.write(&file).unwrap(); // what has not been repeated yet is kept
+    begin(2).corpus.write(&file).unwrap(); // keeps the inputs that have not been rerun yet
     let mut second = begin(3);
     try_for(8, &mut second);
     assert!(first.corpus.states()[0] > 8 && second.corpus.states() >= first.corpus.states());
