@@ -11,6 +11,7 @@ use std::time::Duration;
 use kvcheck::{History, KvClient, Operation, Output, describe};
 use kvsrv::{KvClerk, Lock, PutError};
 use labrecord::model::{Run, micros};
+use labrecord::words::list;
 use labrt::guard::Guarded;
 use labrt::{sim, time};
 use labworld::text::{at, span};
@@ -353,15 +354,21 @@ impl State {
 
     /// Adds a timeline row that shows who held the lock when.
     fn draw(&self, name: &str, run: &mut Run) {
-        let acquired = self.acquires.iter().filter_map(|call| Some((call.ended?, Some(call))));
-        let released = self.releases.iter().map(|call| (call.began, None));
-        let mut changes: Vec<(Duration, Option<&Call>)> = acquired.chain(released).collect();
-        changes.sort_by_key(|(when, _)| *when);
+        let acquired = self.acquires.iter().filter_map(|call| Some((call.ended?, call, true)));
+        let released = self.releases.iter().map(|call| (call.began, call, false));
+        let mut changes: Vec<_> = acquired.chain(released).collect();
+        changes.sort_by_key(|(when, ..)| *when);
+
         let track = run.track(&format!("lock {name:?}"));
-        for (when, holder) in changes {
-            match holder {
-                Some(holder) => track.begin(micros(when), format!("{} holds it", holder.client)),
-                None => track.end(micros(when)),
+        // A second holder must not look like a handover, so the row names all holders.
+        let mut holders: Vec<&str> = Vec::new();
+        for (when, call, is_acquire) in changes {
+            holders.retain(|holder| *holder != call.client);
+            holders.extend(is_acquire.then_some(&*call.client));
+            match holders[..] {
+                [] => track.end(micros(when)),
+                [holder] => track.begin(micros(when), format!("{holder} holds it")),
+                _ => track.begin(micros(when), format!("{} hold it together", list(&holders))),
             }
         }
     }
