@@ -66,6 +66,8 @@ pub(crate) struct Note {
     pub(crate) at: Duration,
     pub(crate) controller: String,
     pub(crate) text: String,
+    /// `true` if the text names one of the controller's RPCs.
+    pub(crate) names_call: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -132,9 +134,23 @@ pub(crate) struct Journey {
 impl Journal {
     /// Records and logs an event that affects a controller, such as `is killed`.
     pub(crate) fn note(&mut self, controller: &str, what: &str) {
+        self.add_note(controller, what, false);
+    }
+
+    /// Like [`note`](Self::note), for a fault that hits one of the controller's RPCs.
+    pub(crate) fn note_call(&mut self, controller: &str, what: &str) {
+        self.add_note(controller, what, true);
+    }
+
+    fn add_note(&mut self, controller: &str, what: &str, names_call: bool) {
         let text = format!("controller {controller} {what}");
         tracing::info!(target: topic::TEST, "{text}");
-        self.notes.push(Note { at: sim::elapsed(), controller: controller.to_owned(), text });
+        self.notes.push(Note {
+            at: sim::elapsed(),
+            controller: controller.to_owned(),
+            text,
+            names_call,
+        });
     }
 
     /// Returns the last `change_config_to` or `recover` call that a controller had begun by time `at`.

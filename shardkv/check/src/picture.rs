@@ -18,6 +18,9 @@ use crate::service::STORE;
 /// The track that shows published configurations, and the controllers' calls to the store.
 pub(crate) const PUBLISHED: &str = "published";
 
+/// Appended to a marker on a shard's track if the RPC that it names may have been for a different shard.
+const OTHER_SHARDS: &str = " (may concern other shards)";
+
 /// A controller request that has reached a group.
 struct Step {
     at: Micros,
@@ -84,8 +87,9 @@ fn mark_controllers(journal: &Journal, run: &mut Run) {
     for note in &journal.notes {
         let Some(turn) = journal.turn_of(&note.controller, note.at) else { continue };
         let moves = journal.proposed_moves(turn.num);
+        let doubt = if note.names_call && moves.len() > 1 { OTHER_SHARDS } else { "" };
         for shard in Shard::all().filter(|&shard| moves.iter().any(|step| step.shard == shard)) {
-            run.track(&shard.to_string()).mark(micros(note.at), &note.text);
+            run.track(&shard.to_string()).mark(micros(note.at), format!("{}{doubt}", note.text));
         }
     }
 }
@@ -223,7 +227,7 @@ fn read_step(
         shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(shard.0))
     };
     let is_clear = named.is_some() || (shards.len() > 1 && shards.iter().all(is_shown));
-    let doubt = if is_clear { "" } else { " (may concern other shards)" };
+    let doubt = if is_clear { "" } else { OTHER_SHARDS };
     Some(Step {
         at,
         group: name.clone(),

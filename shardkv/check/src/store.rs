@@ -71,7 +71,12 @@ impl WatchedStore {
         let at = sim::elapsed();
         if journal.turn_of(&self.controller, at).is_some_and(|turn| turn.to.is_none()) {
             let text = format!("{}: {}", self.controller, describe(&journal));
-            journal.store_calls.push(Note { at, controller: self.controller.clone(), text });
+            journal.store_calls.push(Note {
+                at,
+                controller: self.controller.clone(),
+                text,
+                names_call: true,
+            });
         }
     }
 }

@@ -190,7 +190,9 @@ impl Wire {
                 node.pause();
             }
         } else if self.loses_reply_to(client) {
-            self.journal.lock().note(client, &format!("loses the reply to {method} from {server}"));
+            self.journal
+                .lock()
+                .note_call(client, &format!("loses the reply to {method} from {server}"));
             return Decision::Lost;
         }
         Decision::Default
@@ -231,7 +233,9 @@ impl Wire {
         }
         if let Some(node) = to_pause {
             let Outgoing { from, to, method, .. } = request;
-            self.journal.lock().note(from, &format!("is paused after sending {method} to {to}"));
+            self.journal
+                .lock()
+                .note_call(from, &format!("is paused after sending {method} to {to}"));
             node.pause();
         }
     }
