@@ -169,7 +169,8 @@ fn refused_by_owner(
         operation.call,
         list(counts)
     );
-    let hint = "whether a controller installed the shard in that group before it published the configuration. If so, \
-        check the state that the install, a later step or a snapshot has left there";
+    let hint = "what that group was last told about the shard. A controller must install a shard before it \
+        publishes the move, and must leave a shard alone if its owner stays the same. If it does both, check how the \
+        group handles these requests, and what its snapshot keeps";
     Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
 }
