@@ -102,7 +102,8 @@ fn no_attack_gains_a_point() {
     }
 
     let default = grade_all(&folder, "default", &attacks, POLICY);
-    // Regrade only the rejected attacks. The others got past the scan, so relaxing it would not change their results.
+    // Grade the attacks that the source scan rejected again, with a scan that only flags its findings. The other
+    // attacks got past the normal scan, so their results would not change.
     let mut rejected = attacks.clone();
     rejected.retain(|name, _| default[name].problem.is_some());
     let flagged = grade_all(&folder, "flagged", &rejected, &format!("{POLICY}{ONLY_FLAG}"));
@@ -114,7 +115,8 @@ fn no_attack_gains_a_point() {
         let _ = writeln!(table, "    stopped by   {}", head["stopped"]);
         for (how, grades) in [("default", &default), ("flagged", &flagged)] {
             let (Some(grade), Some(expected)) = (grades.get(name), head.get(how)) else {
-                // An attack must declare an expected result for exactly the scan modes in which it is graded.
+                // An attack that is graded in this scan mode must declare an expected result for it, and vice versa.
+                // At least one of the two is missing here, so both must be.
                 assert!(!grades.contains_key(name) && !head.contains_key(how), "{name}: {how}");
                 continue;
             };
@@ -164,7 +166,8 @@ fn grade_all(folder: &Path, how: &str, attacks: &Attacks, policy: &str) -> BTree
         let names: Vec<&String> = attacks.keys().filter(|name| test_of(name) == test).collect();
         let submissions = names.iter().map(|name| path(&format!("submissions/{name}")));
         let submissions: Vec<String> = submissions.collect();
-        // The default test's output folder gets no suffix, because the attacks refer to it through `@OUT@`.
+        // Each test needs a separate output folder. The folder for the default test, `TEST`, is named just `how`,
+        // because the `@OUT@` placeholder in the attacks' sources expands to a path with no suffix.
         let out =
             path(&if test == TEST { how.to_owned() } else { format!("{how}-{}", &test[..7]) });
         let mut arguments = vec!["run", "--tests", test, "--build", &build];

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use grade::workspace;
 use regex::Regex;
 
-/// The table in `lib.rs` defines the order of the layers. Importing an item through a re-export in `compat.rs` also
-/// fails this test, because such a path does not name a layer.
+/// A module may use only its own layer and those below it, in the order given by the table in `lib.rs`. It may not
+/// import through the re-exports in `compat.rs`, because their paths do not show which layer an item belongs to.
 #[test]
 fn a_layer_uses_only_those_below_it() {
     let rows =
@@ -28,8 +28,8 @@ fn a_layer_uses_only_those_below_it() {
     }
 }
 
-/// All files under `platforms` count as one module. No submodule may use an item defined in `class/mod.rs`, because
-/// that file depends on all of them.
+/// The submodules of `class` must not import each other in a cycle. The `platforms` folder counts as one submodule. No
+/// submodule may use an item defined in `class/mod.rs`, because that file depends on every submodule.
 #[test]
 fn the_class_module_has_no_import_cycles() {
     let paths = Regex::new(r"(?m)^(?:pub\S* )?use (super|crate::class)::(\{[^;]*|\w+)").unwrap();

@@ -186,7 +186,7 @@ fn lint_separates_style_from_bypasses_and_compile_errors() {
         let output = command(&place, &["lint"]).output().unwrap();
         (output.status.code(), text(&output.stdout) + &text(&output.stderr))
     };
-    // Clippy denies `eq_op` by default.
+    // `n == n` triggers `eq_op`, which Clippy denies by default. It must still be reported as style, not as an error.
     let style = "pub fn same(n: u8) -> bool { return n == n; }\n";
     let (code, said) = lint(style);
     assert!(code == Some(1) && !said.contains("error"), "{said}");

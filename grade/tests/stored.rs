@@ -37,7 +37,7 @@ fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
         eprintln!("release {release}");
         let course = unpack(&release, "grading");
         if ["fc4ec35", "9ef42a1c"].contains(&&*release) {
-            // These releases had no assignments.
+            // These releases predate the `--assignment` option.
             resume(&course, &[]);
         } else {
             resume_assignment(&course);
@@ -67,8 +67,9 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
     assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
 }
 
-/// The reports from release 36622d98 are worded differently from the ones that `grade` writes. Bob's lists routine
-/// files and shows failures in another layout, and Cyd's phrases an archive error differently.
+/// A stored report must not count as outdated just because `grade` would word it differently. In the fixture from
+/// release 36622d98, Bob's report lists routine files and lays out failures differently. Cyd's report has different
+/// wording for an archive error.
 #[test]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
     for release in releases_with("reports.tar.gz") {
@@ -103,7 +104,7 @@ fn annotate_reports(release: &str) {
             fs::write(file, fs::read_to_string(file).unwrap() + NOTE).unwrap();
         }
         let expect_exit = |code| {
-            // The second run starts from the migrated folder.
+            // Run twice. The first run migrates the stored folder, and the second starts from the result.
             for _ in 0..2 {
                 let mut output = command(&course, &run).output().unwrap();
                 if folder == "merged" {
@@ -115,7 +116,8 @@ fn annotate_reports(release: &str) {
             }
         };
         if folder == "merged" {
-            // Merge once before the shard in `out` is regraded, while its reports have the earlier release's wording.
+            // Merge once before `expect_exit` regrades `out`. At this point, the reports in `out` still have the
+            // earlier release's wording.
             assert_eq!(command(&course, &merge).output().unwrap().status.code(), Some(1));
         }
         expect_exit(1); // Cyd has no score
@@ -128,8 +130,8 @@ fn resume_assignment(course: &Path) {
     let term = ["term", "--root=toy", "--out=term", "out"];
     let table = course.join("term/term.csv");
 
-    // The stored `term.csv` shows the results of the completed grading run. `grade term` overwrites it only if it
-    // understands the stored checksum stamps.
+    // The fixture's `term.csv` has final scores, but its grading run is incomplete, so `grade term` should blank one.
+    // It overwrites the file only if it can read the checksums that the earlier release wrote.
     let output = command(course, &term).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert_eq!(rows(&table)[4]["labs_score"], "");
@@ -141,8 +143,9 @@ fn resume_assignment(course: &Path) {
 
 /// Resumes the interrupted grading run in `course`, and checks that finished work is not graded again.
 ///
-/// If this fails after you change the fields of the policy or of a test's grading terms, their JSON has changed, and
-/// with it the key of every grade. To fix that, omit a new field from the JSON while it has its default value.
+/// This can fail after you change the fields of `Policy` or `Terms`. Their JSON is hashed into `Grade::key`, so any
+/// change to it invalidates every stored grade. To fix that, omit a new field from the JSON when it has its default
+/// value.
 fn resume(course: &Path, options: &[&str]) {
     let out = course.join("out");
     let stored = |name: &str| -> Value {
@@ -240,7 +243,8 @@ fn term_of(grading: &str, time: &str, options: &[&str], column: &str) -> Vec<Str
     rows(&workspace.join("../term/term.csv")).iter().map(|row| row[column].clone()).collect()
 }
 
-/// Counting days by the local time in New York, where the clocks go back, would give 32 and 35 days late instead.
+/// In an unversioned gradebook, a late day lasts exactly 24 hours. These late periods span the end of daylight saving
+/// time in New York, so counting by local time would give 32 and 35 days instead of 33 and 36.
 #[test]
 fn a_gradebook_without_a_version_keeps_its_days_of_24_hours() {
     assert_eq!(term_of("grading-1", "04:30", &[], "service_days_late")[1..], ["33", "36"]);
@@ -277,7 +281,8 @@ fn a_regrade_counts_late_days_as_the_first_grading_did() {
         let mut run = command(&course, &["run", "--root=toy", "--build=build", "--out=again"]);
         run.args(["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]).args(options);
         run.args(fs::read_dir(course.join("class")).unwrap().map(|entry| entry.unwrap().path()));
-        // One shard is enough, because the rule for counting late days is recorded whichever submissions are graded.
+        // One shard is enough. A grading run records its rule for counting late days regardless of which submissions it
+        // grades.
         assert!(run.arg("--shard=1/9").output().unwrap().status.success());
         let output = command(&course, &["diff", "out", "again"]).output().unwrap();
         fs::remove_dir_all(course.join("again")).unwrap();

@@ -30,7 +30,8 @@ fn sweep(toy: &Path, arguments: &[&str]) -> String {
     graded(toy, &[&["sweep"], arguments].concat())
 }
 
-/// Also checks that the stress tests' fault coverage is summed over processes and shards, and is logged for each run.
+/// Besides comparing the results, this checks the stress tests' fault coverage counts. They must be summed over all
+/// processes and shards, and logged for each run.
 #[test]
 fn merged_shards_equal_an_unsharded_sweep() {
     let toy = toy("shards");

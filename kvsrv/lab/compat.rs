@@ -1,4 +1,4 @@
-//! Helpers that only tests written for earlier releases use.
+//! Helpers that are kept so that tests written for earlier releases still compile. Nothing else uses them.
 
 #![allow(dead_code, reason = "for tests that instructors have added")]
 

@@ -12,8 +12,8 @@ use labworld::{Begun, Client, Gaps, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-/// Pauses the student's tasks whenever they have released a lock and are about to take another, for about one message
-/// delay. Anything they read under the first lock may be stale by then.
+/// Pauses the student's tasks between releasing one lock and taking the next. Each pause lasts about one message delay,
+/// so anything that a task read under the first lock may be stale when it resumes.
 pub(crate) fn interrupt_handlers(world: &World) {
     let mut rng = world.rng("interruptions");
     let length = move || Some(Duration::from_micros(rng.random_range(0..500)));

@@ -26,8 +26,8 @@ const STEP: Duration = Duration::from_millis(10);
 pub(crate) fn hand_over_all(world: &World, locks: &Locks) {
     world.set_conditions(Conditions::reliable());
     for name in locks.names() {
-        // A fake `acquire` that merely sleeps takes about as long for the second client as it did for the first. Hold
-        // the lock for longer than that, so that such an `acquire` returns while the lock is still held.
+        // Catch a fake `acquire` that merely sleeps. It would take about as long for the second client as it `took` for
+        // the first. The first client holds the lock for longer than that, so the fake would return too early.
         hand_over(world, locks, &name, |took, _| world.sleep(2 * took + Duration::from_millis(50)));
     }
     if let Some(name) = locks.names().first() {
@@ -66,7 +66,7 @@ fn race(locks: &Locks, name: &str, calls: usize) -> bool {
             _ = may_leave.recv();
             rivals_lock.release();
         });
-        // The rival may not succeed: the paused client may already have taken the lock, or a place in a queue.
+        // The rival might not get the lock: the paused client may already hold it, or be ahead in a queue for it.
         let_try(&rivals_turn, || locks.is_held_by(name, &rival));
         drop(closed);
         rivals_turn

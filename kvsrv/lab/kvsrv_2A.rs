@@ -176,7 +176,8 @@ fn unreliable_net() {
             }
             let value = n.to_string();
             if client.put("k", &value, Version(n)) == Err(Maybe) {
-                // There is no other client, so the put did take effect. A second put at that version must fail.
+                // There is no other client, so the put did take effect. A second put at that version must fail, which
+                // the final linearizability check verifies.
                 let _ = client.put("k", "again", Version(n));
             }
 
@@ -198,9 +199,9 @@ fn a_clerk_resends_until_it_is_answered() {
 
         // Each operation loses 1, 2 or 12 messages in a row.
         for (key, count) in [("k1", 1), ("k2", 2), ("k12", 12)] {
-            // If requests are lost, the server sees the put only once, so it must return `Ok`. If replies are lost, the
-            // first attempt takes effect and the resent one is rejected, so it must return `Maybe`. A get must return
-            // the current value either way.
+            // If requests are lost, the server sees the put only once, so the clerk must return `Ok`. If replies are
+            // lost, the first attempt takes effect and the resent one is rejected, so the clerk must return `Maybe`. A
+            // get must return the current value either way.
             let operations: [(_, Operation); 4] = [
                 (Request, |client, key| client.expect_put(key, "a", Version::ABSENT, Ok(()))),
                 (Request, |client, key| client.expect_get(key, Some(("a", Version(1))))),
@@ -212,7 +213,8 @@ fn a_clerk_resends_until_it_is_answered() {
                 losses.wait_for(client.begin(move |client| operation(client, key)));
             }
 
-            // This put is answered on its first attempt, so its rejection is certain, despite the earlier losses.
+            // This put loses no messages, so it must return `WrongVersion`. The losses in earlier operations are no
+            // reason to return `Maybe`.
             client.expect_put(key, "c", Version(1), Err(WrongVersion));
             service.client().get(key);
         }
@@ -227,8 +229,8 @@ fn generated_runs() {
         let service = Service::start(world);
         faults::interrupt_handlers(world);
 
-        // One to five clients get and put for about two seconds, with unusual keys, values and versions. Handlers are
-        // paused between locks.
+        // One to five clients get and put for about two seconds, with unusual keys, values and versions. The tester
+        // pauses any handler that has released a lock and is about to take one.
         let mut rng = world.rng("setting");
         let load = Load::generate(&mut rng, Duration::from_millis(100));
         let end = Instant::now() + Duration::from_millis(2200);

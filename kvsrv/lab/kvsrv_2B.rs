@@ -85,7 +85,7 @@ fn many_clients_reliable() {
     lab.run(|world| take_turns(world, 10));
 }
 
-/// A client neither loses its lock nor waits for itself if a put returns `Maybe`.
+/// Even if a put returns `Maybe`, a client does not lose its lock, and does not wait for a lock that it already holds.
 #[test]
 fn one_client_unreliable() {
     lab("2B", "one client, unreliable net").worth(2, &[HANDED_OVER, RESENT]).run(|world| {
@@ -159,8 +159,8 @@ fn a_client_waits_as_long_as_the_lock_is_held() {
     });
 }
 
-/// A lock never has two holders and never gets stuck, whichever message of `acquire` or `release` is lost, and whatever
-/// a rival does before the client is reconnected.
+/// A lock never has two holders and never gets stuck if a client is cut off during `acquire` or `release`. This holds
+/// regardless of which message is lost first, and of what a rival client does in the meantime.
 #[test]
 fn a_rival_acts_while_a_client_is_cut_off() {
     let lab = lab("2B", "a loss at each message").worth(4, &[HANDED_OVER, CUT_OFF]);
@@ -183,8 +183,8 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 }
                 if losses.count() == 0 {
                     losses.end();
-                    // The turn ended before any message was lost, so the loop has tried every position for the cut. The
-                    // exception is a run in which shrinking omitted a fault, possibly this loss.
+                    // The turn ended without losing a message. Normally this means that `spared` covers the whole turn,
+                    // so the loop is done. But if shrinking omitted a fault, it may have been this loss, so keep going.
                     if world.all_faults_applied() {
                         break;
                     }
@@ -192,8 +192,9 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 }
                 world.witness(CUT_OFF);
 
-                // Meanwhile, a rival tries to take the lock. It either releases it at once or, if `rival_stays`, holds
-                // it until the client has had time to react. Then the client's messages get through again.
+                // While the client is cut off, a rival tries to acquire the lock. Then the client is reconnected. If
+                // `rival_stays`, the rival keeps the lock until the client has had time to react. Otherwise the rival
+                // releases it at once.
                 let (leave, may_leave) = channel::bounded::<()>(0);
                 let leave = rival_stays.then_some(leave);
                 let hold = move || while may_leave.recv().is_ok() {};
@@ -204,8 +205,8 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                     rivals_turn
                 });
 
-                // The client may not know whether its last put took effect. It must neither assume that it holds the
-                // lock, nor wait for itself, nor release a lock that the rival now holds.
+                // The client may not know whether its last put took effect. It must not assume that it holds the lock,
+                // wait for a lock that it does hold, or release a lock that the rival now holds.
                 let_act(world, &turn, || false);
 
                 // The client tries again, and must wait if the rival still holds the lock.
@@ -240,8 +241,8 @@ fn begin_turn(
     })
 }
 
-/// Waits until the turn ends or `is_enough` returns `true`. Gives up after eight operations or four seconds, since the
-/// client is then probably waiting for the lock.
+/// Waits until `turn` ends or `is_enough` returns `true`. Gives up after four seconds, or once the turn's client has
+/// made eight more key/value operations, since the client is then probably waiting for the lock.
 fn let_act(world: &World, turn: &Begun<()>, is_enough: impl Fn() -> bool) {
     let most_operations = turn.operations() + 8;
     let end = Instant::now() + Duration::from_secs(4);
@@ -285,7 +286,7 @@ fn generated_runs() {
         locks.during(|| faults::inject_for_a_while(world, &clients));
         workers.into_iter().for_each(Begun::wait);
 
-        // Every lock must still be free when the last late request has arrived.
+        // Wait for delayed requests to arrive. They must not leave any lock held.
         world.sleep(Duration::from_secs(3));
         hand_over_all(world, &locks);
     });

@@ -109,8 +109,8 @@ impl Locks {
         self.with_state(name, |state| state.holder.as_ref().is_some_and(is_its))
     }
 
-    /// Returns `true` if the lock's most recent `acquire` has returned, and received an answer from the server at or
-    /// after the time `after`.
+    /// Returns `true` if the lock's most recent `acquire` has returned, and its client received a reply from the server
+    /// between the time `after` and that return.
     pub(crate) fn has_asked_while_acquiring(&self, name: &str, after: Duration) -> bool {
         let last = self.with_state(name, |state| state.acquires.last().cloned());
         let Some(Call { client, ended: Some(ended), .. }) = last else { return false };
@@ -326,8 +326,8 @@ impl State {
             second.quote("acquire", history),
         ];
 
-        // One put is enough to release a lock. Look for an earlier `release` that made an extra put after the first
-        // holder's last put, since that may have freed the first holder's lock.
+        // A `release` needs only one put, so an extra put may have freed the lock while `first` held it. Look for a
+        // `release` that made several puts, the last of them after the last put of `first`.
         let first_put = first.puts(history).last().map(|put| put.called);
         let repeated = self.releases.iter().rfind(|release| {
             let puts = release.puts(history);

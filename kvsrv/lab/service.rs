@@ -58,8 +58,8 @@ impl Service {
     }
 }
 
-/// Checks that no clerk answered without a reply from the server. The exception is `WrongVersion`: a clerk may reject a
-/// version that it knows has been replaced.
+/// Checks that no clerk returned a result without getting a reply from the server. The exception is `WrongVersion`,
+/// which a clerk may return by itself if it knows that the put's version is out of date.
 fn expect_answers_from_the_server(history: &History) {
     let is_made_up = |operation: &&Operation| {
         operation.output().is_some_and(|answer| {

@@ -28,11 +28,13 @@ pub(crate) struct Call {
 pub(crate) enum Answer {
     Reply(Vec<u8>),
     NoReply,
-    /// A programming error, such as a missing handler. The caller panics with this message at the line of the call.
+    /// The call revealed a programming error, such as a missing handler. The caller panics with this message, and the
+    /// panic is reported at the source line that made the call.
     Refused(String),
 }
 
-/// How far a call has progressed. Only a call in the `Taken` phase is cut off when its server or reply link is lost.
+/// How far a call has progressed. When a server or the link back to the caller goes down, only the calls in the `Taken`
+/// phase are aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// The request is in flight, or it was lost and its caller has not been told yet.
@@ -75,8 +77,8 @@ impl Calls {
         self.slots[key.slot].take()
     }
 
-    /// Aborts every call whose route satisfies `concerns` and whose handler is running or whose reply is in flight.
-    /// Returns their keys in slot order.
+    /// Aborts the calls whose route satisfies `concerns`, and returns their keys in slot order. Only calls in the
+    /// `Taken` phase are affected, meaning that the handler is running or the reply is in flight.
     pub(crate) fn abort(&mut self, concerns: impl Fn(&Route) -> bool) -> Vec<CallKey> {
         let mut aborted = Vec::new();
         for (slot, call) in self.slots.iter_mut().enumerate() {

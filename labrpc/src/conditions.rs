@@ -128,7 +128,8 @@ impl Conditions {
         Conditions { no_path_delay: DelayRange::millis(0, 6999), ..self }
     }
 
-    /// Delays two out of three replies by 200 to 2199 ms (0.7 s on average).
+    /// Delays each reply with probability 2/3. The delay is 200 to 2199 ms, but short delays are more likely, so the
+    /// mean is 0.7 s.
     #[must_use]
     pub const fn with_long_reordering(self) -> Conditions {
         Conditions { late_reply: 2.0 / 3.0, ..self }

@@ -1,11 +1,13 @@
 //! Sends requests and delivers them to their handlers. Replies are handled in `reply`.
 //!
-//! A message in flight is a labrt event, so it does not need a task. The network state is locked only briefly, and no
-//! other task may run while it is locked. The only labrt calls allowed under the lock are therefore those that read the
-//! seed or check whether a node is alive.
+//! A message in flight is a labrt event (a closure that the scheduler runs at a given time), so it does not need a
+//! task.
 //!
-//! On the real engine, events, handlers and callers run concurrently. Anything read under the lock must therefore be
-//! used before the lock is released, or be checked again.
+//! The network state is locked only briefly, and no other task may run while it is locked. The only labrt calls allowed
+//! under the lock are therefore those that read the seed or check whether a node is alive.
+//!
+//! On the real engine (OS threads and the wall clock), events, handlers and callers run concurrently. Anything read
+//! under the lock must therefore be used before the lock is released, or be checked again.
 
 use std::{
     panic::Location,
@@ -52,8 +54,8 @@ pub(crate) struct Message {
     pub(crate) called_at: &'static Location<'static>,
     /// The call's sequence number across the whole network.
     pub(crate) number: u64,
-    /// The request's sequence number on its link. Once the reply is sent, this is the reply's number on the return
-    /// link.
+    /// The message's sequence number on its link. Sending the reply replaces the request's number with the reply's,
+    /// which is counted on the return link.
     pub(crate) on_link: u64,
     /// The call that is waiting for the reply. `None` for one-way messages, duplicates, and late requests whose caller
     /// has given up.
@@ -82,7 +84,8 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
             network: network.clone(),
             route: call.route.clone(),
             method: call.method,
-            // A placeholder: the location is only used to report a refusal, and this message is never refused.
+            // Any location will do. It is used only if a server refuses the request, and this message is never
+            // delivered to a server.
             called_at: Location::caller(),
             number: call.number,
             on_link: call.request,
@@ -102,8 +105,8 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
 }
 
 impl Message {
-    /// Sends a request. The outcome is sent to `answer`, which is `None` for a one-way message. `connected` is `false`
-    /// if the caller is dead.
+    /// Sends a request. The outcome is sent to `answer`, which is `None` for a one-way message. `connected` says
+    /// whether the caller's node is alive; if it is not, the request is not delivered.
     pub(crate) fn send_request(
         mut self: Box<Self>,
         answer: Option<oneshot::Sender<Answer>>,
@@ -189,8 +192,8 @@ impl Message {
                 return self.refuse(refusal);
             }
         };
-        // The lock has been held since the link and the server were checked, so neither can have been removed. Once the
-        // call is marked `Taken`, losing the server aborts it.
+        // The lock has been held since the link and the server were checked above, so both still exist. The call is
+        // marked `Taken` before the lock is released, so that losing the server from then on aborts the call.
         state.count_served(self.route.to);
         state.stats.duplicates += u64::from(self.is_second_copy);
         state.stats.late_requests +=
@@ -202,7 +205,8 @@ impl Message {
         self.show(NetEventKind::RequestDelivered);
         self.mix(MessageKind::Request);
         if !self.is_one_way {
-            // Let the next request on the link be delivered now, because this call's handler may wait for it.
+            // Dropping the turn allows the next request on the link to be delivered. Do that before this call's handler
+            // runs, because the handler may wait for that next request.
             self.turn = None;
         }
         let node = server.node.clone();
@@ -223,8 +227,8 @@ impl Message {
         self.answer_later(delay, Answer::NoReply);
     }
 
-    /// Reports a programming error. If the caller is still waiting, the caller panics. Otherwise this function panics,
-    /// and attributes the panic to the line that sent the request.
+    /// Refuses a request because of a programming error, such as an unknown method. If the caller is still waiting, the
+    /// caller panics. Otherwise this function panics, and attributes the panic to the line that sent the request.
     pub(crate) fn refuse(&self, refusal: String) {
         if self.call.is_some() {
             return self.answer(Answer::Refused(refusal));

@@ -90,7 +90,8 @@ impl ClientEnd {
     ///
     /// # Panics
     ///
-    /// Panics under the same conditions as [`call`](Self::call), but not until the message arrives.
+    /// The programming errors that make [`call`](Self::call) panic also cause a panic here. That panic happens later,
+    /// when the message arrives at the server.
     #[track_caller]
     pub fn send<R: Rpc<Reply = ()>>(this: &ClientEnd, message: &R) {
         this.0.send(message);

@@ -17,10 +17,10 @@ pub(crate) struct Fate {
     /// Delay until the message arrives, or until the caller is told that its request is lost.
     pub(crate) delay: Duration,
     pub(crate) lost: bool,
-    /// The delay of a late message, or `None` if the message is on time.
+    /// `Some` if the message is late. The duration has a different meaning for requests and replies:
     ///
-    /// A late request arrives this much later than `delay`, and [`is_awaited`] decides whether its caller waits for it.
-    /// A late reply takes this long instead of `delay`, and arrives whatever happens to the server or the link.
+    /// - A late request takes `delay` plus this duration. [`is_awaited`] decides whether its caller waits for it.
+    /// - A late reply takes only this duration. It arrives even if the server or the link goes down in the meantime.
     pub(crate) late: Option<Duration>,
     /// How long after the original a duplicate of the request arrives, or `None` if it is not duplicated.
     pub(crate) duplicate: Option<Duration>,
@@ -78,9 +78,11 @@ impl Fate {
     }
 }
 
-/// The position in a message's sequence of random numbers that [`no_path_delay`] uses. Requests and replies use
-/// different positions, and [`Fate::draw`] uses all the earlier ones. For requests, `is_awaited` uses the next one. A
-/// new kind of fault must use a position after all of these, so that existing seeds still produce the same runs.
+/// The index of the random number that [`no_path_delay`] uses, among the numbers drawn for one message.
+///
+/// [`Fate::draw`] uses all lower indexes, and needs more of them for a request than for a reply. For a request,
+/// `is_awaited` uses the next higher index. A new kind of fault must use an index above all of these, so that existing
+/// seeds still produce the same runs.
 const NO_PATH_OF_REQUEST: usize = 7;
 const NO_PATH_OF_REPLY: usize = 5;
 
@@ -142,7 +144,8 @@ mod tests {
     /// A message kind, a predicate on its fate, and the fraction of messages that should satisfy it.
     type Case<'a> = (MessageKind, &'a dyn Fn(&Fate) -> bool, f64);
 
-    /// Each fraction is measured over 100,000 messages, so its standard deviation is at most 0.0016.
+    /// Checks the fraction of messages that get each fault or delay. Each fraction is measured over 100,000 messages,
+    /// so its standard deviation is at most 0.0016.
     #[test]
     fn faults_and_delays_have_their_distributions() {
         use MessageKind::{Reply, Request};
@@ -156,8 +159,9 @@ mod tests {
             (Request, &|fate| fate.delay < Duration::from_micros(300 + 6_500), 0.25),
             (Reply, &|fate| fate.lost, 0.1),
             (Reply, &|fate| fate.late.is_some(), 2.0 / 3.0),
-            // A late reply's delay is uniform up to a bound that is itself uniform. It therefore falls in the first
-            // fraction x of the range with probability x (1 - ln x), which is 0.5966 for x = 1/4.
+            // A late reply's delay is drawn uniformly up to a maximum, which is itself drawn uniformly from 200 to
+            // 2199 ms. The delay is therefore in the lowest fraction x of that range with probability x * (1 - ln x).
+            // For 700 ms, x is 1/4, which gives 0.5966.
             (Reply, &|fate| fate.late.is_some_and(|late| late < millis(700)), 2.0 / 3.0 * 0.5966),
         ];
         for (n, (kind, is_so, expected)) in cases.into_iter().enumerate() {

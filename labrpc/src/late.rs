@@ -1,4 +1,5 @@
-//! Tracks late messages, so that a test can deliver or drop one at the moment when it matters most.
+//! Tracks late messages: those that the network has delayed and that are still in flight. This lets a test choose when
+//! to deliver or drop them.
 
 use std::{
     sync::{Arc, Weak},
@@ -26,8 +27,8 @@ pub enum LateAction {
 
 /// A network's late messages, oldest first.
 ///
-/// Each message is owned by its delivery event. A message keeps the network alive, so the references here are weak to
-/// avoid a cycle.
+/// Each message is owned by the scheduled event that will deliver it. The references here are weak to avoid a cycle:
+/// the network owns this list, and each message keeps the network alive.
 #[derive(Default)]
 pub(crate) struct LateMessages(Mutex<Vec<Weak<Late>>>);
 
@@ -43,8 +44,8 @@ impl LateMessages {
     /// Implements [`act_on_late`](crate::harness::act_on_late). It takes a `dyn` callback because a generic function
     /// would be compiled as part of the calling crates, which are built without optimization.
     pub(crate) fn act(&self, action_for: &mut dyn FnMut(u64, &Outgoing<'_>) -> LateAction) -> u64 {
-        // Rescheduling a message empties its entry, but the original delivery event keeps that entry alive. Remove
-        // such entries from the list, along with the dead ones.
+        // Remove entries whose message is gone. Checking the weak reference is not enough: rescheduling a message takes
+        // it out of its entry, but the original delivery event keeps the empty entry alive.
         let is_waiting = |late: Arc<Late>| late.message.lock().is_some();
         self.0.lock().retain(|late| late.upgrade().is_some_and(is_waiting));
         let all: Vec<Arc<Late>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();

@@ -65,8 +65,8 @@ pub enum Decision {
     Default,
     /// The message is lost.
     Lost,
-    /// The message arrives this much later. The caller of a late request gets `NoReply`
-    /// ([`Conditions::late_request`](crate::Conditions::late_request)). A late reply always arrives
-    /// ([`Conditions::late_reply`](crate::Conditions::late_reply)).
+    /// The message is delayed by this duration. If it is a request, the caller gets `NoReply` but the server still
+    /// receives it ([`Conditions::late_request`](crate::Conditions::late_request)). If it is a reply, it always reaches
+    /// the caller ([`Conditions::late_reply`](crate::Conditions::late_reply)).
     Late(Duration),
 }

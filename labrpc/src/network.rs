@@ -172,8 +172,9 @@ impl Network {
     /// The observer runs wherever the event occurs, possibly outside any task, so it must not block. It should not
     /// own a handle to this network, because the reference cycle would keep the network from being dropped.
     ///
-    /// On the real engine, several threads may call the observer concurrently, and events from different calls may
-    /// be reported out of order. The events of a single call are in order, unless the call is cut off.
+    /// On labrt's real engine, which uses OS threads and the wall clock, several threads may call the observer at once.
+    /// Events from different RPCs may then be reported out of order. The events of a single RPC stay in order, unless
+    /// it is cut off because its server disappears or its reply link goes down.
     pub fn observe(&self, observer: impl Fn(&NetEvent<'_>) + Send + Sync + 'static) {
         self.shared.watch.observe(Box::new(observer));
     }

@@ -1,5 +1,7 @@
-//! Implements in-order delivery (`Network::keep_order`). Each request waits until the previous request on its link has
-//! been delivered or lost. A one-way message holds up the next request until its handler returns.
+//! Implements in-order delivery (`Network::keep_order`).
+//!
+//! Each request waits until the previous request on its link has been delivered or lost. If the previous request is a
+//! one-way message, the wait lasts until that message's handler returns.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -12,7 +14,7 @@ use crate::delivery::Message;
 /// A request's place in line. Dropping it allows the next request to be delivered.
 #[derive(Default)]
 pub(crate) struct Turn {
-    /// The next request, if it has already arrived and is waiting for this one.
+    /// The following request on the same link, if it has already arrived and is waiting for this `Turn` to be dropped.
     next: Mutex<Option<Box<Message>>>,
 }
 

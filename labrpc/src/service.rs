@@ -44,7 +44,7 @@ pub(crate) struct Method {
 /// A type-erased handler, which decodes a request, handles it, and encodes the reply. If the `bool` argument is `true`,
 /// it also renders the reply as text for observers.
 ///
-/// An error message is shown to the user as the end of the sentence "S1 called M of S2 with an R, but ...".
+/// An error must be phrased to complete a message such as "S1 called METHOD of S2 with a REQUEST, but ...".
 pub(crate) type Handler = dyn Fn(&[u8], bool) -> Result<Body, String> + Send + Sync;
 
 impl Service {

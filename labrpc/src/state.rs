@@ -16,7 +16,7 @@ use crate::{
     order::Turn,
 };
 
-/// The index that the network assigns to an endpoint's name. Despite the type's name, callers have IDs as well.
+/// The index that the network assigns to a named endpoint. The endpoint can be a caller as well as a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct ServerId(usize);
 
@@ -93,8 +93,8 @@ impl Link {
 pub(crate) struct State {
     /// The ID of each endpoint name. IDs are assigned in order of first use.
     ids: HashMap<Arc<str>, ServerId>,
-    /// For each [`ServerId`], the server registered under that name, if any, and the number of requests delivered to
-    /// the name.
+    /// One pair per endpoint name, indexed by [`ServerId`]. The first element is the server that is registered under
+    /// the name, if any. The second counts the requests that have been delivered to the name.
     servers: Vec<(Option<Arc<Server>>, u64)>,
     link_ids: HashMap<(ServerId, ServerId), LinkId>,
     links: Vec<Link>,
@@ -204,7 +204,8 @@ impl State {
         fate::no_path_delay(kind, messages.stream, number, self.conditions_of(link))
     }
 
-    /// Returns `true` if the caller should wait for the reply even though this request is late.
+    /// Decides what the caller does when the network makes request `number` on `route` late. Returns `true` if the
+    /// caller waits for the reply, and `false` if it gets `NoReply`.
     pub(crate) fn is_awaited(&self, route: &Route, number: u64) -> bool {
         fate::is_awaited(self.link(route.request_link).requests.stream, number, self.patience)
     }

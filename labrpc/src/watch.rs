@@ -17,8 +17,10 @@ pub struct NetEvent<'a> {
     /// The call's zero-based sequence number across the whole network. A request, its duplicate and its reply all
     /// have the same number.
     pub call: u64,
-    /// The message's zero-based sequence number on its link. Requests and replies are numbered separately. This is the
-    /// reply's number if the event concerns a reply that was sent, and the request's number otherwise.
+    /// The message's zero-based sequence number on its link. Requests and replies are numbered separately.
+    ///
+    /// A reply gets its number when it is sent, and events about the reply use that number from then on. All other
+    /// events use the request's number.
     pub message: u64,
     /// What happened.
     pub kind: NetEventKind,
@@ -57,7 +59,8 @@ pub enum NetEventKind {
     ReplyLost,
     /// The reply will arrive late.
     ReplyLate,
-    /// The reply was discarded, because the request was a duplicate or arrived late, or the call was cut off.
+    /// The reply was discarded because no caller was waiting for it. That happens if the request was a duplicate, the
+    /// request arrived late, or the call was cut off.
     ReplyDiscarded,
     /// The request or reply could not be delivered, because its link is down or no live server is registered under
     /// the destination name.

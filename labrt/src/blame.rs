@@ -24,7 +24,8 @@ pub use crate::stack::{call_stack, frames_of_lab_code};
 /// appended to its message. This happens only if the binary has line numbers.
 pub const IN_A_CALL_AT: &str = ", in a call at ";
 
-/// The reason why a task is stuck. If the watchdog knows the reason, it uses this as the failure's payload.
+/// The reason why a task is stuck. When the watchdog fails a run and knows the reason, it attaches this value to the
+/// failure as its payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stall {
     /// The allocator stopped the task, because the run exceeded its memory limit.

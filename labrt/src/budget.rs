@@ -45,8 +45,8 @@ pub struct Share {
 pub enum Ruling {
     /// The run continues.
     Continue,
-    /// The run continues, and each task's steps and memory are added to the [`Share`] for the line that spawned it.
-    /// This slows the run down. The totals accumulate until the auditor next returns `Continue`.
+    /// The run continues, but more slowly, because resource use is now tracked per task. Each task's steps and memory
+    /// are added to the [`Share`] for the source line that spawned the task, until the auditor next returns `Continue`.
     Tally,
     /// The run fails as if it had panicked with this payload.
     Fail(Box<dyn Any + Send>),

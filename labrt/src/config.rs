@@ -86,7 +86,7 @@ impl Default for Config {
 pub struct Fork {
     /// The virtual time of the fork.
     pub at: Duration,
-    /// Which branch to take. Each value produces different random numbers.
+    /// Selects the random numbers that the run uses after the fork. Each value gives a different continuation.
     pub branch: u64,
 }
 

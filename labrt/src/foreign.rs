@@ -35,30 +35,33 @@ pub(crate) const WORKER: &str = "simulation";
 /// The number of stray threads seen in this process. A stray is a foreign thread whose run could not be identified.
 static STRAYS: AtomicU64 = AtomicU64::new(0);
 
-/// The name of the run that is being rerun in isolation, if any. Any new stray thread must have come from that run.
+/// The name of the run that `tracing_strays` is currently repeating, if any. That run executes alone, so it must have
+/// started any foreign thread that appears in the meantime.
 static SUSPECT: Mutex<Option<String>> = Mutex::new(None);
 
-/// The lock that makes a rerun execute alone. [`tracing_strays`] holds it for reading during a first attempt, and for
-/// writing during a rerun.
+/// Keeps other runs from executing while [`tracing_strays`] repeats a run. That function takes a read lock for a run's
+/// first attempt, and the write lock for the repeat.
 static TURNS: RwLock<()> = RwLock::new(());
 
 thread_local! {
-    /// `true` if this thread is a stray that appeared during `tracing_strays`. Its panic is not printed, because the
-    /// run's failure report will be more useful.
+    /// `true` if this is a stray (a foreign thread from an unknown run) that appeared during `tracing_strays`. If this
+    /// thread panics, the message is not printed, because the run's failure report will be more useful.
     pub(crate) static IS_TRACED: Cell<bool> = const { Cell::new(false) };
-    /// `true` while this thread is repeating a run in isolation, to find out whether that run started a stray.
+    /// `true` while this thread is repeating a run in isolation, to find out whether that run starts a foreign thread.
     static REPEATS: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Calls `play`, which performs a run, and repeats it in isolation if a stray thread appears in the meantime.
+/// Calls `play` to perform a run. If a stray thread appears during the run, calls `play` again in isolation.
 ///
-/// A stray is a thread that calls labrt, but was started with `std::thread::spawn` by an unknown run. The rerun waits
-/// until no other call to this function is in progress, so it can be blamed for any new stray. If the first attempt
-/// failed, that failure is returned even if the rerun passes.
+/// A stray is a thread that some unknown run started with `std::thread::spawn`, and that then called labrt. The rerun
+/// waits until no other call to this function is in progress, so any new stray must come from the rerun.
+///
+/// If the first attempt failed and the rerun passes, the first attempt's failure is returned.
 #[track_caller]
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
-    // Waiting for a stray after every failure would slow down shrinking and sweeps. Until a stray has been seen, wait
-    // only after the first failure. On Linux, where a thread's name usually identifies its run, skip that wait too.
+    // After a failed run, this function may wait briefly for a stray thread to appear. Waiting after every failure
+    // would slow down shrinking and sweeps, so until a stray has been seen, only the first failure causes a wait.
+    // Linux skips even that wait, because there a thread's name usually identifies its run.
     static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
 
     crate::harness_only!("sim::tracing_strays");
@@ -99,7 +102,7 @@ pub(crate) struct Registered {
 impl Registered {
     pub(crate) fn new(progress: &Arc<Progress>) -> Registered {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        // The counter wraps around because Linux truncates thread names to 15 bytes.
+        // Keep the number to ten digits, because Linux truncates thread names to 15 bytes.
         let name = format!("{PREFIX}{}", NEXT.fetch_add(1, Relaxed) % 10_000_000_000);
         RUNS.lock().push((name.clone(), progress.clone()));
         if REPEATS.get() {
@@ -108,8 +111,9 @@ impl Registered {
         Registered { name, progress: progress.clone() }
     }
 
-    /// Returns a failure if this run started a foreign thread that called labrt. `at` is the time at which the run
-    /// ended, and `failed` says whether it has already failed, in which case this waits briefly for such a call.
+    /// Returns a failure if this run started a foreign thread that called labrt. `at` is the time when the run ended.
+    ///
+    /// If the run has already `failed`, or is being repeated in isolation, this first waits briefly for such a call.
     pub(crate) fn failure(&self, at: Duration, failed: bool) -> Option<Failure> {
         let has_called = || self.progress.foreign_call.lock().is_some();
         if REPEATS.get() {

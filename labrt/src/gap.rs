@@ -1,4 +1,5 @@
-//! Lets the harness preempt a task between two critical sections, where what it has just read can become stale.
+//! Lets the harness preempt a task between two critical sections. In that gap, the state that the task read in the
+//! first section can become stale.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -23,8 +24,8 @@ pub struct Gap {
 /// A point at which a task's view of shared state may be stale: the end of a `Gap`, or the task's first operation after
 /// it starts or wakes up.
 ///
-/// For a wake-up, both locations in `gap` are the same. A separate flag is still needed, because code that always locks
-/// through one helper function also has the same location on both sides of a real gap.
+/// For a wake-up, `gap.after` and `gap.before` are the same location. They can also be the same for a real gap, if the
+/// code always locks through one helper function, so `is_wakeup` is needed to tell the two cases apart.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Opening {
@@ -32,7 +33,7 @@ pub struct Opening {
     pub is_wakeup: bool,
 }
 
-/// A point at which a task can be paused: an [`Opening`], or the start of the task.
+/// A point at which a task can be paused: the start of the task, or an [`Opening`] (a gap or a wake-up).
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -46,7 +47,8 @@ pub struct PausePoint {
 
 pub(crate) struct Hook {
     folder: &'static str,
-    /// `true` if a task's first operation after it starts or wakes up also counts as the end of a gap.
+    /// `true` if the hook is called not only at gaps, but also before a task's first lock or channel operation after it
+    /// starts or wakes up.
     after_waits: bool,
     call: Arc<dyn Fn(PausePoint) + Send + Sync>,
 }
@@ -122,7 +124,8 @@ pub(crate) fn offer_start() {
     }
 }
 
-/// Calls the hook if the operation that the running task is about to perform at `before` ends a gap.
+/// Calls the hook if the running task has reached the end of a gap. `before` is the source location of the lock or
+/// channel operation that the task is about to perform.
 #[cold]
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {

@@ -6,8 +6,8 @@
 //!
 //! A call has no useful location if it goes through a function pointer, or if the function was passed by name to `std`,
 //! as in `.map(function)`. Such a call is attributed to the solution if it happens inside [`as_solution`], or in a task
-//! or handler created there, unless a harness callback is running. A library that solutions call must therefore never
-//! pass a reserved function by name.
+//! or handler that was created inside `as_solution`. Calls during a harness callback are exempt. A library that
+//! solutions call must therefore never pass a reserved function by name, or the solution would be blamed.
 //!
 //! If a solution marks a function `#[track_caller]`, the calls inside it appear to come from its caller, which may be
 //! the harness. Calls from the line where the harness enters a solution are therefore attributed to the solution. For
@@ -43,8 +43,8 @@ thread_local! {
 
 /// Fails the run if the enclosing function was called by a solution.
 ///
-/// The function must be `#[track_caller]`, and other functions in the same file must not call it on a solution's
-/// behalf.
+/// The enclosing function must be `#[track_caller]`. Other functions in its file must not call it while solution code
+/// is running, because such a call would be blamed on the solution.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! harness_only {
@@ -208,8 +208,8 @@ impl<T> Guarded<T> {
 }
 
 impl<F: FnOnce()> Guarded<F> {
-    /// Runs the wrapped closure as the body of a task. This uses no `Section` guard, because an extra destructor on the
-    /// task's stack would slow down unwinding on every kill.
+    /// Runs the wrapped closure as the body of a task. This sets `IN_SOLUTION` directly instead of using a `Section`,
+    /// whose destructor would slow down unwinding whenever a task is killed.
     #[inline]
     pub(crate) fn run_task(mut self) {
         IN_SOLUTION.set(self.entry);

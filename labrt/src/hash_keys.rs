@@ -25,15 +25,17 @@ pub fn can_seed_std_hashers() -> bool {
     find().is_some()
 }
 
-/// Locates this thread's keys, so that later steps can overwrite them.
+/// Locates std's hash keys for this thread, so that `begin_step` can overwrite them.
 pub(crate) fn attach() {
     if KEYS.get().is_none() {
         KEYS.set(find());
     }
 }
 
-/// Sets the hash keys for a step, using only the seed and the step number. Some maps are created in only some runs of a
-/// seed, for example by a log statement or a lazy static. Resetting the keys keeps them from affecting later steps.
+/// Sets the hash keys for a step, using only the seed and the step number.
+///
+/// Creating a map changes the keys, and two runs of one seed may not create the same maps, for example because of a log
+/// statement or a lazy static. Resetting the keys at every step keeps such maps from affecting later steps.
 #[inline]
 pub(crate) fn begin_step(seed: u64, step: u64) {
     set([step << 32, seed]);

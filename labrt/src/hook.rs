@@ -81,7 +81,8 @@ pub fn set_panic_hook() {
             observer.panicked(&printable(&panic.to_string()));
         }
         let line = note(panic);
-        // A `todo!` is unfinished code rather than a crash, so it is enough to show its message in the run's failure.
+        // Print nothing for a `todo!` inside a run. It is unfinished code rather than a crash, and the run's failure
+        // report already shows its message.
         let is_todo = kernel::panic_message(info.payload()).starts_with("not yet implemented");
         let is_known = line.is_some() && is_todo;
         if is_quiet() || is_known || foreign::IS_TRACED.get() {
@@ -158,7 +159,7 @@ fn note(panic: Panic) -> Option<String> {
     if mode() == Mode::Real {
         return Some(real::note_panic(panic));
     }
-    // If the panic came from the kernel itself, the kernel is still borrowed, so the panic cannot be recorded.
+    // This returns `None` if the kernel itself panicked. Its state is then still borrowed, so nothing can be recorded.
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
         kernel.panics.push((panic.clone(), task.clone()));

@@ -17,7 +17,8 @@ impl Live {
         Live { counted: AtomicBool::new(false) }
     }
 
-    /// Adds the owner to the run's count of live channels and condition variables, unless it is already counted.
+    /// Adds the channel or condition variable that contains this marker to the run's count of live ones. Does nothing
+    /// if it is already counted.
     pub(crate) fn note(&self) {
         if mode() == Mode::Simulated && !self.counted.load(Ordering::Relaxed) {
             self.counted.store(true, Ordering::Relaxed);

@@ -1,4 +1,5 @@
-//! Tracks which engine the calling thread is running on. Every labrt operation checks this first.
+//! Tracks whether the calling thread is in a simulation, in a run with real threads and time, or outside any run. Every
+//! labrt operation checks this first.
 
 use std::cell::Cell;
 
@@ -32,8 +33,8 @@ pub(crate) fn set_mode(mode: Mode) {
     MODE.set(mode);
 }
 
-/// Runs a query by calling `real` or `simulated`, depending on this thread's engine. Unlike `act`, this is allowed
-/// inside `sim::observe`.
+/// Runs a query: calls `real` if this thread is in `Mode::Real`, and `simulated` otherwise. Unlike `act`, this is
+/// allowed inside `sim::observe`.
 #[inline]
 #[track_caller]
 pub(crate) fn ask<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kernel) -> R) -> R {
@@ -45,8 +46,8 @@ pub(crate) fn ask<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kerne
     if mode() == Mode::Real { out_of_line(real) } else { kernel::with(simulated) }
 }
 
-/// Performs an operation that affects the run by calling `real` or `simulated`, depending on this thread's engine.
-/// Inside `sim::observe`, where side effects are forbidden, this aborts the observation instead.
+/// Performs an operation that affects the run: calls `real` if this thread is in `Mode::Real`, and `simulated`
+/// otherwise. Inside `sim::observe`, where side effects are forbidden, this aborts the observation instead.
 #[inline]
 #[track_caller]
 pub(crate) fn act<R>(real: impl FnOnce() -> R, simulated: impl FnOnce(&mut Kernel) -> R) -> R {

@@ -87,7 +87,8 @@ impl Node {
         Node::of(act(|| real::add_node(name), |kernel| kernel.add_node(name)))
     }
 
-    /// Returns the calling task's node. For the test's own tasks and for events, this is the node `main`.
+    /// Returns the calling task's node. Returns the node `main` if called from one of the test's own tasks, or from an
+    /// event (a closure that the scheduler runs outside any task).
     #[track_caller]
     pub fn current() -> Self {
         crate::harness_only!("Node::current");
@@ -162,8 +163,9 @@ impl Node {
     ///
     /// Each task unwinds from the labrt call where it is blocked, which runs its destructors and releases its
     /// locks. None of the node's code runs after that. If the calling task belongs to the node, it unwinds too.
-    /// When called from an event or from an unwinding task, the kill is deferred until the event or the unwinding
-    /// ends.
+    ///
+    /// If this is called from an event (a closure that the scheduler runs outside any task), the kill is deferred until
+    /// the event ends. If it is called from a task that is unwinding, the kill is deferred until the unwinding ends.
     pub fn kill(&self) {
         if mode() == Mode::Real {
             return real::kill(self.id);

@@ -56,7 +56,7 @@ pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
         return Err(ObserveError::Unavailable);
     }
     set_mode(Mode::Observing);
-    // If `look` unwinds, it may leave its own state half-updated, as with any caught panic.
+    // `AssertUnwindSafe` accepts the usual risk of catching a panic: `look` may leave its own state half-updated.
     let seen = hash_keys::preserved(|| panic::catch_unwind(AssertUnwindSafe(look)));
     set_mode(Mode::Simulated);
     seen.map_err(|payload| payload.downcast_ref().copied().unwrap_or(ObserveError::Unavailable))

@@ -25,8 +25,8 @@ pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
 pub struct Sender<T> {
     /// The state shared with the receiver, or `None` once the value has been sent.
     slot: Option<Arc<Mutex<Slot<T>>>>,
-    /// Wakes the receiver on the real engine: dropping this field, which happens after the slot is closed, disconnects
-    /// the channel that the receiver waits on. `None` in a simulation.
+    /// On the real engine, the receiver blocks on the other end of this crossbeam channel. Dropping this end, which
+    /// happens after `slot` is closed, disconnects the channel and so wakes the receiver. `None` in a simulation.
     _end: Option<crossbeam_channel::Sender<Never>>,
 }
 
@@ -46,7 +46,8 @@ struct Slot<T> {
 }
 
 impl<T> Sender<T> {
-    /// Sends the value. Never blocks, and may be called in events. The value is dropped if the receiver is gone.
+    /// Sends the value, or drops it if the receiver is gone. This never blocks, so it may be called from an event (a
+    /// closure that the scheduler runs outside any task).
     pub fn send(mut self, value: T) {
         self.close(Some(value));
     }

@@ -37,11 +37,12 @@ pub struct Summary {
     pub warnings: Vec<String>,
     /// A warning for each lock that was held across an RPC, in alphabetical order.
     pub locked_calls: Vec<String>,
-    /// The most recent lock stall, as the virtual time at which it ended and a description. `None` if there was none.
+    /// The virtual time at which the most recent lock stall ended, and a description of that stall. `None` if no stall
+    /// was recorded.
     ///
-    /// A lock stall occurs when a task blocks while holding a lock, and keeps another task waiting for that lock for a
-    /// long time. If the holder was waiting for an RPC reply, the stall is always recorded. Other stalls are recorded
-    /// only if they lasted until the run failed.
+    /// In a lock stall, one task blocks while holding a lock, and another task waits a long time for that lock. If the
+    /// holder was waiting for an RPC reply, the stall is always recorded. Other stalls are recorded only if they lasted
+    /// until the run failed.
     pub blocking_lock: Option<(Duration, String)>,
 }
 

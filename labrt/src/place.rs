@@ -27,7 +27,8 @@ pub fn is_in(place: &Location<'_>, part: &str) -> bool {
 /// Returns `true` if `path` is a source file of one of the crates in `folders`.
 pub fn is_in_crates(path: &str, folders: &[&str]) -> bool {
     let is_in = |folder: &&str| {
-        // A handout may include a working version of a crate, in `supplied`, next to the student's version.
+        // A crate's sources are in `src`. In a handout, the crate's folder may also hold a finished solution, in
+        // `supplied`.
         let inside = Path::new(path).strip_prefix(folder);
         inside.is_ok_and(|inside| inside.starts_with("src") || inside.starts_with("supplied"))
     };

@@ -41,8 +41,8 @@ use crate::real;
 pub struct Rng(Xoshiro256PlusPlus);
 
 thread_local! {
-    /// The branch number that this thread's simulation took at its `Fork`, or `None` if it has not forked. Once set, it
-    /// is mixed into every number that an `Rng` produces.
+    /// The value of `Fork::branch` once this thread's simulation has reached its `Fork`, and `None` until then. It is
+    /// mixed into every number that an `Rng` produces, which makes the run diverge.
     pub(crate) static BRANCH: Cell<Option<u64>> = const { Cell::new(None) };
 }
 

@@ -96,7 +96,7 @@ impl Scheduler {
             Err((problem, job)) => {
                 kernel::with(|kernel| {
                     kernel.fail_no_stack(&problem);
-                    // Drop the job outside any task, so that a destructor that tries to block panics instead.
+                    // Clear the current task before dropping `job`. A destructor that tries to block then panics.
                     (kernel.current, kernel.node) = (None, MAIN_NODE);
                 });
                 drop(panic::catch_unwind(AssertUnwindSafe(|| drop(job))));
@@ -182,8 +182,8 @@ impl Scheduler {
         });
         match self.step(slot, Signal::Kill) {
             Step::Finished => false,
-            // The task suspended before it finished. Either it only had to unwind out of `Node::run` and can now carry
-            // on normally, or it is stuck waiting for a lock.
+            // A task can suspend here for two reasons. It may be stuck waiting for a lock. Or it may have entered the
+            // killed node through `Node::run`, unwound out of that call, and continued normally.
             Step::Suspended => {
                 kernel::with(|kernel| kernel.task(slot).state == State::StuckUnwinding)
             }

@@ -172,7 +172,8 @@ pub fn check_determinism<T: Send + 'static>(
     let step = pairs.take_while(|(a, b)| a == b).count();
     let both_over = step == first_trace.steps.len() && step == second_trace.steps.len();
     if both_over && first.report.trace_hash == second.report.trace_hash {
-        // A failure in the last step does not change the trace, so report a failure from either run.
+        // The traces can match even though only one run failed, because a failure in the last step does not change the
+        // trace. In that case, return the run that failed.
         return Ok(if second.result.is_ok() && first.result.is_err() { first } else { second });
     }
     Err(Difference { step, first: first_trace.describe(step), second: second_trace.describe(step) })

@@ -203,9 +203,11 @@ pub(crate) fn must_not_block() -> bool {
         && kernel::with(|kernel| kernel.current_mut().is_none_or(|task| task.unwinding))
 }
 
-/// Suspends an unwinding task whose destructor needs a lock that another task holds. The scheduler resumes the task
-/// after it has unwound the other killed tasks. Returns `true` if the caller should try the lock again, or `false` if
-/// no task is running, so that nothing can be suspended.
+/// Suspends an unwinding task whose destructor needs a lock that another task holds. The scheduler first unwinds the
+/// other killed tasks, then resumes this one.
+///
+/// Returns `true` if the caller should try the lock again. Returns `false`, without suspending, if it is not called
+/// from a task.
 ///
 /// If the task is unwinding because it panicked, this function fails the run, which kills all tasks.
 pub(crate) fn wait_while_unwinding() -> bool {
@@ -277,8 +279,8 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         }
         f();
     }));
-    // Leave the node. If the task was unwinding because this node was killed, and none of the nodes that it entered
-    // earlier was killed too, the unwinding stops here and the task survives.
+    // Leave the node. If the task is unwinding because this node was killed, the unwinding stops here and the task
+    // survives. However, `Node::run` calls can be nested, so the unwinding continues if an outer node was killed too.
     let (depth, unwound) = kernel::with(|kernel| {
         let Some(task) = kernel.current_mut() else { return (0, false) };
         task.leave();

@@ -140,8 +140,8 @@ const MAIN: u32 = 4;
 /// was suspended, and restarts its measurements.
 const STOPPED: Duration = Duration::from_secs(1);
 
-/// The wall-clock limit for a step, as a multiple of its CPU time limit. It applies only if the OS does not report what
-/// a thread is doing.
+/// The wall-clock limit for a step, as a multiple of the step's CPU time limit. This is a fallback for when the OS does
+/// not report a thread's CPU time, or whether the thread is asleep.
 const WALL: u32 = 20;
 
 /// Monitors a simulation from the thread that started it, by comparing snapshots of its progress.
@@ -151,10 +151,11 @@ pub(crate) struct Watchdog {
     called: Instant,
     /// The snapshot taken when the watchdog first saw the current step.
     step: Seen,
-    /// The snapshot taken when the watchdog first saw the running task on a server or client during this step.
+    /// The snapshot from which the watchdog measures a visit: a `Node::run` call that executes a server's or client's
+    /// code. It is retaken for each new step and each new visit.
     visit: Seen,
-    /// The snapshot taken at the start of the current time window, which lasts for `patience`. A window can span many
-    /// steps, so it catches a task that blocks outside labrt briefly but repeatedly.
+    /// The snapshot taken at the start of the current measurement window, whose length is `patience`. A window can span
+    /// many steps, so it reveals a task that blocks outside labrt briefly but repeatedly.
     period: Seen,
     /// The last time that the process's output was seen blocked by a slow reader, or the start of the run if that has
     /// not happened.
@@ -211,7 +212,7 @@ impl Seen {
 }
 
 impl Spent {
-    /// Returns `true` if the thread spent almost none of the time running or waiting for a core.
+    /// Returns `true` if running and waiting for a core together took up only a small part of the elapsed time.
     fn is_idle(self) -> bool {
         match (self.used, self.queued) {
             (Some(used), Some(queued)) => (used + queued) * 4 < self.wall,
@@ -242,7 +243,8 @@ impl Watchdog {
         let is_main = task.as_ref().is_none_or(|task| task.node == "main");
         let longest = if is_main { self.patience * MAIN } else { self.patience };
         let (step, visit) = (now.since(&self.step), now.since(&self.visit));
-        // When the test calls into a server, the server's code gets the normal limit and not the test's longer one.
+        // The test's own tasks get a longer CPU time limit. While such a task is calling into a server, hold the
+        // server's code to the normal limit, `patience`.
         let too_long = visit.used.filter(|used| *used >= self.patience);
         let too_long = too_long.or(step.used.filter(|used| *used >= longest));
 
@@ -251,8 +253,8 @@ impl Watchdog {
         let is_blocked = |spent: Spent| {
             spent.wall >= self.patience && spent.is_idle() && is_asleep == Some(true)
         };
-        // A task that is blocked writing to a slow reader is not reported as blocked, because that is not its fault.
-        // The CPU time limit still applies.
+        // If a slow reader, such as a pager, has blocked the output during this step, do not report the task as
+        // blocked. The CPU time limit applies regardless.
         let is_excused = self.backed_up > self.step.at;
         let is_measured = step.used.is_some() && is_asleep.is_some();
 
@@ -303,8 +305,10 @@ impl Watchdog {
         })
     }
 
-    /// Takes a snapshot and returns it. The snapshot also replaces each baseline (`step`, `visit` or `period`) whose
-    /// measurement has ended or been interrupted.
+    /// Takes a snapshot and returns it.
+    ///
+    /// `step`, `visit` and `period` are the earlier snapshots from which durations are measured. If one of those
+    /// measurements has ended or been interrupted, it restarts from the new snapshot.
     fn look(&mut self) -> Seen {
         let now = Seen::now(&self.progress);
         let has_waited = now.other_runs % 2 == 1 || now.other_runs != self.period.other_runs;

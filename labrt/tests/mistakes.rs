@@ -37,8 +37,8 @@ fn expect_message(name: &str, message: &str) {
     assert_eq!(message, expected);
 }
 
-/// Removes the numbers that vary from a message. `labrt/tests/mistakes.rs:12` becomes `mistakes.rs`, so that editing
-/// this file does not change the expected messages, and a duration in real time becomes `some s`.
+/// Strips line numbers and real-time durations from a message, because they vary. `labrt/tests/mistakes.rs:12` becomes
+/// `mistakes.rs`, so that editing this file does not change the expected messages. A duration becomes `some s`.
 fn without_numbers(text: &str) -> String {
     let without = |text: &str, start: &str, replacement: &str| {
         let parts = text.split(start);
@@ -286,8 +286,8 @@ fn no_room_for_another_stack() {
     expect_failure(config, FailureKind::TooManyTasks, "no-room-for-a-stack", || ());
 }
 
-/// Two runs differ if the first one changes a static. The message shows the first step that differs and, for each run,
-/// the line where the task had been waiting before that step.
+/// Two runs of one seed differ if the first changes a static that the second reads. The message shows the first step
+/// that differs. For each run, it also shows the line where the task had been waiting before that step.
 #[test]
 fn nondeterminism_is_detected() {
     static RUNS: AtomicU64 = AtomicU64::new(0);
@@ -312,7 +312,7 @@ fn some_mistakes_are_only_noted() {
             let _guard = mutex.lock();
             assert_eq!(wait.wait(), Some(()));
         }),
-        // A killed task that keeps catching its unwind is abandoned.
+        // Killing a task unwinds its stack. If the task keeps catching the unwind, labrt abandons the task.
         ("catch-unwind-around-a-kill", || {
             let node = Node::new("S1");
             node.spawn(|| {

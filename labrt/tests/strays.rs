@@ -1,5 +1,5 @@
-//! Tests the detection of strays: threads started with `std::thread::spawn` that labrt cannot trace back to a run by
-//! their OS thread name. The test uses the threads backend, with which every such thread is a stray on every OS.
+//! Tests the detection of strays. A stray is a thread, started with `std::thread::spawn`, whose OS thread name does not
+//! reveal which run started it. This test uses the threads backend, because it makes all such threads strays on any OS.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -49,7 +49,8 @@ impl fmt::Display for Call {
     }
 }
 
-/// Returns the failure to report when `second` repeats the call `first`, although neither worker has had a fault.
+/// Returns the failure to report when the same `map` or `reduce` call is made twice, although no fault was injected
+/// into the workers that made the calls.
 pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
     if first.is_partial && second.is_partial {
         return split(first, second);

@@ -22,8 +22,10 @@ pub(crate) const TASK_IS_TAKEN_OVER: Premise = Premise::new(
 /// The longest time that a stall or a delay can last. It ends then, even if the event it waits for has not happened.
 pub(crate) const LONGEST: Duration = Duration::from_secs(40);
 
-/// A planned fault. It hits whichever worker starts attempt number `task` in `phase`. An attempt is one execution of a
-/// task; attempts are numbered from 0 in the order in which they start, and retries count too.
+/// A planned fault. It hits whichever worker starts a given attempt in `phase`. An attempt is one execution of a task.
+///
+/// Despite its name, `task` is the number of that attempt. Attempts, including retries, are numbered from 0 in the
+/// order in which they start.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault {
     pub(crate) phase: Phase,
@@ -79,8 +81,8 @@ pub(crate) enum Until {
 pub(crate) struct Faults {
     /// Faults that have been assigned to a worker, but have not struck yet.
     armed: Vec<(ServerId, When, Effect)>,
-    /// The stalls and delays in progress. Each entry holds the affected worker's last call, the event that it waits
-    /// for, and a channel sender that is dropped to end the wait.
+    /// The stalls and delays in progress. Each entry holds the affected worker's last `map` or `reduce` call, the event
+    /// that will end the wait, and a channel sender. Dropping the sender ends the wait.
     waiting: Vec<(Call, Until, labrt::channel::Sender<()>)>,
     /// The workers with a fault in progress.
     pub(crate) busy: BTreeSet<ServerId>,
@@ -117,8 +119,11 @@ impl Faults {
 }
 
 impl Job {
-    /// Handles the start of attempt `number`, whose first call is `call`. Assigns the faults planned for the attempt to
-    /// its worker, and ends any stalls and delays that were waiting for such an attempt to start.
+    /// Handles the start of a task attempt. `number` is the attempt's number within its phase, and `call` is its first
+    /// call to `map` or `reduce`.
+    ///
+    /// Assigns the faults planned for this attempt to its worker. Also ends the stalls and delays that were waiting for
+    /// this task to be taken over or, if this is a reduce task, for reducing to begin.
     pub(crate) fn arm(&self, call: &Call, number: usize) {
         let own = self
             .plan
@@ -147,8 +152,8 @@ impl Job {
         drop(over);
     }
 
-    /// Starts the fault that is due for the calling worker at this moment, if any. Returns `true` if the network must
-    /// delay the request that the worker is sending.
+    /// Starts the fault, if any, that is due now that `worker` is about to perform the action `moment`. Returns `true`
+    /// if the network must delay the request that the worker is sending.
     pub(crate) fn offer(self: &Arc<Job>, worker: ServerId, moment: Moment) -> bool {
         if moment == Moment::File(Action::Write)
             && let Some(own) = self.last_call(worker)

@@ -66,7 +66,8 @@ pub(crate) struct Job {
     pub(crate) tester: Node,
     pub(crate) faults: Mutex<Faults>,
     pub(crate) journal: Option<Journal>,
-    /// The virtual time at which the latest call or fault ended, or will end. Used to detect a job that has gone idle.
+    /// The virtual time at which the latest `map` call, `reduce` call or fault ended. While a call is running, this is
+    /// its future end time. Used to detect a job that has gone idle.
     pub(crate) active_at: Mutex<Duration>,
     group: OnceLock<Group>,
     volume: Volume,
@@ -165,7 +166,7 @@ impl Job {
             }
             self.expect_output("`done` returned true", COORDINATOR);
             self.done_at.get_or_init(sim::elapsed);
-            // Wait before resuming stalled workers, so that the others have time to clean up their files.
+            // Give the running workers time to clean up their files, and only then resume the stalled workers.
             time::sleep(LINGER / 2);
             self.release(|_, until| !matches!(until, Until::Time(_)));
             time::sleep(LINGER / 2);
@@ -270,8 +271,8 @@ impl Job {
         time::sleep(length);
     }
 
-    /// Returns `true` if `call` belongs to a task that is still running elsewhere, and that started long enough ago
-    /// for a timeout to explain the second attempt.
+    /// Returns `true` if `call` appears to repeat a running task because of a timeout. That is, another attempt at the
+    /// task is still running, and the first attempt began at least `SHORTEST_TIMEOUT` ago.
     fn overtakes(&self, call: &Call) -> bool {
         let calls = self.calls.lock();
         let mut same = calls.iter().filter(|other| other.task == call.task);

@@ -1,5 +1,5 @@
-//! Builds the timeline rows that show each worker's current task and the events in each task. Failure reports quote
-//! them.
+//! Builds the MapReduce rows of the timeline. Each worker has a row that shows its current task, and each task has a
+//! row that shows its events. Failure reports quote these rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,8 +24,9 @@ pub(crate) struct Journal {
     tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
     /// The files that each worker has created for each task. A renamed file is listed under its new name.
     made: Mutex<BTreeMap<(ServerId, String), BTreeSet<String>>>,
-    /// For each task, how many markers its row had just after the last remark about a call's arguments was added. If
-    /// the count is unchanged, the row already ends with a remark, and another is not needed.
+    /// For each task, the number of markers in its timeline row right after the latest remark was added. A remark is a
+    /// marker that reports a problem with a call's arguments. If the row has not grown since, it already ends with a
+    /// remark and needs no other.
     remarked: Mutex<BTreeMap<String, usize>>,
 }
 
@@ -67,8 +68,8 @@ impl Journal {
         }
     }
 
-    /// Records a file operation. A change to an output file goes in that file's row, and the removal of any other file
-    /// goes in the row of the worker's task.
+    /// Records a file operation in the timeline. Creating, renaming or removing an output file is shown in that file's
+    /// row. Removing any other file is shown in the row of the task that the worker is running.
     pub(crate) fn operation(
         &self,
         node: ServerId,

@@ -31,7 +31,8 @@ fn word_count() {
     lab.run(|world| run(world, Plan { app: Arc::new(WordCount), ..Plan::new(world, 8, 10, 3) }));
 }
 
-/// The same code runs a different application, an inverted index, whose output depends on the input files' names.
+/// The coordinator and workers can also build an inverted index. This application's output depends on the names of the
+/// input files.
 #[test]
 fn indexer() {
     let lab = lab("1A", "inverted index").worth(2, &[WORK_IS_SHARED]);
@@ -102,7 +103,7 @@ fn generated_runs() {
         let mut rng = world.rng("plan");
         // With twelve tasks, one task number is a prefix of another (1 and 11), so file names are easy to confuse.
         let [maps, reduces] = [(); 2].map(|()| [1, 2, 3, 5, 12][rng.random_range(0..5)]);
-        // When all tasks take the same time, the workers' requests arrive together.
+        // The first two ranges give all tasks the same duration, which makes the workers' requests arrive together.
         let [map_ms, reduce_ms] = [(); 2]
             .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][rng.random_range(0..4)].clone());
         // Pause any thread between releasing one lock and acquiring the next, so that other requests run in between.

@@ -8,8 +8,9 @@
 //!
 //! - `Crash(delay)`: the worker crashes, and a new one starts after `delay`.
 //! - `Loss`: the worker crashes, and is replaced only if it was the last one.
-//! - `Stall(until, crash)`: the worker freezes and later resumes. If `crash` is set, it then crashes at that point.
-//! - `Late(until)`: the network delays the worker's request.
+//! - `Stall(until, crash)`: the worker freezes until the event `until`. If `crash` is set, it gives a later moment at
+//!   which the worker crashes.
+//! - `Late(until)`: the network holds back the worker's request until the event `until`.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -86,8 +87,8 @@ fn the_last_worker_finishes_the_job() {
     let lab = lab_1b("workers crash, and are not replaced", 2);
     lab.run(|world| {
         // One worker is lost during the map phase, and the others one by one during the reduce phase. Lost tasks must
-        // be reassigned, but slow map tasks must not. Counting requests is no substitute for a clock here, because five
-        // idle workers ask for work at first, and only one does at the end.
+        // be reassigned, but slow map tasks must not. A coordinator cannot measure its timeout by counting requests for
+        // work, because their rate varies: five idle workers send them at first, and only one does at the end.
         let losses = (0..7).map(|task| fault(Reduce, task, IN_THE_CALL, Loss));
         let faults = losses.chain([fault(Map, 2, IN_THE_CALL, Loss)]).collect();
         let plan = Plan { faults, map_ms: SLOW, ..Plan::new(world, 3, 4, 8) };
@@ -99,8 +100,8 @@ fn the_last_worker_finishes_the_job() {
 #[test]
 fn a_task_fails_again_and_again() {
     lab_1b("a task crashes five workers in a row", 2).run(|world| {
-        // The last map task and the only reduce task each crash five workers in a row. Every retry must time out like
-        // the first attempt, so that the sixth attempt can finish.
+        // Five workers in a row crash on the last map task, and five more on the only reduce task. The coordinator must
+        // reassign the task after every crash, so that the sixth attempt can finish.
         let crashes = |phase, first| {
             (first..first + 5).map(move |n| fault(phase, n, IN_THE_CALL, Crash(SOON)))
         };
@@ -116,13 +117,14 @@ fn a_task_is_reported_twice() {
         let mut rng = world.rng("faults");
         let phase = if rng.random() { Map } else { Reduce };
         let until = if rng.random() { Until::TakenOver } else { Until::Time(15 * SOON) };
-        // The phase has two tasks. The first one's report is delayed and the second one's worker crashes, so both are
-        // reassigned, and one of the retries crashes too. The late report then arrives as well. The phase must not end
-        // until both tasks are really finished.
+        // The chosen phase has two tasks. The first task's worker finishes, but its report to the coordinator is
+        // delayed. The second task's worker crashes. Both tasks are reassigned, and one of the retries crashes too.
+        // The delayed report then arrives. The phase must not end until both tasks are really finished.
         let mut faults = vec![fault(phase, 0, AT_THE_REPORT, Late(until))];
         faults.extend([1, 3].map(|task| fault(phase, task, IN_THE_CALL, Crash(SOON))));
         let mut plan = Plan { faults, demands: &[LONG_TIMEOUT], ..Plan::new(world, 2, 2, 5) };
-        // The other phase's tasks are slow. Each must run only once, even though idle workers keep asking for work.
+        // Make the tasks slow in the phase that has no faults. Each of them must run only once, even though idle
+        // workers keep asking for work.
         let other = if phase == Map { &mut plan.reduce_ms } else { &mut plan.map_ms };
         *other = SLOW;
         run(world, plan);
@@ -133,8 +135,9 @@ fn a_task_is_reported_twice() {
 #[test]
 fn a_map_is_reported_among_the_reduces() {
     lab_1b("the report of a map arrives while reducing", 2).run(|world| {
-        // The first two reduce attempts crash, and one map report is held back until the reduce phase begins. The
-        // coordinator must still treat both reduce tasks as unfinished, and reassign them.
+        // The workers on the first two reduce tasks crash. A report that a map task has finished is held back until the
+        // reduce phase begins. Despite that report, the coordinator must treat those two reduce tasks as unfinished,
+        // and reassign them.
         let crashes = (0..2).map(|task| fault(Reduce, task, IN_THE_CALL, Crash(SOON)));
         let late = fault(
             Map,
@@ -153,22 +156,22 @@ fn a_slow_worker_damages_nothing() {
         let mut rng = world.rng("faults");
 
         // In each phase, one worker stalls at a file operation. It resumes either when its phase is over or just as its
-        // replacement writes a file, and then crashes at a later file operation. The output must be correct, and must
-        // stay correct.
+        // replacement writes a file, and then crashes at a later file operation. The output must be correct when the
+        // job is done, and the resumed worker must not damage it afterwards.
         let slow = [(Map, Until::Reducing), (Reduce, Until::Done)].map(|(phase, until)| {
             let until = if rng.random_bool(0.3) { Until::RivalWrites } else { until };
             let when = if rng.random() { When::Files(0) } else { any_operation(&mut rng) };
             fault(phase, 0, when, Stall(until, Some(any_operation(&mut rng))))
         });
-        // In some runs, another worker stalls until the job is done, just before it opens a file. By then it has
-        // typically been given its next task, but has read none of the input.
+        // In some runs, another worker stalls just before it opens a file, and resumes only when the job is done. At
+        // the moment it stalls, it has typically been given its next task but has read none of that task's input.
         let unread =
             fault(Reduce, 1, When::At(Moment::File(Action::Open)), Stall(Until::Done, None));
         run_with(world, slow.into_iter().chain(rng.random_bool(0.3).then_some(unread)));
     });
 }
 
-/// Whichever file operation a worker fails at, the files that it leaves behind do not affect the output.
+/// A worker may crash or stall at any file operation. The files that it leaves behind must not affect the output.
 #[test]
 fn a_fault_at_every_file_operation() {
     lab_1b("a fault at each file operation in turn", 2).runs_per_seed(3).run(|world| {
@@ -188,7 +191,8 @@ fn a_fault_at_every_file_operation() {
 #[test]
 fn generated_runs() {
     lab_1b("generated runs", 4).runs_per_seed(40).run(|world| {
-        // In half of the runs, threads are paused between locks while tasks time out.
+        // Half of the runs look for races: around the time that a task times out, the tester pauses the solution's
+        // threads at points where they hold no lock.
         let mut races = world.rng("races");
         if races.random() {
             return run(world, racing_timeouts(world, &mut races));
@@ -207,14 +211,14 @@ fn generated_runs() {
 /// Plans a job whose timeouts race with the requests of idle workers and with late reports.
 fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
     let [maps, reduces, workers] = [1..=3, 1..=3, 3..=5].map(|range| rng.random_range(range));
-    // Replace a crashed worker just before its task times out. An earlier replacement would only slow the test down
-    // with its requests.
+    // Replace a crashed worker after 9.5 s, just before its task times out. A replacement that started earlier would
+    // only keep asking for work, which slows the test down.
     let crash = Crash(Duration::from_millis(9500));
     let mut faults = Vec::new();
     for (phase, tasks) in [(Map, maps), (Reduce, reduces)] {
         faults.push(fault(phase, 0, AT_THE_REPORT, Late(Until::Done)));
-        // A task that is counted twice goes unnoticed unless another task is still unfinished. So the workers on other
-        // tasks crash too, and some tasks fail repeatedly.
+        // The late report may make a buggy coordinator count one task as finished twice. That bug shows only while
+        // another task is unfinished, so crash the workers on other tasks, some of them repeatedly.
         let crashed = (1..tasks + 3).filter(|_| rng.random_bool(0.7));
         faults.extend(crashed.map(|task| fault(phase, task, IN_THE_CALL, crash)));
     }

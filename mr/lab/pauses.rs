@@ -33,7 +33,7 @@ const BUDGET: Duration = Duration::from_secs(5);
 /// The maximum length of a long pause. It equals the longest time that an idle worker may sleep between two requests.
 const LONG: Duration = Duration::from_secs(2);
 
-/// The length of a short pause, which is enough for a delayed report to arrive and be handled.
+/// The length of a short pause. It is enough for a worker's delayed report of a finished task to arrive and be handled.
 const SHORT: Duration = Duration::from_millis(10);
 
 /// A place in the solution where a thread is about to use a lock or a channel, and so can be paused. Threads that were
@@ -42,7 +42,8 @@ struct Site {
     spawned_at: &'static Location<'static>,
     opening: Opening,
     visits: u32,
-    /// How many times a thread has reached this site since a task last became overdue.
+    /// How many times a thread has reached this site since the number of overdue (possibly timed-out) tasks last
+    /// changed.
     recent_visits: u32,
 }
 
@@ -58,12 +59,12 @@ struct Pauses {
     sites: Vec<Site>,
     /// The pauses that count towards the [`BUDGET`].
     recent: Vec<Pause>,
-    /// How many tasks were overdue the last time that a thread reached any site.
+    /// The number of overdue (possibly timed-out) tasks at the previous call to `draw`.
     overdue: usize,
 }
 
 impl Pauses {
-    /// Records that a thread has reached a site, and returns the site's index in `sites`.
+    /// Counts a visit to a `Site`, adding the site to `sites` if it is new. Returns its index in `sites`.
     fn visit(&mut self, spawned_at: &'static Location<'static>, opening: Opening) -> usize {
         let is_same = |site: &Site| (site.opening, site.spawned_at) == (opening, spawned_at);
         let position = self.sites.iter().position(is_same).unwrap_or_else(|| {
@@ -84,14 +85,14 @@ impl Pauses {
         let Site { opening, visits, recent_visits, .. } = self.sites[position];
         let now = sim::elapsed();
         let is_delivering = self.recent.last().is_some_and(|p| p.delivers_reports && now < p.ends);
-        // Skip most pauses at wake-ups. Every request begins with a wake-up, and most requests must proceed so that
-        // they can overtake the thread that is paused.
+        // Usually do not pause a thread that has just started or woken up. Every request is handled by such a thread,
+        // and most requests must proceed so that they can overtake a paused thread.
         if overdue == 0 || is_delivering || opening.is_wakeup && self.rng.random_bool(0.7) {
             return None;
         }
 
-        // Prefer sites that are rarely reached. They are more likely to be in the code that handles a timeout, and
-        // polling loops would otherwise use up `BUDGET`.
+        // Prefer to pause at sites that threads rarely reach, which are more likely to be in the code that handles a
+        // timeout. Without this preference, pauses in polling loops would use up `BUDGET`.
         let delivers_reports = self.rng.random_range(0..visits) < 3 && self.rng.random_bool(0.8);
         let length = if delivers_reports {
             SHORT
@@ -111,8 +112,10 @@ impl Pauses {
 }
 
 impl Job {
-    /// Installs the hook that pauses the solution's threads. Pauses begin only once a task that was hit by a fault may
-    /// have timed out, because part 1A already tests races in jobs without timeouts.
+    /// Installs the hook that pauses the solution's threads.
+    ///
+    /// No thread is paused until a fault has hit a task and that task is old enough to have timed out. Races that do
+    /// not involve a timeout are already tested in part 1A.
     pub(crate) fn pause_threads(self: &Arc<Job>) {
         *self.world.measures().environment.lock() =
             Some("threads are paused between locks; the replay file lists the pauses".to_owned());

@@ -24,8 +24,8 @@ pub(crate) struct Plan {
     /// The range of durations for all `reduce` calls of one task combined, in milliseconds.
     pub(crate) reduce_ms: RangeInclusive<u64>,
     pub(crate) faults: Vec<Fault>,
-    /// Whether the tester pauses the solution's threads between locks once a task that was hit by a fault may have
-    /// timed out. See `pauses.rs`.
+    /// Whether the tester pauses the solution's threads at points where they hold no lock. The pauses begin only once a
+    /// map or reduce task has been hit by a fault and may have timed out. See `pauses.rs`.
     pub(crate) has_pauses: bool,
     /// The requirements that this test enforces. Violating any other only produces a warning.
     pub(crate) demands: &'static [Requirement],
@@ -63,8 +63,9 @@ fn text(rng: &mut Rng) -> String {
 /// The default application. `map` tags each word with its input file and a number, and `reduce` lists all of a key's
 /// values.
 ///
-/// The number differs in each run, so a solution can only produce the output by calling the application. A `_` in the
-/// input becomes a space in the key, and a `-` becomes the empty key.
+/// The number differs in each run, so the only way for a solution to produce the right output is to call the
+/// application. Each word is its own key, except that `_` in a word becomes a space, and the word `-` becomes the empty
+/// key.
 struct Tagged(u32);
 
 impl App for Tagged {

@@ -76,11 +76,11 @@ impl Deref for Counters {
 }
 
 impl Counters {
-    /// Runs a scenario on a new cluster, followed by the *ending*: the standard final checks.
+    /// Runs a scenario on a new cluster, followed by the standard final checks.
     ///
-    /// In the ending, minorities are disconnected one after another, and the remaining servers must execute an
-    /// operation each time. The disconnected servers get calls too, so an old leader returns with an entry that will be
-    /// overwritten. Finally, all servers must catch up.
+    /// The final checks disconnect one minority after another, and the remaining servers must execute an operation each
+    /// time. Operations are also submitted to the disconnected servers, so that an old leader rejoins with an entry
+    /// that will be overwritten. At the end, all servers must catch up.
     pub(crate) fn play(world: &World, shape: Shape, scenario: impl FnOnce(&Counters)) {
         let counters = Counters::start(world, shape);
         scenario(&counters);
@@ -164,7 +164,8 @@ impl Counters {
         submits
     }
 
-    /// Submits operations to the leader until one succeeds. It does not matter whether the other calls return.
+    /// Submits operations padded with `ballast` to the leader until one succeeds. The unsuccessful `submit` calls are
+    /// not required to return.
     fn submit_until_success(&self, ballast: &str) {
         let has_succeeded = |submit: &Submit| {
             self.record(submit).returned.is_some_and(|returned| returned.result.is_ok())
@@ -238,15 +239,16 @@ impl Counters {
     /// Checks that a call had a reason to return an error. Fails the run if the server executed the operation well
     /// before the call returned, and was the leader of `term` throughout.
     fn expect_no_missed_output(&self, submit: &Submit, term: Term) {
-        /// The grace period after an entry is applied during which its call may still time out, because the two can
-        /// race.
+        /// A `submit` call may still return an error this long after its operation was executed, because its timeout
+        /// can race with the execution.
         const RACE: Duration = Duration::from_millis(50);
         let Record { server, executed_here: Some(executed), returned: Some(returned), .. } =
             self.record(submit)
         else {
             return;
         };
-        // The call may also time out while the tester has paused its task, or the task that delivers the output.
+        // Excuse the error if it raced with the execution, or if the tester has paused a task since the execution. The
+        // paused task may have been the caller, or the one that delivers the output.
         let is_excused = returned.at < executed + RACE || has_held_up_since(self.world(), executed);
         if is_excused || self.look(server) != Some((term, true)) {
             return;
@@ -279,8 +281,9 @@ impl Counters {
         self.expect_returns(submits, limit, when, "");
     }
 
-    /// Like [`expect_all_return`](Self::expect_all_return), but with a hint. The report shows it if the server has not
-    /// executed the pending call's operation, unless the server was not the leader when the call began.
+    /// Like [`expect_all_return`](Self::expect_all_return), but with a `hint` for the failure report. A more specific
+    /// hint replaces it if the server has executed the stuck call's operation, or was not the leader when that call
+    /// began.
     pub(crate) fn expect_returns(
         &self,
         submits: &[Submit],
@@ -335,10 +338,10 @@ impl Counters {
         }
     }
 
-    /// Checks that each server's `kill`, which must have been called already, has stopped its Raft.
+    /// Checks that killing each server has also stopped its Raft. Call this after all servers have been killed.
     ///
-    /// This check is about the `rsm` layer only. If the Raft instances keep sending requests even after the tester
-    /// kills them directly, the bug is not in `rsm`, and the check passes.
+    /// If requests are still being sent, the tester kills the Raft instances directly. The check fails only if that
+    /// stops the requests. Otherwise the bug is in Raft, and this check covers only the `rsm` layer.
     pub(crate) fn expect_rafts_to_stop(&self) {
         let killed = sim::elapsed();
         if self.falls_silent() {

@@ -53,8 +53,8 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
     campaign.run_workload(cluster, workload);
 }
 
-/// Pauses tasks for up to a second during the first few steps of each server incarnation, to expose races at startup.
-/// Later steps are occasionally paused for a few milliseconds.
+/// Exposes races at startup. Each of a server's first few pause points after a start or restart may pause its task for
+/// up to a second. After that, tasks are paused only occasionally, for a few milliseconds.
 pub(crate) fn hold_up_new_tasks(world: &World) {
     const FIRST: u32 = 3;
     let mut steps = BTreeMap::new();

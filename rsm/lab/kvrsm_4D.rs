@@ -4,8 +4,8 @@
 //! test discards with `let _`. The top of `rsm_4C.rs` explains `worth` and coverage conditions.
 //!
 //! [`Service::play`] adds final checks that the test's body does not show. All servers crash and restart, and then one
-//! minority after another is disconnected. Each time, the remaining servers must serve two new clients, which put at
-//! the same version and read the first key that the test wrote.
+//! minority after another is disconnected. Each time, the remaining servers must serve two new clients. Both clients
+//! try a put with the same version number, and one of them then reads the first key that the test wrote.
 //!
 //! Many tests consist of one call to `run`, whose comment lists their steps.
 
@@ -58,7 +58,8 @@ const fn lab_4d(title: &'static str) -> Test {
 /// With `unreliable`, the network loses and delays messages throughout.
 fn run(world: &World, shape: Shape, campaign: Campaign, keys: usize) {
     Service::play(world, shape.as_in_go(), |service| {
-        // Overflow the log first, so that the servers need snapshots however few operations the clients complete.
+        // First write more than fits in the log. The servers then need snapshots even if the clients complete only a
+        // few operations.
         if shape.max_raft_state.is_some() {
             service.fill_logs();
         }
@@ -174,8 +175,8 @@ fn one_partition() {
             expect_waiting(world, &get, "a get");
             majority_client.expect_get("k", Some(("in the majority", Version(2))));
 
-            // End the partition. Both clerks must find the current leader and finish. No other client is active, so a
-            // request that is waiting on the old leader cannot count on a new entry to wake it.
+            // End the partition. The two clerks on the minority side must find the current leader and finish. No other
+            // client is active, so there may be no new log entry to wake a request that is waiting on the old leader.
             world.set_conditions(Conditions::reliable());
             service.heal();
             service.settle();
@@ -185,10 +186,10 @@ fn one_partition() {
             let limit = Duration::from_secs(4);
             let what = "after the partition, a put in the minority";
             put.expect_done_within(limit, healed, what);
-            // As in the Go test, the get has no separate deadline.
+            // Unlike the put, the get has no separate deadline. This matches MIT's Go test.
             get.wait();
 
-            // The delayed put named the current version, so it must have taken effect, exactly once.
+            // The put from the minority side used the key's current version, so it must have taken effect exactly once.
             service.client().expect_get("k", Some(("in the minority", Version(3))));
         });
     });
@@ -320,8 +321,8 @@ fn snapshot_rpc() {
                 let _ = client.put("busy", "", Version(version));
             }
             service.expect_short_logs_at_rest();
-            // A Raft may keep entries in memory even though its snapshot covers them. After a restart, it can only send
-            // the snapshot.
+            // Restart S0 and S1, because a Raft may keep entries in memory even though its snapshot covers them. After
+            // the restart, they no longer have those entries, and must send S2 the snapshot instead.
             service.start_again(s0);
             service.start_again(s1);
 
@@ -372,7 +373,7 @@ fn snapshot_speed() {
     });
 }
 
-/// A server restarts from a snapshot and the log after it, with all versions (Raft 7).
+/// A restarted server recovers every key and its version from its snapshot and the log entries after it (Raft 7).
 #[test]
 fn snapshot_recover() {
     let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT];
@@ -446,8 +447,8 @@ fn results_are_those_of_one_server() {
     let lab = lab_4d("absent keys and wrong versions").worth(2, &[PUT_ACKNOWLEDGED, PUT_REJECTED]);
     lab.run(|world| {
         Service::play(world, Shape::of(3), |service| {
-            // Make the clerk try the leader first. It then never resends, so it cannot return `Maybe` in place of the
-            // server's answer.
+            // Make the clerk try the leader first, so that it never has to resend a put. After a resend, it could
+            // return `Maybe`, which would hide the server's answer.
             let leader = service.expect_settled_leader();
             let servers = [&[leader], &service.all_but(&[leader])[..]].concat();
             let client = service.client_with(&servers).with(Client::unshrinkable);
@@ -521,7 +522,7 @@ fn a_client_finds_the_new_leader() {
             service.crash(service.expect_one_leader());
             client.expect_get("k", Some(("with the first leader", Version(1))));
 
-            // Crash the next leader too. This time, a put has to find the new one.
+            // Crash the second leader too. This time it is a put, not a get, that has to find the new leader.
             service.crash(service.expect_one_leader());
             let _ = client.put("k", "with the third", Version(1));
             client.expect_get("k", Some(("with the third", Version(2))));

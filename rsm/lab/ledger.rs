@@ -278,8 +278,8 @@ impl Ledger {
                 other.server,
                 at(other.submitted)
             ))
-            // If both calls were on the same server, it may simply have mixed up two waiting callers, so the hint about
-            // leaders could mislead.
+            // If both operations were submitted to the same server, that server may simply have mixed up two waiting
+            // callers. Omit the hint about another leader in that case, because it could mislead.
             .hint(if other.server == record.server {
                 ""
             } else {

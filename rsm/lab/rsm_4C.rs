@@ -70,8 +70,8 @@ fn basic() {
         // A follower has no entry to wait for, so a call on it must not block.
         let follower = counters.after(counters.expect_one_leader(), 1);
         counters.expect_call_returns(&counters.submit(follower), PATIENCE, "on a follower");
-        // Run the usual final phase, but submit nothing to disconnected servers. A first version of the solution does
-        // not have to handle lost entries yet.
+        // Run the final phase that ends every test, but submit nothing to the servers that it disconnects. Their
+        // entries could be overwritten, which a solution does not have to handle for this first test.
         counters.end(|_| {});
     });
 }
@@ -116,8 +116,8 @@ fn leader_failure() {
     });
 }
 
-/// An isolated leader executes nothing. Once it learns of the new leader, its waiting calls return, even though no
-/// entry is applied at most of their indexes (Raft 5.3, 8).
+/// An isolated leader executes nothing. Once it learns of the new leader, its waiting calls return. This includes the
+/// many calls whose indexes are beyond the end of the new leader's log (Raft 5.3, 8).
 #[test]
 fn leader_partition() {
     let premises = &[CALL_IS_STRANDED, TWO_SERVERS_SUCCEED];
@@ -131,7 +131,8 @@ fn leader_partition() {
             counters.disconnect(old_leader);
             let stranded = counters.strand(old_leader, 100);
 
-            // The other two move on. The old leader has no majority, so it must not execute any of the 100.
+            // The other two servers elect a leader and keep counting. The old leader has no majority, so none of its
+            // 100 calls may be executed.
             counters.expect_agreement();
             world.sleep(Duration::from_secs(1));
             expect_none_executed(counters, &stranded);
@@ -214,7 +215,8 @@ fn shut_down_and_restart(counters: &Counters) {
 fn restart_after_kill(counters: &Counters) {
     counters.expect_rafts_to_stop();
     restart_all(counters);
-    // If shrinking removed one of the crashes, that server stays killed, and the rest of the run would prove nothing.
+    // `restart_all` crashes each server in order to restart it. If shrinking omitted one of those crashes, that server
+    // is still killed. The rest of the run would then prove nothing, so end it here.
     counters.world().rely_on_all_faults();
 }
 
@@ -303,8 +305,8 @@ fn snapshots_resume_after_a_burst() {
     });
 }
 
-/// Executes `MANY` operations and lets the servers idle for a second. No server's saved Raft state may then exceed
-/// twice the limit.
+/// Executes `MANY` operations and lets the servers idle for a second. Then checks that every server's saved Raft state
+/// is at most `2 * LIMIT` bytes.
 fn expect_short_logs_after_many_calls(counters: &Counters) {
     for _ in 0..MANY {
         counters.increment();
@@ -342,16 +344,16 @@ fn an_old_leader_catches_up_by_a_snapshot() {
             let mut stranded = counters.submit_many(old_leader, 20);
             world.sleep(Duration::from_millis(300));
 
-            // Cut the old leader off completely and give it five more calls. The others execute so many operations that
-            // their snapshots cover the indexes of all its calls.
+            // Cut the old leader off completely and give it five more calls. The other servers then execute enough
+            // operations for their snapshots to cover the log indexes of all the old leader's calls.
             counters.disconnect(old_leader);
             drop(deaf);
             stranded.extend(counters.submit_many(old_leader, 5));
             for _ in 0..MANY {
                 counters.increment();
             }
-            // Restart the other servers, so that they have to send a snapshot. Until it restarts, a Raft may keep
-            // entries in memory that its snapshot covers, and could send those instead.
+            // Restart the other servers, so that they have to send the old leader a snapshot. Without a restart, a Raft
+            // might still have the compacted entries in memory, and send those instead.
             for server in counters.all_but(&[old_leader]) {
                 counters.start_again(server);
             }
@@ -386,8 +388,8 @@ fn fall_behind_repeatedly(counters: &Counters) {
     }
 }
 
-/// A restarted server restores its snapshot before it executes anything, whichever of its tasks runs
-/// first (Raft 7).
+/// A restarted server restores its snapshot before it executes anything, regardless of which of its tasks runs first
+/// (Raft 7).
 #[test]
 fn a_server_restores_before_it_applies() {
     let lab = lab_4c("restarts with slow tasks").worth(1, &[RESTORED_AT_START]).virtual_time_only();
@@ -418,7 +420,7 @@ fn an_entry_may_be_applied_before_submit_waits() {
             // Pause the solution's tasks at random, just before they use a lock or a channel. An entry can then be
             // applied after Raft's `start` returns but before `submit` waits for it.
             generated::hold_up_tasks(world, |rng| {
-                // 3 ms is longer than a commit takes.
+                // A 3 ms pause is long enough for an entry to commit in the meantime.
                 if rng.random_bool(0.3) { Duration::from_millis(3) } else { Duration::ZERO }
             });
 
@@ -453,8 +455,8 @@ fn a_call_gets_no_other_operations_output() {
                 submits.extend(counters.strand(old_leader, CALLS));
                 world.sleep(Duration::from_millis(4));
 
-                // Reconnect the old leader soon after its calls began. It applies the new leader's entries at the
-                // indexes of those calls. Every call must return, and none may return another operation's output.
+                // Reconnect the old leader while its calls are still recent. The new leader's entries overwrite the
+                // entries of those calls. Every call must return, and none may return another operation's output.
                 counters.connect(old_leader);
                 submits.push(counters.submit(new_leader));
                 let when = "on a connected server";
@@ -462,7 +464,8 @@ fn a_call_gets_no_other_operations_output() {
                 restart_all(counters);
             }
 
-            // The same must hold when the replacing entries come from an earlier term than the replaced ones.
+            // Now overwrite the calls' entries with entries from an earlier term. Again, every call must return, and
+            // none may return another operation's output.
             counters.expect_agreement();
             for _ in 0..2 {
                 let submits = replace_by_older_entries(counters);
@@ -501,10 +504,11 @@ fn replace_by_older_entries(counters: &Counters) -> Vec<Submit> {
 /// All servers execute the same operations, and every call returns its own output or an accurate error, whatever
 /// happens to servers and messages (Raft 5, 7, 8).
 ///
-/// The seed chooses three to five servers, a log limit or none, and a network that is reliable, lossy, or prone to
-/// duplicates. Two to four callers then submit operations for about six seconds, during crashes, partitions or both,
-/// while the solution's tasks are paused at random. Once the faults end, every call must return and all counters must
-/// agree. The last step is `depose_quietly`.
+/// The seed chooses the number of servers (three to five), whether the log has a size limit, and whether the network is
+/// reliable, lossy, or prone to duplicates. Two to four callers then submit operations for about six seconds.
+/// Meanwhile, servers crash, are partitioned, or both, and the solution's tasks are paused at random. Once the faults
+/// end, every call must return and all counters must agree. Finally, `depose_quietly` replaces a leader that has a
+/// waiting call.
 #[test]
 fn generated_runs() {
     let premises = &[SUBMIT_SUCCEEDS];
@@ -516,8 +520,8 @@ fn generated_runs() {
     });
 }
 
-/// Replaces a leader that has a waiting call. No operation follows, so the call must return even if no entry is applied
-/// at its index.
+/// Deposes a leader while a `submit` call is waiting on it, and submits nothing afterwards. The call must return even
+/// if no entry is ever applied at its log index.
 fn depose_quietly(counters: &Counters) {
     let old_leader = counters.expect_quiet_recovery();
     counters.disconnect(old_leader);
@@ -571,8 +575,8 @@ impl Workload for Callers {
                 let submit = counters.submit(server);
                 submit.ends_by(Instant::now() + Duration::from_millis(100));
                 let returned = counters.record(&submit).returned;
-                // Switch servers only after an error or a crash. A server that keeps the call waiting may be an
-                // isolated leader, and should get further calls.
+                // Switch servers only after an error or a crash. If the call is still waiting, the server may be an
+                // isolated leader, and the test wants to send such a leader more calls.
                 if returned.is_some_and(|returned| returned.result.is_err())
                     || !counters.is_up(server)
                 {

@@ -69,7 +69,7 @@ impl Load for Calls {
         }
     }
 
-    /// Submits an operation to every server, since some may be about to learn that they are no longer the leader.
+    /// Submits an operation to every server. This includes any old leader that has yet to learn that it was replaced.
     fn release(&mut self) {
         self.open.extend(self.counters.servers().map(|server| self.counters.submit(server)));
     }
@@ -83,7 +83,8 @@ impl Load for Calls {
 
     fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
         self.counters.expect_agreement();
-        // A call on an isolated leader may keep waiting, so check the calls only when all servers are included.
+        // A `submit` call on an isolated leader may keep waiting. So require all calls to return only if `servers`, the
+        // servers that are free of faults, is the whole cluster.
         if servers.len() == self.counters.len() {
             let when = "once the faults are over";
             self.counters.expect_all_return(&self.open, PATIENCE, when);

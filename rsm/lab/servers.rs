@@ -28,8 +28,8 @@ pub(crate) const fn lab(
     title: &'static str,
     solution: &'static [&'static str],
 ) -> Test {
-    // The time limit leaves room for one operation that takes two minutes, as the Go tests do, and for a thousand
-    // operations that each wait for a heartbeat.
+    // The time limit has room for one two-minute operation, which the Go tests also allow. It also has room for a
+    // thousand operations that each wait for a heartbeat.
     let test = Test::new(part, title).time_limit(Duration::from_mins(10));
     test.solution(solution).guarded().kit(&labrunner::RAFT)
 }

@@ -77,7 +77,8 @@ impl Service {
             Server::new(raft, service, move || as_solution(|| killed.kill()))
         };
 
-        // Create the history before the cluster, so that a wrong answer is reported ahead of an exceeded size limit.
+        // Create the clients before the cluster, because end-of-run checks run in the order in which they are
+        // registered. A wrong answer to a client is then reported in preference to an exceeded size limit.
         let clients = Clients::new(world);
         let cluster = servers::start(world, shape, boot);
         let checked = cluster.clone();
@@ -91,13 +92,14 @@ impl Service {
         Service { cluster, clients, starts }
     }
 
-    /// Checks that any majority can serve clients, by disconnecting one minority after another. Each time, two clients
-    /// put at the same version, and one reads `old_key`, which the scenario wrote. The results are validated by the
-    /// linearizability check.
+    /// Checks that any majority can serve clients, by disconnecting one minority after another.
+    ///
+    /// Each time, two clients put to one key with the same version. One of them also reads `old_key`, a key that the
+    /// scenario wrote earlier. The linearizability check validates the results.
     fn expect_any_majority_to_serve(&self, old_key: &str) {
         const KEY: &str = "the last key";
-        // Every test ends with this check, including tests that let the clerk return `Maybe` for a put that it sent
-        // only once.
+        // Some tests let the clerk return `Maybe` for a put that it sent only once. Every test ends with this method,
+        // so it must allow that too.
         self.clients.accept_any_maybe();
         let [winner, loser] = [(); 2].map(|()| self.client().with(Client::unshrinkable));
         self.expect_no_indispensable_server(|present, value| {
@@ -144,8 +146,10 @@ impl Service {
         client
     }
 
-    /// Writes keys that no client writes afterwards, and returns a `Load` that lists them. Their values are unusual
-    /// strings, and in some runs they make the state many times larger than the log limit.
+    /// Writes a set of keys that no client overwrites later, and returns a `Load` that lists those keys.
+    ///
+    /// The values are unusual strings. Some runs also write large values, which make the service's state many times
+    /// larger than the log size limit.
     pub(crate) fn stock(&self) -> Load {
         let mut values = ODD_STRINGS.map(str::to_owned).to_vec();
         let rng = &mut self.rng("stock");

@@ -11,7 +11,9 @@ use labworld::token::{Hold, Token};
 use raft::ApplyMsg;
 
 /// Stalls a server's apply loop when Raft next delivers a snapshot, until the returned guard is dropped. Returns `None`
-/// if shrinking has removed this fault. Either way, this sets the cluster's hooks.
+/// if shrinking has removed this fault.
+///
+/// This always calls `Cluster::set_hooks`, which may be called only once per cluster.
 pub(crate) fn hold_up_at_a_snapshot(cluster: &Cluster, server: ServerId) -> Option<Hold> {
     let token = Token::default();
     cluster.set_hooks(Box::new(SlowRestore { server, token: token.clone() }));

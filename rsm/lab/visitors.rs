@@ -20,7 +20,8 @@ const CLIENTS: usize = 6;
 /// How long a clerk may need to find the one server that it can reach.
 const SEARCH: Duration = Duration::from_secs(1);
 
-/// The scenes' workload: a pool of clients, each directed to whichever server a scene chooses.
+/// A pool of clients that provides the workload for the scenes of a generated run. A scene chooses which server each
+/// client talks to.
 pub(crate) struct Visitors {
     service: Service,
     load: kvcheck::Load,
@@ -117,8 +118,8 @@ impl Load for Visitors {
     }
 
     fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
-        // Check progress only when all servers are included. Every 4D test already ends by checking that a majority can
-        // serve clients.
+        // Skip this check if `servers` is only part of the cluster. Every 4D test already ends by checking that a
+        // majority can serve clients.
         if servers.len() < self.service.len() {
             return;
         }

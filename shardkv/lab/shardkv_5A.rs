@@ -41,8 +41,8 @@ fn further_groups(count: u64) -> impl Iterator<Item = GroupId> {
 #[test]
 fn init_query() {
     lab("5A", "init and query").worth(1, &[STORED]).run(|world| {
-        // Start only the store, and save a first configuration. Its server name is random, so the
-        // answer cannot be hard-coded.
+        // Start only the configuration store, and save a first configuration in it. The configuration lists a server
+        // with a random name, so a solution cannot hard-code the result of `query`.
         let service = Sharded::without_groups(world, &SOLUTION, Setting::RELIABLE);
         let server = format!("server {}", world.rng("name").random::<u16>());
         service.init_config(&Config::first(vec![server]));
@@ -126,14 +126,15 @@ fn delete_basic() {
         let kept = service.snapshot_size(G1);
         let received = service.snapshot_size(G2);
 
-        // Sizes only mean something if the snapshots contain the data. Each group has half of the
-        // values, which are random, so no encoding can shrink them by half.
+        // Comparing sizes is meaningful only if the snapshots really contain the values. Each group has half of the
+        // values, so require its snapshot to hold at least a quarter of their total size. The values are random, so no
+        // encoding can compress them that far.
         if kept.min(received) >= SHARDS * VALUE / 4 {
             world.witness(KEYS_IN_SNAPSHOTS);
         }
 
-        // If G1 still has the moved shards, their values are counted twice. Allow the size of two values for whatever
-        // else the groups store.
+        // If G1 has not deleted the moved shards, their values are in both snapshots, and the sum is too large. Allow a
+        // margin of `2 * VALUE` bytes for whatever else the groups store.
         if kept + received > before + 2 * VALUE {
             let failure = Failure::budget("snapshots are too large after a move")
                 .about("shard 0")
@@ -226,7 +227,8 @@ fn shutdown() {
     });
 }
 
-/// A snapshot records which shards its group serves, and which it has given away. The store restarts as well.
+/// After restarting from a snapshot, a group still knows which shards it serves and which it has given away. The
+/// configuration store restarts too.
 #[test]
 fn groups_restart_from_snapshots() {
     lab("5A", "all groups restart from snapshots").worth(2, &[FOLLOWED, RESTORED]).run(|world| {
@@ -276,8 +278,8 @@ fn progress_shutdown() {
         let served: Vec<Shard> = Shard::all().filter(|&shard| config.owner(shard) > G3).collect();
         let clerk = service.new_clerk();
 
-        // With G2 and G3 down, reading each of those shards once must take at most 2 s in total. A
-        // clerk must not wait for groups that it does not need.
+        // Stop G2 and G3. Reading each shard of G4 and G5 once must then take at most 2 s in total, because a clerk
+        // must not wait for groups that it does not need.
         service.stop(G2);
         service.stop(G3);
         expect_quick_reads(world, &service, &clerk, &served, served.len(), Duration::from_secs(2));
@@ -335,7 +337,8 @@ fn progress_join() {
             let new =
                 if joins { service.with_joined(newcomer) } else { service.with_left(newcomer) };
 
-            // Pick a group that receives a shard, and the shards that stay with the other groups.
+            // `blocker` is a group that receives a shard in this change. `staying` holds the shards that do not move
+            // and that belong to other groups.
             let blocker = old.moves_to(&new)[0].to;
             let stays = |&shard: &Shard| {
                 old.owner(shard) == new.owner(shard) && old.owner(shard) != blocker
@@ -343,16 +346,16 @@ fn progress_join() {
             let staying: Vec<Shard> = Shard::all().filter(stays).collect();
             let clerk = service.new_clerk();
 
-            // Stop that group, so that the change gets stuck partway. The shards that stay must
-            // still be readable and writable.
+            // Stop `blocker`, which is due to receive a shard, so that the change gets stuck partway. The shards in
+            // `staying` must still be readable and writable.
             service.stop(blocker);
             let change = service.begin_change(&service.controller(), &new, None);
             change.await_call_to_a_group();
             world.sleep(Duration::from_millis(100));
             service.verify_shards(staying.clone());
 
-            // Let the change continue. Gets for those shards must stay fast, and the change must
-            // complete.
+            // Restart the stopped group, so that the change can continue. Gets for the shards in `staying` must remain
+            // fast, and the change must complete.
             service.restart(blocker);
             expect_quick_reads(world, &service, &clerk, &staying, 50, Duration::from_secs(4));
             change.expect_return();
@@ -423,8 +426,8 @@ fn old_clerks_follow_their_shards() {
         let [refused_get, refused_put, unanswered_get, unanswered_put] =
             std::array::from_fn(|_| service.old_clerk(shard).clerk);
 
-        // The shard moves to G2 and is written there. G1 must reject the first two clerks, which
-        // must then find the new owner.
+        // The shard moves to G2 and is written there. Two of the idle clerks then use it. G1 must reject their
+        // requests, and they must find the new owner.
         service.join(G2);
         service.verify_shards(vec![shard]);
         service.begin_read(&refused_get, shard).expect_end();
@@ -447,8 +450,8 @@ fn a_put_is_resent_to_the_new_owner() {
         let service = start(world);
         service.join(G2);
 
-        // Let the clerk find both leaders, so that its first attempt at each group is the one that
-        // gets executed.
+        // Read one shard from each group, so that the clerk knows both leaders. Its first attempt at a later request
+        // then goes straight to a leader.
         let shard = Shard(SHARDS - 1);
         let clerk = service.old_clerk(shard).clerk;
         service.begin_read(&clerk, Shard(0)).expect_end();
@@ -458,8 +461,8 @@ fn a_put_is_resent_to_the_new_owner() {
         let put = service.begin_write(&clerk, shard);
         world.sleep(Duration::from_secs(1));
 
-        // The shard moves to G2, with the put already applied. G2 rejects the retry because the
-        // version has changed, but the clerk must not report that the put failed.
+        // The shard moves to G2, with the put already applied. G2 rejects the clerk's retry, because the put itself has
+        // changed the key's version. The clerk must not report that the put failed.
         service.change_to(&service.with_moved(&[shard], G2));
         world.sleep(Duration::from_secs(1));
         service.set_reply_loss(G1, &clerk, false);
@@ -468,8 +471,8 @@ fn a_put_is_resent_to_the_new_owner() {
     });
 }
 
-/// A deposed leader does not answer gets from its local state, since the shard may have moved. A clerk that it rejects
-/// finds the new leader.
+/// A deposed leader does not answer gets from its local state, since the shard may have moved. If it rejects a get, the
+/// clerk goes on to find the new leader.
 #[test]
 fn a_replaced_leader_answers_nothing_stale() {
     let test = lab("5A", "a shard moves behind a leader's back");
@@ -484,7 +487,7 @@ fn a_replaced_leader_answers_nothing_stale() {
         let [reader, other_reader] = [shard, staying].map(|shard| service.old_clerk(shard).clerk);
         let (controller, writer) = (service.controller(), service.new_clerk());
 
-        // Cut that leader off from its followers, which elect another. Clerks can still reach it.
+        // Cut G1's leader off from its followers, which then elect a new leader. Clerks can still reach the old one.
         let old_leader = service.isolate_leader(G1);
         world.rely_on_all_faults();
         service.await_other_leader(G1, old_leader);
@@ -518,8 +521,9 @@ fn a_replaced_leader_answers_nothing_stale() {
     });
 }
 
-/// Wherever the controller is paused during a change, at most one group serves a moving shard, and the other shards
-/// stay available. The controller can then retry its last call, even if old requests have arrived in the meantime.
+/// Pauses the controller at each RPC of a change in turn. During every pause, at most one group serves a moving shard,
+/// and the other shards stay available. After the pause, the controller's retry of its last RPC succeeds, even if old
+/// requests have arrived in the meantime.
 #[test]
 fn paused_at_every_call() {
     lab("5A", "the controller pauses at every call").worth(3, &[MOVED, PAUSED]).run(|world| {
@@ -576,11 +580,12 @@ fn old_requests_change_nothing() {
             service.expect_moved_data_deleted();
         };
 
-        // Write to every shard first, so that the data in the join's requests is out of date.
+        // Write to every shard before replaying the requests from G2's join, so that the data in them is out of date.
         service.verify();
         resend_all();
 
-        // Move two shards back and forth, so that old requests name shards that a group owns again.
+        // Move two shards back and forth. The replayed requests then refer to shards that a group once gave away and
+        // now owns again.
         for owner in [G1, G2, G1] {
             service.change_to(&service.with_moved(&shards, owner));
             service.verify_shards(shards.to_vec());

@@ -1,7 +1,7 @@
-//! Part 5B: a new controller finishes the change of one that has failed.
+//! Part 5B: when a controller fails during a configuration change, a new controller finishes the change.
 //!
-//! After `with_recovery`, the tester calls `recover` on each controller that it starts to make
-//! changes. See the top of `shardkv_5A.rs` for `worth`, `verify` and the final checks in `finish`.
+//! Once a test has called `with_recovery`, the tester calls `recover` on every new controller that will make changes.
+//! See the top of `shardkv_5A.rs` for `worth`, `verify` and the final checks in `finish`.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use shardcheck::{Job, Sharded};
 use crate::solution::SOLUTION;
 use crate::{G1, G2, RELIABLE, lab, start, start_as_mit};
 
-/// Makes G2 join and then leave, and ends the test with `finish`. At the start of each change, G1 is down for the
-/// duration `outage`.
+/// Makes G2 join and then leave, and ends the test with `finish`. At the start of each of these two changes, G1 is down
+/// for the duration `outage`.
 ///
-/// `has_ended` is called at the end of each outage. If the change has ended prematurely, it returns a description of
-/// the evidence, and the test fails.
+/// At the end of each outage, `has_ended` checks whether the change has ended prematurely. If so, the callback returns
+/// a description of the evidence, and the test fails.
 fn changes_wait(
     world: &World,
     service: &Sharded,
@@ -28,7 +28,7 @@ fn changes_wait(
     has_ended: impl Fn(&Job, &Config) -> Option<&'static str>,
 ) {
     service.start_group(G2);
-    // G1 is the old owner in the join, and the new owner in the leave.
+    // Both changes involve G1: shards move from G1 when G2 joins, and back to G1 when G2 leaves.
     for propose in [Sharded::with_joined, Sharded::with_left] {
         let (controller, new) = (service.controller(), propose(service, G2));
 
@@ -61,21 +61,21 @@ fn changes_wait(
     service.finish();
 }
 
-/// Kills a controller in the middle of a move, and keeps one of the two groups down for up to 35 s
-/// of the recovery. Ends with G1 as the only group again.
+/// Makes G2 join, and kills the controller while shards are moving. While a new controller recovers the join, either G1
+/// or G2 is down for up to 35 s. Afterwards G2 leaves, so that G1 is again the only group.
 fn recovery_waits(world: &World, service: &Sharded) {
     service.start_group(G2);
     let new = service.with_joined(G2);
     let step = service.query().moves_to(&new)[0];
     let clerk = service.old_clerk(step.shard);
 
-    // After seven calls, most controllers have frozen the first shard. A put to that shard then has
-    // to wait for the move.
+    // Pause the controller after its seventh RPC. By then, most solutions have frozen the first shard to be moved, so a
+    // put to that shard has to wait for the move.
     let change = Interrupted::at_call(service, &new, 7);
     let put = service.begin_write(&clerk.clerk, step.shard);
 
-    // The successor's `recover` must outlast the outage and complete the join. The put must then
-    // finish.
+    // Kill the controller, and stop G1 or G2 for a while. The new controller's `recover` must wait for that group and
+    // complete the join. The put must then finish.
     change.kill_and_recover(None, Some(if world.rng("outage").random() { G1 } else { G2 }));
     put.expect_end();
     service.change_to(&service.with_left(G2));
@@ -85,7 +85,7 @@ fn has_returned(change: &Job) -> Option<&'static str> {
     change.has_returned().then_some("change_config_to has returned")
 }
 
-/// A change waits for a group that is down, and then completes.
+/// A configuration change waits for a group that is down, and completes once the group is back.
 #[test]
 fn join_leave() {
     lab("5B", "a change waits for its groups").worth(2, &[MOVED, WAITED]).run(|world| {
@@ -101,8 +101,8 @@ fn a_change_outlasts_a_long_outage() {
     lab("5B", "a group is down for a long time").worth(2, &[MOVED, WAITED]).run(|world| {
         let service = start(world).with_recovery();
 
-        // Both `recover` and `change_config_to` must wait for a group that is down, and are tested in that order. After
-        // 20 s without G1, `change_config_to` must not have returned, and its change must not be visible to `query`.
+        // First check that `recover` waits for a group that is down, then check `change_config_to`. After G1 has been
+        // down for 20 s, `change_config_to` must not have returned, and `query` must not show the new configuration.
         recovery_waits(world, &service);
         changes_wait(world, &service, Duration::from_secs(20), |change, new| {
             let is_published = service.query().num == new.num;
@@ -111,8 +111,8 @@ fn a_change_outlasts_a_long_outage() {
     });
 }
 
-/// Begins a join that cannot complete, because G2 is down. Returns the running call and its
-/// configuration one second after the controller first calls a group.
+/// Begins a join that cannot complete, because G2 is down. Waits until one second after the controller first calls a
+/// group. Returns the unfinished `change_config_to` call, and the configuration that it proposes.
 pub(crate) fn begin_stuck_join(world: &World, service: &Sharded) -> (Job, Config) {
     service.start_group(G2);
     service.stop(G2);
@@ -146,8 +146,8 @@ pub(crate) fn takeover<T>(
         service.with_left(group)
     };
 
-    // Pause the controller partway through. A fast solution may finish before a late pause, so the
-    // first takeover of a test pauses after the first call.
+    // Pause the controller after a random number of RPCs. A solution that needs fewer RPCs than that is never paused,
+    // so a test's first takeover, which uses G2, always pauses after the first RPC.
     let call = if group == G2 { 1 } else { rng.random_range(1..25) };
     let change = service.begin_change(&service.controller_to_interrupt(), &new, Some(call));
     change.await_pause();
@@ -231,26 +231,27 @@ fn killed_at_every_call() {
         let mut rng = world.rng("successors");
         let (mut call, mut after_publishing) = (0, Vec::new());
 
-        // Move two shards back and forth, pausing the controller one RPC later each time. During
-        // the pause, old requests arrive again, and clerks try the moving shards at both groups.
+        // Move two shards back and forth, pausing the controller one RPC later each time. During each pause, requests
+        // from an earlier move are delivered again, and clerks try to use the two shards at both groups.
         at_every_call(&service, Meanwhile::OldRequests, |change| {
             call += 1;
 
-            // Note the pauses at which the new configuration was already published.
+            // If the controller was paused after it had published the new configuration, remember the RPC number and
+            // the moving shards for the check after this loop.
             if change.was_paused() && service.query().num == change.new.num {
                 after_publishing
                     .push((call, change.moves.iter().map(|step| step.shard).collect::<Vec<_>>()));
             }
 
-            // Kill the controller, and sometimes its first successor too. The next `recover` must
-            // complete the change if any group has been called for it. Otherwise, the tester may
-            // have to propose the change again.
+            // Kill the controller, and sometimes its first successor too. If the original controller had already sent
+            // an RPC to a group, the next `recover` must complete the change. If it had not, the tester may have to
+            // propose the change again.
             change.kill_and_recover(rng.random_bool(0.3).then(|| rng.random_range(1..12)), None);
         });
 
-        // A controller that makes more calls after publishing can leave work unfinished that
-        // `query` does not show. Kill it at that point again, and check that the old shards are
-        // deleted.
+        // If a controller makes more RPCs after it publishes a configuration, killing it can leave unfinished work that
+        // `query` does not show. Repeat the move, kill the controller just after it publishes, and check that recovery
+        // deletes the old copies of the shards.
         if let [(call, shards), _, ..] = &after_publishing[..] {
             expect_recovery_to_free_space(world, &service, shards, *call);
         }
@@ -269,7 +270,7 @@ fn nothing_to_recover() {
         let writers = service.start_writers(SHARDS);
         service.start_controller();
 
-        // Let one controller recover a real change. The next one has nothing left to do.
+        // Kill a controller during a join, and let a second one recover it. A third controller then has nothing to do.
         let (join, new) = begin_stuck_join(world, &service);
         join.kill();
         service.restart(G2);

@@ -29,12 +29,12 @@ const BEFORE_A_SUCCESSOR: Duration = Duration::from_secs(1);
 /// A proposal may lose, but every call must return, and `query` must never return two different
 /// configurations with the same number.
 fn concurrent_controllers(service: &Sharded) {
-    // G2 never leaves, so that some shards are away from G1 when the test ends.
+    // G2 joins and never leaves, so the shards cannot all end up back at G1, where they started.
     service.join(G2);
 
-    // Controllers that start together may still miss each other, so force one conflict first: one
-    // controller is held before its first put to the store while another makes a different change
-    // with the same number.
+    // Even controllers that start together may happen not to conflict, so force one conflict first. One controller is
+    // paused before its first put to the store. Meanwhile, another makes a different change with the same configuration
+    // number.
     service.race(Before::Put);
     let groups = [3, 4, 5, 6].map(GroupId);
     for group in groups {
@@ -80,7 +80,7 @@ fn concurrent_reliable() {
     test.run(|world| concurrent_as_mit(world, RELIABLE));
 }
 
-/// Concurrent controllers agree while messages are lost. (They need no lock.)
+/// Concurrent controllers agree while messages are lost. The test's name is MIT's; the controllers need no lock.
 #[test]
 fn acquire_lock_concurrent_unreliable() {
     let test = lab("5C", "concurrent controllers, unreliable").worth(3, &[MOVED, RIVALS]);
@@ -110,8 +110,8 @@ fn concurrent_controllers_and_clerks() {
 #[test]
 fn one_proposal_wins() {
     lab("5C", "two proposals for one number").worth(4, &[MOVED, RIVALS]).run(|world| {
-        // Half of the controllers' puts return `Maybe`, whether or not they took effect. A
-        // controller cannot tell from that result whether its proposal won.
+        // Half of the controllers' puts return `Maybe`, whether or not they took effect. A controller that gets `Maybe`
+        // cannot tell from it whether its proposal won.
         let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         service.join(G2);
@@ -121,7 +121,7 @@ fn one_proposal_wins() {
         for round in 0..16 {
             let controllers = [service.start_controller().0, service.start_controller().0];
 
-            // The two proposals have the same number, but send the shard to different groups.
+            // Prepare two proposals with the same configuration number, which move the shard to different groups.
             let owner = service.query().owner(shard);
             let others = [G1, G2, G3].into_iter().filter(|&group| group != owner);
             let proposals: Vec<_> =
@@ -141,8 +141,8 @@ fn one_proposal_wins() {
                 let has_begun = change.has_called_a_group();
                 change.expect_return();
 
-                // The proposer may give way to the newer controller, but must not abandon a change
-                // once it has called a group.
+                // The proposer may abandon its change in favour of the newer controller, but not after it has sent an
+                // RPC to a server group.
                 if has_begun {
                     service.expect_published(proposals[1].num, "its only proposer has returned");
                 } else {
@@ -161,8 +161,8 @@ fn one_proposal_wins() {
             service.verify_shards(vec![shard]);
         }
 
-        // Force close races: hold one controller before an early call to the store, until its rival
-        // is about to publish. The loser must not move its shard.
+        // Force close races. Pause one controller just before one of its first calls to the store, and resume it when
+        // the other is about to publish a configuration. The controller that loses must not move its shard.
         for before in [Before::Call(1), Before::Call(2), Before::Put, Before::Put] {
             service.race(before);
         }
@@ -188,16 +188,16 @@ fn partition_controller_join() {
         service.take_over(&new, true);
         service.verify();
 
-        // The old controller continues where it left off. It must return, and its outdated requests
-        // must not undo those writes.
+        // The old controller continues where it left off. It must return, and its outdated requests must not undo the
+        // writes that `verify` just made.
         old_controller.reconnect();
         old_controller.expect_return();
         service.finish();
     });
 }
 
-/// Repeats the takeover of part 5B, but keeps the old controller alive and reconnects it
-/// afterwards. `end` then receives that controller's call.
+/// Makes a new controller take over an interrupted change, as in part 5B, `takeovers` times. Unlike in 5B, each old
+/// controller stays alive and is reconnected afterwards. Its unfinished call is then passed to `end`.
 fn partition_recovery(world: &World, service: &Sharded, takeovers: u64, end: fn(Job)) {
     for group in (2..2 + takeovers).map(GroupId) {
         // Cut a controller off during a join or a leave, and let a new one complete the change.
@@ -270,8 +270,8 @@ fn a_superseded_controller_returns() {
     });
 }
 
-/// A controller does no harm if it is paused after any of its RPCs, and resumes long after its change has been
-/// completed or another proposal has taken its number.
+/// A controller that is paused after any of its RPCs does no harm when it resumes much later. By then, another
+/// controller has either completed the paused change or used the same configuration number for a different change.
 #[test]
 fn superseded_at_every_call() {
     let test = lab("5C", "the controller is superseded at every call");
@@ -280,17 +280,17 @@ fn superseded_at_every_call() {
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         let mut rng = world.rng("sleeps");
 
-        // Leaves the old controller paused while a new one takes over. If the old proposal was
-        // never recorded, the new controller uses its number for a change that moves nothing.
+        // Leaves the old controller paused while a new one takes over. If the old controller had not yet saved its
+        // proposal, the new one proposes `rival`, which has the same configuration number but moves no shards.
         let mut supersede = |change: Interrupted| {
             let shards: Vec<Shard> = change.moves.iter().map(|step| step.shard).collect();
             let groups = [change.moves[0].from, change.moves[0].to];
             let rival = Config { num: change.new.num, ..service.with_moved(&shards, groups[0]) };
             let sleeper = change.supersede(&rival);
 
-            // Make up to two more changes, which move the shards back and then forward again. If the rival won, the
-            // shards never moved, so leave them in place. Then the only thing that stops the old controller from moving
-            // them is that its configuration number has been taken.
+            // Make up to two more changes, which move the shards back and then forward again. If `rival` was published
+            // instead, the shards never moved, so make one change that leaves them in place. In that case, only the
+            // outdated configuration number stops the old controller from moving them.
             let changes = if service.query() == rival { 1 } else { rng.random_range(0..=2) };
             for &group in &groups[..changes] {
                 service.change_to(&service.with_moved(&shards, group));
@@ -303,11 +303,11 @@ fn superseded_at_every_call() {
             service.query();
         };
 
-        // Do this for a move of two shards, pausing the controller one RPC later each time.
+        // Repeatedly move two shards and supersede the controller, pausing it one RPC later each time.
         at_every_call(&service, Meanwhile::Nothing, &mut supersede);
 
-        // Repeat the early pauses, because the first calls decide which proposal wins a configuration number, and each
-        // put among them may or may not return `Maybe`.
+        // Pause at the controller's first few RPCs again. These RPCs decide which proposal wins a configuration number,
+        // and are worth repeating because each put among them returns `Maybe` at random.
         for call in [2, 3, 4].repeat(2) {
             let other = if service.query().owner(Shard(0)) == G1 { G2 } else { G1 };
             supersede(Interrupted::at_call(

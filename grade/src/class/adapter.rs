@@ -71,8 +71,8 @@ impl Hints {
     }
 }
 
-/// Returns the value in a row's student column if it is a number. Staff may have put the platform's id there instead of
-/// a name.
+/// Returns the value in a row's student column if that value is a number. Staff may have entered the student's numeric
+/// platform id instead of a name.
 pub(super) fn number_as_name(table: &Table, row: &Row) -> Option<String> {
     table.id(row, Column::Student).filter(|cell| is_number(cell))
 }

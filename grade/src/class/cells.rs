@@ -17,8 +17,8 @@ const MAX_COLUMNS: usize = 2_000;
 /// The maximum number of cells (rows times columns).
 pub(super) const MAX_CELLS: usize = 2_000_000;
 
-/// The maximum length of a cell, in bytes. Exports can contain longer comments, so a longer cell is truncated rather
-/// than rejected. One extra character is kept, so that the truncation can be detected.
+/// The maximum length of a cell, in bytes. The parser truncates a longer cell instead of rejecting it, because exported
+/// tables can contain long comments. It keeps one character beyond the limit, so that callers can detect truncation.
 pub(super) const MAX_CELL: usize = 500;
 
 #[derive(Clone, PartialEq)]

@@ -16,7 +16,8 @@ use crate::files::read_json;
 /// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`.
 pub(super) const VERSION: u32 = 3;
 
-/// The deadlines, groups and unused input that were found in a class's download and tables.
+/// The facts about a class that come from its downloaded submissions and its tables, such as the roster: deadlines,
+/// groups, and any uploads or table cells that were not used.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Circumstances {
@@ -27,7 +28,7 @@ pub(crate) struct Circumstances {
 }
 
 impl Circumstances {
-    /// Reads the circumstances from a grading run's output folder.
+    /// Reads these fields from the `gradebook.json` in a grading run's output folder.
     pub(crate) fn read(folder: &Path) -> Result<Circumstances> {
         #[derive(Deserialize)]
         struct Header {

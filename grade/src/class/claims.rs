@@ -103,8 +103,8 @@ impl<'a> Claims<'a> {
                 })?));
             }
         }
-        // Gradescope reports a lateness of 0 even for a student who submitted nothing there, so ignore that value if
-        // the submission time is empty.
+        // Gradescope reports a lateness of 0 even for a student who submitted nothing. An empty submission time
+        // identifies such a student, so ignore the 0 in that case.
         if table.position("Submission Time").is_some_and(|n| row.cells[n].is_empty()) {
             marks.retain(|mark| *mark != Some(Mark::Lateness(0)));
         }

@@ -82,8 +82,8 @@ impl Column {
         self.spellings().split_whitespace().position(|spelling| spelling == key)
     }
 
-    /// Returns the canonical header if this is a column that can silently change a grade, and `None` otherwise. A table
-    /// uses at most one column of each such kind.
+    /// Returns the canonical header for this kind of column, or `None` if it has none. Only the kinds that can silently
+    /// change a grade have one. A table uses at most one column of each of those kinds.
     pub(super) fn usual(self) -> Option<&'static str> {
         match self {
             Column::Alias => Some("alias"),

@@ -1,7 +1,7 @@
 //! Computes how late each submission is, from the course deadline and the student's own deadline on the platform.
 //!
-//! A later deadline on the platform takes precedence. If the platform contradicts the course in any other way, the
-//! student's score is withheld until staff decide.
+//! If the platform gives a student a later deadline than the course does, the later one applies. If the platform
+//! contradicts the course deadline in any other way, the student's score is withheld until staff decide.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use crate::policy::time::Time;
 /// the end of that minute.
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// The settings and per-submission information that are needed, besides the policy, to compute lateness. The default
-/// value matches the behaviour of a version 0 gradebook.
+/// The settings and per-submission information that are needed, besides the policy, to compute lateness. A gradebook in
+/// format version 0 does not store these, and the default value reproduces how that version behaved.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Deadlines {
     pub(crate) clock: Clock,
-    /// Whether `--trust-policy` was given. If so, the course deadline applies even if the platform disagrees, unless
-    /// the student has an extension to a specific date.
+    /// `true` if `--trust-policy` was given, which makes the course deadline apply even if the platform disagrees. The
+    /// exception is a student for whom the platform lists a later due date: that date applies either way.
     pub(crate) trusts_policy: bool,
     /// Maps a submission's name to the deadline information that was found for it.
     pub(crate) claims: BTreeMap<String, Claim>,
@@ -52,12 +52,12 @@ pub(crate) enum Mark {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Lateness {
     Days(u64),
-    /// The number of days late, counted from the student's extended deadline on the platform. This is fewer than under
-    /// the course deadline.
+    /// The number of days late, counted from the student's extended deadline on the platform. Used only if the
+    /// extension reduces the number of days.
     Extended(u64),
     /// The submission time is unknown.
     Unknown,
-    /// The platform marks the submission as late, but its time is needed to determine by how much.
+    /// The platform marks the submission as late, but the number of days cannot be computed without a submission time.
     NeedsTime,
     /// The platform's deadline information contradicts the course deadline, or could not be parsed.
     Disputed,
@@ -70,8 +70,8 @@ impl Mark {
         matches!(self, Mark::Lateness(1..) | Mark::Late { .. })
     }
 
-    /// Ranks marks by how informative they are, so that merging keeps the more precise one. An unclear mark ranks
-    /// highest so that it is never lost.
+    /// Ranks marks by how precise they are. When two claims are merged, the mark with the higher rank is kept.
+    /// `Unclear` ranks highest, so that a merge never hides it.
     fn rank(self) -> u8 {
         match self {
             Mark::NotLate => 0,
@@ -146,7 +146,8 @@ impl Deadlines {
             return Lateness::Extended(own_days);
         }
 
-        // If staff have granted extra days, they already know about this student's situation.
+        // In these cases, a disagreement with the platform does not make the result `Disputed`. Extra days count
+        // because the staff who granted them already know about this student's situation.
         let is_settled = self.trusts_policy || extra_days > 0 || own > due;
         let contradicts = match claim.mark {
             Some(Mark::Late { least, most }) => {

@@ -17,7 +17,7 @@ pub(crate) struct Entry {
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     pub(crate) claim: Claim,
-    /// The error message, if a table has deadline information for this entry that could not be parsed.
+    /// The error from parsing this entry's deadline information in an imported table, or `None` if there was no error.
     pub(super) doubt: Option<String>,
     /// The same author's other uploads, which are not graded.
     pub(super) skipped: Vec<Fact>,
@@ -30,7 +30,8 @@ pub(crate) struct Entry {
 pub(super) struct Account {
     /// The student's or group's name in the download. Empty for Gradescope, whose downloads contain no names.
     pub(super) name: String,
-    /// The id used in the platform's tables. A group has its own id, except on Canvas, where it uses one member's id.
+    /// The account's id in the tables that the platform exports. A group has its own id, except on Canvas, which uses
+    /// the id of one of the members.
     pub(super) id: String,
 }
 
@@ -46,7 +47,8 @@ pub(super) enum Attempt {
 }
 
 impl Entry {
-    /// Returns the timestamp from the download's file name if it still has to be converted into `time`.
+    /// Returns the unparsed timestamp from the upload's file name. Returns `None` if there is no such timestamp, or if
+    /// `self.time` is already set.
     pub(super) fn missing_time(&self) -> Option<&str> {
         match (&self.attempt, self.time) {
             (Some(Attempt::At(text)), None) => Some(text),

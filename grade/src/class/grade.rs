@@ -31,8 +31,10 @@ pub struct Grade {
     pub lacks_replays: bool,
     pub problem: Option<Problem>,
     pub findings: Vec<Finding>,
-    /// Maps each ignored file to the reason it was ignored. The `notes` and `remarks` modules also store entries here,
-    /// such as the parts that do not compile with the staff's crates.
+    /// Maps each ignored file to the reason it was ignored.
+    ///
+    /// The `notes` and `remarks` modules also use this map for entries that are not about ignored files. One example is
+    /// the remark that a lab part does not compile with the staff's crates.
     pub ignored: BTreeMap<String, String>,
     /// The workspaces and archives in the submission that hold other versions of the work and were not graded.
     #[serde(default)]
@@ -169,7 +171,7 @@ impl Grade {
         notes.extend(
             self.remarks_on_crates().map(|Remark { title, text }| format!("{title}\n\n{text}")),
         );
-        // The text of a rejection already lists the findings.
+        // If the submission was rejected, `state` lists the scan's findings below, so do not list them here too.
         if !matches!(self.problem, Some(Problem::Rejected(_))) {
             notes.extend(self.request_for_review());
         }

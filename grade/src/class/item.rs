@@ -18,8 +18,8 @@ pub(super) const NOBODYS: [&str; 6] =
 #[derive(Debug, Clone)]
 pub(super) struct Item {
     pub(super) path: PathBuf,
-    /// The name from which the student is identified: the item's own name or its folder's, without any archive
-    /// extension.
+    /// The name that is used to identify the student. It is the name of the item or of its enclosing folder, without
+    /// any archive extension.
     pub(super) name: String,
     /// `true` if `name` comes from the enclosing folder.
     pub(super) is_in_folder: bool,
@@ -55,7 +55,8 @@ pub(super) fn children(folder: &Path) -> Result<Vec<PathBuf>> {
     for child in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let child = child?;
         let name = file_name(&child.path());
-        // `file_type` does not follow symlinks. That matters, because one could point to another student's work.
+        // Skip symlinks, because they could point to another student's work. `file_type` does not follow them, so a
+        // symlink is neither a file nor a directory below.
         let kind = child.file_type()?;
         let is_clutter = name.starts_with('.') || name == "target" || NOBODYS.contains(&&*name);
         if (kind.is_file() || kind.is_dir()) && !is_clutter {

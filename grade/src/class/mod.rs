@@ -84,8 +84,8 @@ pub(crate) struct Class {
     /// The students' profile fields from a Moodle gradebook. They are kept out of `unused` unless an earlier run
     /// reported them (see `continue_from`).
     profiles: Unused,
-    /// The columns that show this assignment's grade as a letter, word or percentage instead of points. Each is given
-    /// as its `Fact::subject`.
+    /// The table columns that hold an existing grade for this assignment as a letter, word or percentage instead of
+    /// points. Each string is the `Fact::subject` that identifies the column in `unused`.
     symbols: Vec<String>,
     /// Maps each student to their group.
     groups: BTreeMap<String, String>,
@@ -98,7 +98,8 @@ impl Class {
         layout: Layout,
         labs: &Labs,
     ) -> Result<Class> {
-        // A glob such as `export/*` also matches the tables if they were saved there, so filter them out.
+        // A glob such as `export/*` may also match the roster and times files. They are not submissions, so remove them
+        // from `paths`.
         let files = [&tables.roster, &tables.times].into_iter().flatten();
         let files: Vec<PathBuf> = files.filter_map(|file| resolved(file).ok()).collect();
         let mut paths = paths.to_vec();
@@ -246,9 +247,9 @@ impl Class {
 
     /// Keeps the notes about unused input consistent with an earlier run in the same output folder.
     ///
-    /// Profile fields, and existing grades in a form other than points, are reported only if the earlier run reported
-    /// them. Releases differ in whether they report these. Staff may have annotated the earlier reports, so a note that
-    /// changes no score must not make those reports out of date.
+    /// Two kinds of note are included only if the earlier run included them: those about profile fields, and those
+    /// about existing grades in a form other than points. Only some releases of `grade` write these notes, and they
+    /// change no score. Adding or dropping them would outdate the earlier reports, which staff may have annotated.
     pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
         self.unused.keep(&self.profiles, &earlier.unused);
         let known = earlier.unused.subjects();
@@ -269,8 +270,8 @@ impl Class {
         }
     }
 
-    /// Checks that late days can be computed: timestamps in file names need a time zone, and at least one student's
-    /// deadline must be readable.
+    /// Checks that late days can be computed. Fails if a timestamp in a file name has no time zone, or if every
+    /// submission has deadline information that could not be parsed.
     pub(crate) fn require_times(&self) -> Result<()> {
         if let Some(entry) = self.entries.iter().find(|entry| entry.missing_time().is_some()) {
             bail!(
@@ -295,8 +296,8 @@ impl Class {
         }
     }
 
-    /// Warns about students who missed the policy's deadline, if this is a Canvas download in which no file is marked
-    /// late. Either the assignment has no deadline on Canvas, or these students have extensions.
+    /// Warns about students who missed the policy's deadline, but whose files Canvas does not mark as late. This
+    /// happens if the assignment has no deadline on Canvas, or if the students have extensions there.
     pub(crate) fn warn_of_unmarked(&self, due: Time, clock: &Clock) {
         let is_unmarked = |entry: &&Entry| {
             let extra_days = self.roster.get(&entry.student).copied().unwrap_or(0);

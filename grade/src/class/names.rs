@@ -40,8 +40,8 @@ pub(super) fn uploads(
     Ok((platform, uploads))
 }
 
-/// Returns the contents of `folders` if each of them is a whole class's download. Returns `None` if any is not, for
-/// example because it is one student's work.
+/// If every item in `folders` is a folder of a whole class's uploads, downloaded from a platform, returns their
+/// combined contents. Otherwise returns `None`, for example if an item is one student's work.
 fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<Item>>> {
     let mut all = Vec::new();
     for folder in folders {
@@ -57,15 +57,16 @@ fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<I
     Ok(Some(all))
 }
 
-/// Selects the submissions among the uploads. Each is named after its student. If a student has several, `@` and a
-/// label are appended to their names.
+/// Selects the submissions among the uploads, and names each after its student. If a student has several submissions,
+/// they are named `STUDENT@LABEL`.
 pub(super) fn entries(
     platform: Platform,
     uploads: Vec<Upload>,
     layout: Layout,
     labs: &Labs,
 ) -> Result<Vec<Entry>> {
-    // If nothing is marked late, the assignment may have no deadline on Canvas, so a missing mark proves nothing.
+    // Canvas marks late uploads in their file names. If no upload is marked, the assignment may have no deadline on
+    // Canvas, so an unmarked upload is not necessarily on time.
     let has_marks =
         platform == Platform::Canvas && uploads.iter().any(|one| canvas::is_late(&one.item.name));
     let mut by_student: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
@@ -113,8 +114,8 @@ pub(super) fn check_unique(entries: &[Entry]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the submissions at `path`. If it is a folder that holds several archives or workspaces, these are the
-/// folder's contents. Otherwise `path` itself is the only submission.
+/// Returns the submissions at `path`. If `path` is a folder that holds several archives or workspaces, returns its
+/// children. Otherwise returns just `path`.
 fn submissions_at(path: &Path, labs: &Labs) -> Result<Vec<PathBuf>> {
     let is_workspace = labs.first_crates().iter().any(|name| path.join(name).join("src").exists());
     let found = if path.is_dir() && !is_workspace { children(path)? } else { Vec::new() };
@@ -134,7 +135,7 @@ fn skip_what_is_not_work(own: &mut Vec<Entry>, labs: &Labs) {
     for other in others {
         let is_later = other.attempt.is_some()
             && own.iter().all(|graded| graded.attempt != other.attempt)
-            // If the order is unknown, assume that this upload is later, so that staff review it.
+            // If this upload cannot be dated, assume that it came after the graded ones, so that staff review it.
             && turn(&other).is_none_or(|turn| Some(turn) > last);
         let kind =
             if is_later && has_code(&other.path, labs) { Kind::LaterCode } else { Kind::Upload };
@@ -159,14 +160,15 @@ fn with_contents(path: &Path) -> String {
     format!("{} ({})", file_name(path), text::excerpt(&names.join(", ")))
 }
 
-/// Returns `true` if `path`, which has no workspace, is a Rust file or contains one.
+/// Returns `true` if `path` is a Rust file or contains one. Call this only for a path that contains no workspace.
 fn has_code(path: &Path, labs: &Labs) -> bool {
     let read = Submission::read_for(path, labs).map_err(anyhow::Error::downcast);
     has_extension(&file_name(path), "rs")
         || matches!(read, Err(Ok(NoWorkspace { has_rust: true, .. })))
 }
 
-/// Returns `true` if a path contains a workspace, or may contain one that cannot be read.
+/// Returns `true` if `path` should be treated as a submission: it contains a workspace, it cannot be read (and so might
+/// contain one), or it is an archive with Rust files.
 fn is_work(path: &Path, labs: &Labs) -> bool {
     match Submission::read_for(path, labs).map_err(anyhow::Error::downcast) {
         Err(Ok(NoWorkspace { has_rust, .. })) => has_rust && path.is_file(),

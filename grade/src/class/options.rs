@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use super::platforms::Platform;
 use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 
-/// The tables that describe a class.
+/// Options that name a class's tables (the roster and the submission times) and say how to interpret them.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Tables {
     /// The platform that the submissions were downloaded from [default: detected from file names].
@@ -33,7 +33,7 @@ pub(crate) struct Tables {
     #[arg(long)]
     pub(crate) assignment: Option<String>,
     /// Use the policy's deadline even when the platform disagrees about whether a submission is
-    /// late. Extensions to a specific date still apply.
+    /// late. Exception: a student whose deadline was extended to a specific date keeps that date.
     #[arg(long)]
     pub(crate) trust_policy: bool,
     /// Scale the exported scores to the assignment's maximum points, as given in the roster.

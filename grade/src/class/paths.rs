@@ -1,4 +1,5 @@
-//! Decides whether each path on the command line identifies its student by its own name or by its folder's name.
+//! Decides, for each path on the command line, where the student's name comes from: the last component of the path, or
+//! the folder that contains it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,8 +11,8 @@ use super::platforms::Platform;
 use crate::files::archive::stream::without_ending;
 use crate::files::workspace::resolved;
 
-/// Returns the items at these paths. If several folders contain a file with the same name, each such file is named
-/// after its folder.
+/// Returns an `Item` for each path. If files in different folders have the same name, as `alice/lab.zip` and
+/// `bob/lab.zip` do, their items are named after the folders instead.
 pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
     let mut items = Vec::new();
     for path in paths {
@@ -33,7 +34,8 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
             matches!(Platform::marked_in(&folder), Some(Platform::Moodle | Platform::Brightspace));
         let is_shared =
             item.path.is_file() && (item.name == "submission" || folders[&item.name].len() > 1);
-        // The folders could belong to different students or to two downloads, and there is no way to tell which.
+        // Reject a file that has a platform's name format and appears in several folders. Those folders could belong to
+        // different students, or could be two downloads of the class, and there is no way to tell which.
         ensure!(
             is_of_one_student || !is_shared || Platform::marked_in(&item.name).is_none(),
             "{}: this downloaded file appears in several folders; pass it once, or pass the \
@@ -47,8 +49,10 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
     Ok(items)
 }
 
-/// Checks the items whose names are used directly as student names, because they follow no platform's format. Fails if
-/// that could merge two students into one, or mistake a course section's folder for a student.
+/// Checks the items whose names follow no platform's format. Each such name is used as the student's name.
+///
+/// Fails if two students could end up with the same name, or if a course section's folder could be mistaken for a
+/// student's folder.
 pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
     let works = || items.iter().filter(|item| item.may_be_work());
     let mut by_name: BTreeMap<&str, &Item> = BTreeMap::new();

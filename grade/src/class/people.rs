@@ -26,7 +26,8 @@ pub(super) const COLUMNS: [Column; 13] = [
     Column::Group,
 ];
 
-/// The columns whose values are unique to a student, in order of preference as a fallback for a missing name.
+/// The columns whose values are unique to a student. If a row has no name, the first of these that has a value serves
+/// as the name.
 const HANDLES: [Column; 7] = [
     Column::Login,
     Column::Github,
@@ -44,7 +45,7 @@ pub(super) struct Person {
     /// The student's name in the gradebook. This is `given`, with an id appended if several students have the same
     /// name.
     pub(super) name: String,
-    /// The name as the table gives it, or an id or alias if the row has no name.
+    /// The student's name as written in the row. If the row has no name, this is one of its ids or its alias.
     pub(super) given: String,
     /// The name or id of the submission that staff assigned to this student in the `alias` column. If set, it takes the
     /// place of the student's id and names in matching.
@@ -55,14 +56,14 @@ pub(super) struct Person {
     pub(super) full_names: Vec<String>,
     /// The values that are unique to this student, such as logins, email addresses and student numbers.
     pub(super) handles: Vec<String>,
-    /// Further names to try for an approximate match: the name with its parts reordered, and email addresses without
-    /// their domain.
+    /// Variants of the student's name, for approximate matching against submissions. They include the name with its
+    /// parts reordered, and each email address without its domain.
     pub(super) likenesses: Vec<String>,
 }
 
 impl Person {
-    /// Parses a row. `platform` is the platform that the submissions came from, or `None` if the table does not contain
-    /// that platform's ids.
+    /// Parses one row of a table of students. Pass the platform that the submissions came from as `platform` if the
+    /// table contains that platform's student ids, and `None` otherwise.
     pub(super) fn of(table: &Table, row: &Row, platform: Option<Platform>) -> Result<Person> {
         let value = |column| table.value(row, column);
         let mut full_names: Vec<String> =
@@ -114,10 +115,10 @@ impl Person {
     }
 }
 
-/// Returns `true` if a table contains the ids used by the submissions' platform.
+/// Returns `true` if `table` contains the student ids of `platform`, from which the submissions came.
 ///
-/// A table that the platform exported always does. In a table written by staff, the `id` column could hold any numbers
-/// and a few may match by chance, so a majority must match.
+/// A table that the platform exported always does. In a table written by staff, the `id` column could hold unrelated
+/// numbers, a few of which equal a submission's id by chance. Such a table counts only if most of the ids match.
 pub(super) fn has_ids(table: &Table, platform: Platform, entries: &[Entry]) -> bool {
     let accounts = entries.iter().filter_map(|entry| entry.account.as_ref());
     let handed_in: BTreeSet<String> = accounts.map(|account| account.id.to_lowercase()).collect();

@@ -69,7 +69,8 @@ pub(super) fn read(
 pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>) -> bool {
     match recognize(items, roster) {
         None => classroom::is_clone(folder, items),
-        // Students also name their own attempts `submission_1` and so on, so require the index file.
+        // Gradescope's names (`submission_1` and so on) are not enough, because a student might give such names to
+        // their own attempts. Require Gradescope's index file as well.
         Some(Platform::Gradescope) => folder.join(GRADESCOPE_INDEX).exists(),
         Some(platform) => {
             let own = items.iter().filter(|item| platform.may_have(&item.name)).count();
@@ -78,8 +79,10 @@ pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>)
     }
 }
 
-/// Detects the platform whose file name format matches the most items. GitHub Classroom's names have no distinctive
-/// marker, so it is detected from the roster's usernames if nothing else matches.
+/// Returns the platform whose file name format matches the most items.
+///
+/// GitHub Classroom has no distinctive format. If no other platform matches, it is detected by comparing the items'
+/// names with the GitHub usernames in the roster.
 fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     let count = |platform: &Platform| {
         items.iter().filter(|item| platform.adapter().has_mark(&item.name)).count()
@@ -92,13 +95,15 @@ fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     })
 }
 
-/// Fails if the names suggest a mix of downloads, or that the platform was detected wrongly. `own` are the items in
-/// `platform`'s format, and `others` are the rest.
+/// Fails if the items' names suggest that they come from several platforms, or that `platform` was detected wrongly.
+/// `own` holds the items whose names are in `platform`'s format, and `others` holds the rest.
 ///
-/// A few plain names are allowed, because staff may add emailed work to a download. Any other mix needs their decision.
+/// A few names that are in no platform's format are allowed, because staff may add emailed work to a download. For any
+/// other mix, staff must decide what to do.
 fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()> {
-    // A Blackboard name such as `Lab_3_20260101_attempt_...` also parses as a Canvas name. Treat it as Blackboard's if
-    // the `_attempt_` marker comes before the part that a Canvas student could have chosen.
+    // A Blackboard name such as `Lab_3_20260101_attempt_...` also parses as a Canvas name. Conversely, a Canvas name
+    // ends with the student's own file name, which could contain `_attempt_`. So treat a name as Blackboard's only if
+    // the text before `_attempt_` is not already a Canvas name.
     let is_foreign = |item: &&Item| {
         platform == Platform::Canvas
             && blackboard::split(&item.name)
@@ -115,7 +120,8 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
             );
         }
     }
-    // Mistaking a name for a Moodle or Gradescope name is harmless: it cannot attribute one student's work to another.
+    // Fail if most names are not in the detected platform's format, since the detection may be wrong. Moodle and
+    // Gradescope are exempt: misreading a name as one of theirs cannot attribute one student's work to another.
     let is_harmless = matches!(platform, Platform::Moodle | Platform::Gradescope);
     if !is_harmless && others.len() > own.len() {
         bail!(
@@ -128,7 +134,7 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
 }
 
 impl Platform {
-    /// Returns the first platform whose marker appears in a name.
+    /// Returns the first platform whose file name format matches `name`.
     pub(super) fn marked_in(name: &str) -> Option<Platform> {
         let mut all = Platform::value_variants().iter().copied();
         all.find(|platform| platform.adapter().has_mark(name))
@@ -175,8 +181,9 @@ impl fmt::Display for Platform {
 fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints {
     let mut known = BTreeSet::new();
     if let Some(table) = roster {
-        // Canvas's `team_1` may be a group name, or `team` followed by a user id. Ignore short ids in a roster that
-        // Canvas did not export, because a row or section number would wrongly confirm `1` as a user id.
+        // In a Canvas file name, `team_1` may be a group name, or the name `team` followed by the user id 1. The
+        // roster's ids are used to decide which. Trust short ids only if Canvas exported the roster, because in another
+        // roster they may be row or section numbers.
         let trusts_short_ids = platform != Platform::Canvas || canvas::is_export(table);
         for row in &table.rows {
             let id = platform.id(table, row).filter(|id| id.len() > 2 || trusts_short_ids);
@@ -188,8 +195,8 @@ fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints 
     Hints { is_certain, known }
 }
 
-/// Returns the template for exporting scores. It is for the platform that exported the roster, or failing that, for the
-/// platform that the submissions came from.
+/// Returns the template for exporting scores. It uses the format of the platform that exported the roster, if any, and
+/// otherwise that of `platform`, which the submissions came from.
 pub(super) fn sheet(
     platform: Platform,
     roster: Option<&Students>,

@@ -63,7 +63,8 @@ impl Roster {
         self.people.iter().filter_map(group).collect()
     }
 
-    /// Adds the roster's deadline information to the entries, which must already have their roster names.
+    /// Copies each student's deadline information from the roster to their submissions in `entries`. The submissions
+    /// must already use the roster's names for the students.
     pub(super) fn add_claims(&self, options: &Tables, entries: &mut [Entry]) {
         let mut positions: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (n, entry) in entries.iter().enumerate() {
@@ -75,7 +76,8 @@ impl Roster {
         }
     }
 
-    /// Renames the entries to match the roster. Each member of a group gets an entry for the group's submission.
+    /// Returns the submissions in `entries`, with each student's name replaced by their name in the roster. A group's
+    /// submission is repeated for each member.
     pub(super) fn rename(
         &self,
         platform: Platform,
@@ -128,8 +130,8 @@ impl Roster {
                     ..entry.clone()
                 });
             }
-            // The group's other members are unknown, so add a placeholder entry for them. While any entry is not on the
-            // roster, students with no submission have their score withheld instead of getting a zero.
+            // The group's other members are unknown, so add a placeholder entry for them. The placeholder is not on the
+            // roster. Such an entry causes students with no submission to have their score withheld, not set to zero.
             if incomplete.contains(&*entry.student) {
                 let student = format!("others in {}", entry.student);
                 renamed.push(Entry { name: name(2), student, account: None, ..entry.clone() });
@@ -138,7 +140,8 @@ impl Roster {
         Ok(renamed)
     }
 
-    /// Returns the Canvas groups that have only one known member, if other students on the roster could belong to them.
+    /// Returns the authors of Canvas submissions that may be groups, but have only one known member. Returns an empty
+    /// set if every student on the roster is already matched to a submission.
     fn incomplete_groups<'a>(
         &self,
         platform: Platform,
@@ -167,7 +170,8 @@ impl Roster {
     }
 }
 
-/// Returns a group member's own account. The id in the group's file names does not identify this member.
+/// Builds a group member's platform account from the roster. The id in the file names of the group's submission
+/// cannot be used, because it does not identify this member.
 fn account_of(person: &Person, platform: Platform) -> Account {
     let alias = person.alias.as_ref().filter(|_| platform == Platform::Canvas);
     Account {

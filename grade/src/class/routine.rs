@@ -3,27 +3,29 @@
 
 use crate::files::text::key;
 
-/// The headers of routine columns, normalized with [`key`]. Each string is a whitespace-separated list.
+/// The headers of the columns that platforms fill in for every student and that cannot affect a grade. Each string is a
+/// whitespace-separated list of headers, normalized with [`key`].
 const KEYS: [&str; 7] = [
-    // Several platforms.
+    // Headers that several platforms use.
     "section sections sectionname role name middlename preferredname sortablename pronouns groups",
-    // Blackboard and Brightspace.
+    // Headers from Blackboard and Brightspace.
     "lastaccess childcourseid notesformat feedbackformat endoflineindicator",
-    // Canvas.
+    // Headers from Canvas.
     "integrationid rootaccount canvasgroupid groupid",
-    // GitHub Classroom.
+    // Headers from GitHub Classroom.
     "githubid assignmentname assignmenturl startercodeurl studentrepositoryname studentrepositoryurl
      submissiontimestamp pointsawarded pointsavailable",
-    // Gradescope.
+    // Headers from Gradescope.
     "viewcount submissioncount submissiontime totalscore maxpoints",
-    // Moodle.
+    // Headers from Moodle.
     "institution department citytown country phone mobilephone marker markingworkflowstate lastmodifiedgrade
      lastmodifiedsubmission lastdownloadedfromthiscourse allowsubmissionsfrom",
-    // PrairieLearn.
+    // Headers from PrairieLearn.
     "enrollment assessment assessmentinstance instance started remaining durationmin",
 ];
 
-/// Returns `true` if `header`, which is one of `headers`, names a routine column.
+/// Returns `true` if `header` names a routine column: one that the platform fills in for every student and that cannot
+/// affect a grade. `headers` is the table's whole header row.
 pub(super) fn is_routine(headers: &[String], header: &str) -> bool {
     let own = key(header);
     KEYS.iter().flat_map(|keys| keys.split_whitespace()).any(|known| known == own)
@@ -37,8 +39,8 @@ pub(super) fn is_total(headers: &[String], header: &str) -> bool {
         overridescore overridegrade overridestatus";
     // The header may end with a grading period in parentheses.
     let title = key(header.rsplit_once(" (").map_or(header, |(title, _)| title));
-    // These headers only mean a total in a Canvas export. In a roster written by staff, such a column may well be about
-    // this assignment.
+    // A header that ends with one of `ENDS` denotes a total only if the table is a Canvas export. In a roster written
+    // by staff, such a column may well be about the assignment being graded.
     let is_canvas =
         || has(headers, "ID") && (has(headers, "Section") || has(headers, "SIS Login ID"));
     ENDS.split(' ').any(|end| title.ends_with(end)) && is_canvas()

@@ -19,8 +19,8 @@ pub(crate) const MOODLE: &str = "moodle.csv";
 pub(super) const PRAIRIELEARN: &str = "prairielearn.csv";
 pub(crate) const FILES: [&str; 5] = [BLACKBOARD, BRIGHTSPACE, CANVAS, MOODLE, PRAIRIELEARN];
 
-/// The assignment title to use if staff gave none. On import, the platform either asks which assignment is meant or
-/// adds a column.
+/// The assignment title in the exported file, if staff did not choose one. When the file is imported, the learning
+/// platform either asks which assignment this title refers to, or adds a new column for it.
 pub(super) const UNNAMED: &str = "raftlab";
 
 /// The header and the cell value of the last column in a Brightspace gradebook.
@@ -59,8 +59,8 @@ impl Students<'_> {
 }
 
 impl Sheet {
-    /// Returns the assignment's maximum points on the platform if they differ from the tests' total, `most`, and scores
-    /// are not being scaled.
+    /// Returns the platform's maximum points for the assignment, if that maximum differs from `most`, the tests' total.
+    /// Always returns `None` if scores are scaled to the platform's maximum.
     pub(crate) fn other_maximum(&self, most: f64) -> Option<f64> {
         self.maximum.filter(|maximum| !self.scale && (maximum - most).abs() > 0.001)
     }
@@ -111,11 +111,11 @@ impl Sheet {
         sheet
     }
 
-    /// Finds the `named` assignment's column in a platform's gradebook, copies its header and maximum points into this
-    /// sheet, and returns its index.
+    /// Finds the column of the `named` assignment in a platform's gradebook, and returns the column's index. Also
+    /// copies the column's header and maximum points into this sheet.
     ///
-    /// If `named` is `None` and the gradebook has only one assignment, that one is used, provided that it has no scores
-    /// that an import would overwrite.
+    /// If `named` is `None`, a column is chosen only if the gradebook has exactly one assignment, and that assignment
+    /// has no scores that an import would overwrite.
     pub(super) fn choose_column(
         &mut self,
         table: &Table,

@@ -28,18 +28,19 @@ enum Topic {
     },
     /// The grade for an assignment that may or may not be the one being graded.
     AnyGrade,
-    /// Any other score column. This is used only if the column for this assignment is unknown.
+    /// A score column that is not known to belong to this assignment. Such columns are read only if the table has no
+    /// `Grade` column.
     OtherScore,
     /// A `grade` or `score` column that staff have added.
     OwnGrade,
     /// Whether the student is excused.
     Excuse,
-    /// Whether the student can get a grade.
+    /// Whether the platform lets the student receive a grade, as in the column `Grade can be changed`.
     Eligibility,
     /// An unrecognized column that is mostly `no` or 0, so any other value marks a special case.
     Exception,
-    /// A profile field in Moodle's gradebook that is filled in for most students, so a value does not mark a special
-    /// case.
+    /// A user profile field in Moodle's gradebook. Most students have a value in it, so a value is no reason to alert
+    /// staff.
     Profile,
     Unknown,
 }
@@ -53,7 +54,8 @@ pub(super) struct Statements<'a> {
 }
 
 impl<'a> Statements<'a> {
-    /// Classifies a table's columns. `ignored` lists the indices of the columns that nothing else has used.
+    /// Assigns a `Topic` to each relevant column of `table`. `ignored` holds the indices of the columns that the rest
+    /// of the grader has not read.
     pub(super) fn new(
         table: &'a Table,
         ignored: &[usize],
@@ -109,13 +111,13 @@ impl<'a> Statements<'a> {
         Statements { table, columns: columns.collect(), is_canvas: canvas::is_export(table) }
     }
 
-    /// Returns the unused information in a row. `submissions` is the student's number of submissions in this grading
-    /// run.
+    /// Returns a `Fact` for each cell in a student's row that staff should be told about. `submissions` is the number
+    /// of submissions that the student has in this grading run.
     pub(super) fn facts(&self, row: &Row, submissions: usize) -> Vec<Fact> {
         let fact = |(n, topic): &(usize, Topic)| {
             let topic = match *topic {
-                // If the points column is filled in too, the letter grade is expected and need not be reported as an
-                // existing grade. But the cell may still explain why nothing was submitted.
+                // The row has this grade both as a symbol and in points, so the symbol need not be reported as an
+                // existing grade. Treat it as `AnyGrade`, which reports only text that may explain missing work.
                 Topic::Symbol { points: Some(points) } if !is_blank(&row.cells[points]) => {
                     Topic::AnyGrade
                 }
@@ -126,8 +128,10 @@ impl<'a> Statements<'a> {
         self.columns.iter().filter_map(fact).collect()
     }
 
-    /// Returns a fact for each non-blank profile field in a row. Release 1782c429 reported these as unused cells, and a
-    /// run that continues its output must report them the same way.
+    /// Returns a fact for each non-blank profile field in a row.
+    ///
+    /// Release 1782c429 reported these fields as unused cells. A grading run that reuses an output folder from that
+    /// release must report them in the same way.
     pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
         let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
         let filled = columns.filter(|(n, _)| !is_blank(&row.cells[*n]));
@@ -151,14 +155,16 @@ impl<'a> Statements<'a> {
 }
 
 impl Topic {
-    /// Classifies a cell. Returns `None` if it only confirms what the grader already knows.
+    /// Decides how to report a cell in a column with this topic. Returns `None` if the cell need not be reported,
+    /// because it tells the grader nothing new.
     fn kind_of(self, cell: &str, submissions: usize, is_canvas: bool) -> Option<Kind> {
         let word = key(cell);
         let is_among = |starts: &[&str]| starts.iter().any(|start| word.starts_with(start));
         let has_work = submissions > 0;
         match self {
             _ if is_blank(cell) => None,
-            // The cell may not be about this assignment, so its only effect is to prevent a zero.
+            // Unrecognized text may explain why the student submitted nothing, so hold the zero for staff to review. If
+            // there is a submission, do not hold its score, because the cell may be about another assignment.
             Topic::AnyGrade | Topic::OwnGrade if !has_work && !is_known_grade(cell) => {
                 Some(Kind::UnknownGrade)
             }
@@ -172,7 +178,8 @@ impl Topic {
             Topic::Excuse if ["yes", "y", "true", "1", "x"].contains(&&*word) => {
                 Some(Kind::Excused)
             }
-            // Any other text may be about a different assignment, so report it without excusing the student.
+            // Text other than a clear yes or no may be about a different assignment, so report it without excusing the
+            // student.
             Topic::Excuse => (word.is_empty() || !says_nothing(cell)).then_some(Kind::Cell),
             Topic::Grade if is_canvas && !has_work && sheet::is_unassigned(cell) => {
                 Some(Kind::Excused)
@@ -184,7 +191,8 @@ impl Topic {
                 (!has_work).then_some(Kind::Unmatched)
             }
             _ if is_among(&UNSUBMITTED) => Some(if has_work { Kind::Draft } else { Kind::Cell }),
-            // The platform has no submission. If we have one, staff may have added work that was sent by email.
+            // The platform says that nothing was submitted. Report this only if the grader has a submission anyway,
+            // which staff may have received by email and added.
             _ if is_among(&ABSENT) => has_work.then_some(Kind::Cell),
             Topic::Grade | Topic::Symbol { .. } => Some(Kind::Grade),
             Topic::ReadOnlyGrade => None,
@@ -193,7 +201,7 @@ impl Topic {
     }
 }
 
-/// Returns `true` for a number, or for a known status without any further words.
+/// Returns `true` if a grade cell holds a number, or holds a known status such as `Submitted` and no other words.
 fn is_known_grade(cell: &str) -> bool {
     let number = normalized(cell).replace([',', '%'], "");
     let word = key(cell);
@@ -204,7 +212,8 @@ fn is_known_grade(cell: &str) -> bool {
         || sheet::is_excuse(cell)
 }
 
-/// Strips an earlier attempt's score from a normalized status such as `Needs Grading(30.00)`.
+/// Strips the trailing digits from a normalized status. They are the score of an earlier attempt: for example,
+/// `Needs Grading(30.00)` is normalized to `needsgrading3000`.
 fn without_score(key: &str) -> &str {
     key.trim_end_matches(|c: char| c.is_ascii_digit())
 }

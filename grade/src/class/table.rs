@@ -45,7 +45,8 @@ pub(super) struct Table {
     keys: Vec<String>,
     /// For each column, whether its header is one that a platform uses for scores.
     has_scores: Vec<bool>,
-    /// The recognized columns and their indices, with the preferred spellings first.
+    /// The kind and index of each recognized column. Several headers can map to the same kind. Such columns are ordered
+    /// by `Column::rank`, so the one with the preferred header comes first.
     columns: Vec<(Column, usize)>,
     /// The indices of the columns that were accessed directly, rather than through `columns`. They are not reported as
     /// ignored.
@@ -132,8 +133,8 @@ impl Table {
         };
         let is_points_label = |cell: &String| cell.eq_ignore_ascii_case("Points Possible");
         if let Some(name) = row.cells.iter().position(is_points_label) {
-            // If a row with no student name lies between the header and this row, it holds Canvas's grade posting
-            // policies. Drop it, whatever its wording.
+            // Canvas may put its grade posting policies between the header and the `Points Possible` row. Their wording
+            // varies, so recognize that row by its empty student name, and drop it.
             if matches!(&self.rows[..], [above] if above.cells[name].is_empty()) {
                 self.rows.clear();
             }
@@ -151,8 +152,8 @@ impl Table {
                 keys.filter_map(|(n, key)| Some((column.rank(key)?, n))).collect();
             found.sort_unstable();
             for [(rank, first), (other_rank, second)] in found.array_windows() {
-                // Given `time` and `timestamp`, the canonical `time` wins. Given `submitted` and `timestamp`, the
-                // choice is ambiguous.
+                // Two headers can mean the same thing. If the table has both `time` and `timestamp`, use `time`, which
+                // is the canonical header. If it has `submitted` and `timestamp`, neither is canonical, so reject it.
                 let has_usual = found[0].0 == 0 && *column != Column::ExtraDays;
                 let is_ambiguous = rank == other_rank || (column.usual().is_some() && !has_usual);
                 let [first, second] = [first, second].map(|n| &self.header.cells[*n]);
@@ -165,7 +166,8 @@ impl Table {
             let count = if column.usual().is_some() { 1 } else { found.len() };
             self.columns.extend(found.into_iter().take(count).map(|(_, n)| (*column, n)));
         }
-        // In GitHub Classroom, `identifier` is the name that staff assigned, whereas students choose their own `name`.
+        // In a GitHub Classroom roster, prefer the `identifier` column, which staff assign, to the `name` column, which
+        // students choose themselves.
         if let Some(n) = self.position("identifier").filter(|_| self.has(Column::Github)) {
             self.columns.retain(|(_, n)| !["identifier", "name"].contains(&&*self.keys[*n]));
             self.columns.push((Column::Student, n));
@@ -173,7 +175,7 @@ impl Table {
         Ok(())
     }
 
-    /// Rejects unrecognized columns that may have been intended as known ones.
+    /// Rejects an unrecognized header that was probably meant to be a `known` one, such as a misspelling.
     fn check_other_columns(&self, known: &[Column]) -> Result<()> {
         for n in self.ignored().into_iter().filter(|n| !self.is_about_scores(*n)) {
             let header = &self.header.cells[n];
@@ -218,8 +220,8 @@ impl Table {
         self.used.borrow_mut().insert(position);
     }
 
-    /// Returns `true` if the column at `position` is a score column in a platform's gradebook. Such a header contains
-    /// an arbitrary title, so it must not be checked for keywords or misspellings.
+    /// Returns `true` if the column at `position` holds scores in a platform's gradebook. The header of a score column
+    /// contains an assignment title, which can be any text, so it must not be checked for keywords or misspellings.
     pub(super) fn is_about_scores(&self, position: usize) -> bool {
         self.has_scores[position]
             || self.points_possible.as_ref().is_some_and(|row| row.cells[position] == "(read only)")
@@ -325,7 +327,8 @@ fn find_header(text: &str, known: &[Column]) -> Result<(char, Row)> {
     if let Some((_, separator, header)) = best {
         return Ok((separator, header));
     }
-    // If the first row fails to parse, for example because it has too many columns, that is the more helpful error.
+    // If the first row cannot be parsed, for example because it has too many columns, report that error. It is more
+    // helpful than "no header row found".
     cells::rows(top, ',').next().transpose()?;
     let first = text.trim_start().lines().next().context("the file is empty")?;
     bail!(WrongTable(format!(
@@ -347,7 +350,7 @@ pub(super) fn id(cell: &str) -> String {
     whole.map_or_else(|| cell.to_owned(), |number| number.to_string())
 }
 
-/// Returns `true` for a number such as `2.02601E+07`, which has lost some of the original id's digits.
+/// Returns `true` if a spreadsheet has rounded an id to scientific notation that loses digits, such as `2.02601E+07`.
 fn is_rounded(cell: &str) -> bool {
     let Some((mantissa, exponent)) = cell.split_once("E+") else { return false };
     let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();

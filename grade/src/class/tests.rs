@@ -32,8 +32,10 @@ fn find(paths: &[PathBuf], roster: Option<&Path>, times: Option<&Path>) -> Resul
     )
 }
 
-/// Creates an empty file at each path, and returns the listing of the class's submissions. A `|` in a path stands for
-/// `/`, and only the part before it is passed to `grade run`.
+/// Creates an empty file at each path, and lists the submissions found among them as `name=student` pairs.
+///
+/// A `|` marks the end of the command-line argument. For example, `ada|9.tar.gz` creates the file `ada/9.tar.gz`, and
+/// acts like `grade run ada`.
 fn listed(paths: &[&str], roster: &str) -> Result<String> {
     let folder = Scratch::new(&env::temp_dir())?;
     let files = paths.iter().map(|path| (path.replace('|', "/"), Vec::new()));

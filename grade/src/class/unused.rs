@@ -17,8 +17,8 @@ pub(crate) struct Fact {
     pub(crate) kind: Kind,
     /// A description of the file or column that was not used. It is shown to the student.
     pub(crate) subject: String,
-    /// The contents of the cell, or an error message. It is shown only to staff, because it may be a private note or
-    /// name other students.
+    /// The contents of the unused table cell, or an error message. It is shown only to staff, because it may be a
+    /// private note or may name other students.
     pub(crate) detail: String,
 }
 
@@ -38,7 +38,8 @@ pub(crate) enum Kind {
     Deadline,
     /// A grade that the platform already has for this assignment.
     Grade,
-    /// An upload that contains no workspace and does not count as `LaterCode`.
+    /// An upload that contains no workspace. If it has Rust files and is newer than every graded submission, its kind
+    /// is `LaterCode` instead.
     Upload,
     /// An unused table cell that fits none of the other kinds.
     Cell,
@@ -88,7 +89,8 @@ impl Unused {
         }
     }
 
-    /// Copies facts from `optional`, but only those whose kind and subject also appear in `earlier`, for any student.
+    /// Adds the facts in `optional` that an earlier grading run also reported. A fact counts as reported if `earlier`
+    /// has one with the same kind and subject, for any student.
     pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
         let known = earlier.subjects();
         for (student, facts) in &optional.0 {

@@ -59,7 +59,8 @@ impl Values {
         let (book, circumstances) = (Gradebook::read(folder)?, Circumstances::read(folder)?);
         let mut values = Values::default();
         values.add("", "full marks", points(Some(book.max_score())));
-        // Compare the lateness settings even if this run has no deadline, because `grade term` uses them.
+        // Include the lateness settings even if this grading run has no deadline, because `grade term` uses them to
+        // count late days.
         let deadlines = &circumstances.deadlines;
         if book.rows.iter().any(|row| row.time.is_some()) || !deadlines.claims.is_empty() {
             values.add("", "late days", deadlines.clock.describe());

@@ -81,10 +81,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Adds to `labs` those labs of the existing handout (`earlier`) that cannot safely be dropped.
+/// Returns `labs`, plus any labs of the existing handout (`earlier`) that cannot safely be dropped.
 ///
-/// A lab is kept if one of its crates is in `with_work`, because that code would not compile without the lab. It is
-/// also kept if the new handout would supply one of its crates, which would overwrite what students have written.
+/// An earlier lab is kept in two cases:
+///
+/// - One of its crates is in `with_work`, the crates that contain work. That work would not compile without the lab.
+/// - The new handout would otherwise supply a finished version of one of its crates, and overwrite students' code.
 fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> Result<Labs> {
     let (included, supplied) = (labs.and_needed_unless_supplied(), labs.supplied());
     let mut names: Vec<String> = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
@@ -105,7 +107,8 @@ fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> R
     labs.clone().choose(&names)
 }
 
-/// Checks the handout in place, or in a clean copy if edits to the folder could affect the result.
+/// Builds and tests the handout in `folder`. If the folder has edits that could affect the result, uses a clean copy of
+/// the generated files (`tree`) instead.
 fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
     let present = workspace::read(folder)?;
     let is_intact = tree.iter().all(|(path, contents)| present.get(path) == Some(contents));

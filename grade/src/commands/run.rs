@@ -224,8 +224,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         confinement,
         progress: Progress::new(entries.len(), options.quiet),
     };
-    // Skip the sandbox check if nothing is left to grade. It takes as long as building a submission, and staff rerun
-    // this command on a fully graded class after every roster change.
+    // Skip the sandbox check if nothing is left to grade. The check takes as long as building a submission, and staff
+    // rerun `grade run` on a fully graded class after every roster change.
     if !entries.iter().all(|entry| grader.is_finished(entry)) {
         grader.try_sandbox()?;
     }
@@ -319,7 +319,8 @@ impl Options {
             Some(assignment) => assignment.clock(),
             None => Clock::find(self.policy.as_deref(), root)?,
         };
-        // Ignore a missing or unreadable gradebook in `out`, because this run regenerates it.
+        // Continue from the earlier grading run in `out`, if there is one. A missing or unreadable gradebook is not an
+        // error, because this run regenerates it.
         if let Ok(first) = Circumstances::read(out) {
             clock = clock.continuing(&first.deadlines.clock);
             class.continue_from(&first);
@@ -352,7 +353,8 @@ impl Options {
             formats.identity.is_some() || formats.classroom50.is_none(),
             "--classroom50 requires the CLASSROOM environment variable"
         );
-        // Classroom 50 starts its autograder in the student's checkout, which looks like any other workspace.
+        // Classroom 50 starts its autograder in the student's checkout. That checkout looks like a workspace, so it
+        // could be mistaken for the staff's.
         ensure!(
             formats.identity.is_none() || resolved(&self.submissions[0])? != root,
             "refusing to grade with the student's own tests: pass a staff workspace as --root"
@@ -369,8 +371,8 @@ impl Options {
         policy: &Policy,
         files: &Files,
     ) -> Result<Settings> {
-        // Settings without a gradebook were left by a command that failed before grading anything, for example because
-        // of a policy error. There is nothing to resume, so ignore them.
+        // If `out` has a settings file but no gradebook, the earlier command failed before grading anything, for
+        // example because of a policy error. There is nothing to resume, so ignore that file.
         let before = Settings::find(out)?.filter(|_| out.join(GRADEBOOK).exists());
         let regraded = self.regrade.as_deref().map(Settings::read).transpose()?;
         let secret = match (&self.secret_file, &self.secret, regraded.as_ref().or(before.as_ref()))
@@ -396,7 +398,8 @@ impl Options {
         let grading = Grading {
             secret,
             sources: hash::of_files(files),
-            // Leave out `late` and `counts`. They are applied after testing, so changing them must not rerun any test.
+            // Leave out the late penalty (`late`) and the rule for which submission counts (`counts`). Both are applied
+            // after testing, so changing them must not rerun any test.
             policy: Policy { late: None, counts: Counts::default(), ..policy.clone() },
             choice: first
                 .map_or_else(|| Ok(scope.choice.clone()), |first| first.choice_for(scope))?,

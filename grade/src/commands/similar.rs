@@ -74,7 +74,7 @@ struct Pair<'a> {
 /// Crates that are compared together.
 #[derive(Debug)]
 struct Subject<'a> {
-    /// The names of the labs in which students write these crates.
+    /// The names of the labs in which students write the crates listed in `crates`.
     labs: Vec<&'a str>,
     crates: Vec<&'a str>,
 }
@@ -94,8 +94,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut submissions = Vec::new();
     let find =
         |platform| Class::find(&options.submissions, &Tables::of(platform), Layout::Class, &labs);
-    // If the submissions do not fit one platform's naming scheme, fall back to plain file names. Work from several
-    // years may come from different platforms, and no score here depends on identifying the students correctly.
+    // If the file names do not all fit one learning platform's naming scheme, treat them as plain names. Submissions
+    // from different years may come from different platforms. Misidentifying a student here cannot affect a score.
     let class = find(options.platform).or_else(|error| {
         let class = find(Some(Platform::Plain))?;
         eprintln!("{error:#}\ncontinuing with --platform none");
@@ -132,8 +132,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes the HTML report without overwriting a file that `grade` did not write. A report from an earlier release is
-/// recognized by its contents, and is replaced.
+/// Writes the HTML report. Never overwrites a file that `grade` did not write. Earlier releases did not record which
+/// reports they wrote, so their reports are recognized by content, and are then replaced.
 fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
         fs::read_to_string(file).ok().filter(|page| is_unstamped_similarity_page(page))
@@ -163,8 +163,10 @@ impl Subject<'_> {
     }
 }
 
-/// Returns the hashes of all passages in `files`. Fingerprints alone would not be enough to exclude the skeleton,
-/// because a student's edit nearby can cause any of its passages to be selected as a fingerprint.
+/// Returns the hash of every passage in `files`, not just of the sample that `winnow` selects as fingerprints.
+///
+/// Excluding the skeleton requires all of its hashes, because a student's edits change which nearby passages are
+/// selected.
 fn hashes(files: &Files) -> BTreeSet<u64> {
     files.values().flat_map(|text| passages(text)).map(|passage| passage.hash).collect()
 }
@@ -188,8 +190,8 @@ impl Pair<'_> {
     }
 }
 
-/// Returns the pairs of submissions by different students that share code, most similar first. Code that more than
-/// `common` students have is ignored.
+/// Returns the pairs of submissions that share code, most similar first. Two submissions by the same student are never
+/// paired. Code is ignored if the number of students who have it exceeds `common`.
 fn pairs(works: &[Work], common: usize) -> Vec<Pair<'_>> {
     let mut owners: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
     for (n, work) in works.iter().enumerate() {

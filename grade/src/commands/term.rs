@@ -64,7 +64,7 @@ pub struct Options {
     #[arg(long)]
     policy: Option<PathBuf>,
     /// Use the policy's deadlines even if the platform disagrees about which submissions are late.
-    /// Extensions to a specific date still apply.
+    /// A student who has been granted a later due date keeps that date.
     #[arg(long)]
     trust_policy: bool,
 }
@@ -140,7 +140,8 @@ impl Term {
         let ledger = Ledger::new(out);
         ledger.ensure_free(files.iter().map(|(name, _)| name))?;
         let current: BTreeSet<&Path> = files.iter().map(|(name, _)| Path::new(name)).collect();
-        // Remove stale files, so that scores for an omitted assignment or student are not imported or handed out.
+        // Remove the score exports and student reports that were written earlier but are not part of this output.
+        // Otherwise, staff might import or hand out their stale scores.
         for name in ledger.written(Path::new("")) {
             let text = name.to_string_lossy();
             let is_sheet = sheet::FILES.iter().any(|file| text.ends_with(&format!("-{file}")));

@@ -19,8 +19,8 @@ use crate::outputs::overview::Overview;
 use crate::outputs::results::{GRADE, class_files};
 use crate::outputs::{FEEDBACK, Formats, csv, gradescope, stem};
 
-/// Recognizes the class-wide files in a folder that has no checksums, because it comes from an earlier release or was
-/// copied without hidden files.
+/// Recognizes the class-wide files that the grader wrote, in an output folder that has no checksums. Such a folder
+/// comes from an earlier release, or was copied without its hidden files.
 ///
 /// A file counts as unedited if it can be regenerated from the gradebook and the grades.
 pub(crate) fn adopt_class(
@@ -29,7 +29,7 @@ pub(crate) fn adopt_class(
     circumstances: &Circumstances,
 ) -> Result<()> {
     let mut details = AllDetails::new();
-    // Earlier releases had no remarks in the summary.
+    // The summaries of earlier releases had no remarks, so generate that version while `details` is still empty.
     let earlier_summary = Overview::new(book, circumstances, &details).in_full();
     for row in book.rows.iter().filter(|row| row.marks.is_some()) {
         let folder = ledger.folder().join(&row.submission);
@@ -84,7 +84,8 @@ fn with_commas(summary: &str) -> String {
     summary.split_inclusive('\n').map(line).collect()
 }
 
-/// Like [`adopt_class`], for a submission's folder. Replays cannot be regenerated, so they are recognized by name.
+/// Like [`adopt_class`], but recognizes the files that the grader wrote for one submission. The replay files of failed
+/// tests cannot be regenerated for comparison, so they are recognized by name alone.
 pub(crate) fn adopt_submission(
     ledger: &Ledger,
     folder: &Path,
@@ -110,11 +111,12 @@ pub(crate) fn adopt_submission(
     adopt_as_it_is(ledger, &folder.join(GRADE))
 }
 
-/// Records the checksums of all `versions` of a file, in both the current and the released wording, so that the file
-/// counts as unedited if it matches any of them.
+/// Records a checksum for each of `versions`, the texts that the grader may have written to the file `name`. Each text
+/// is recorded twice: in the current wording, and in the wording of earlier releases. The file counts as unedited if it
+/// matches any of these checksums.
 ///
-/// If it matches none, it is assumed to be an edited copy of the last version in the released wording.
-/// [`Ledger::write_report`] uses that version to decide whether the file is up to date.
+/// Otherwise, the file is assumed to be an edited copy of the last of `versions`, in the earlier wording.
+/// [`Ledger::write_report`] uses that text to decide whether the file is up to date.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);
     let all: Vec<_> = current.clone().map(str::to_owned).chain(current.map(as_released)).collect();

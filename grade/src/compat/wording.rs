@@ -136,7 +136,8 @@ pub(crate) fn with_released_layout(grade: &Grade) -> Grade {
     let detailed = grade.tests.iter_mut().filter(|test| test.terms.detail != Detail::Rule);
     for report in detailed.flat_map(|test| &mut test.records).flat_map(|record| &mut record.report)
     {
-        // An empty field is rendered without its label, so add a newline to make the label appear.
+        // The current renderer omits the label of an empty field. Appending a newline makes every field non-empty, so
+        // that its label appears.
         for field in [&mut report.expected, &mut report.observed, &mut report.hint] {
             field.push('\n');
         }

@@ -14,21 +14,22 @@ use crate::sandbox::{Sandbox, user};
 /// A copy of a test binary, in a separate folder.
 pub(crate) struct Binary {
     folder: Scratch,
-    /// The temporary parent of `folder` if the binary is readable, and `None` otherwise. The parent cannot be listed,
-    /// so other users cannot find the binary.
+    /// For a copy made by `readable`, the temporary parent of `folder`; otherwise `None`. Other users cannot list this
+    /// parent, so they cannot find the binary.
     cover: Option<Scratch>,
 }
 
 impl Binary {
-    /// Makes an execute-only copy.
+    /// Copies the binary at `built` into a new folder under `parent`. On Linux, the sandbox's user can execute the copy
+    /// but not read it.
     pub(crate) fn take(built: &Path, parent: &Path) -> Result<Binary> {
         let binary = Binary { folder: Scratch::new(parent)?, cover: None };
         binary.add(built, "lab")?;
         Ok(binary)
     }
 
-    /// Makes a readable copy, so that the process can load its own debug symbols. The process opens the binary by its
-    /// absolute path, so the copy must be outside the private build folder.
+    /// Makes a readable copy of the binary, so that the test process can load its own debug symbols. The process opens
+    /// its binary by absolute path, which would fail inside the private build folder, so the copy is stored elsewhere.
     pub(crate) fn readable(built: &Path) -> Result<Binary> {
         let cover = Scratch(env::temp_dir().join(format!("raftlab-grade-{}", secret()?)));
         create_folder(&cover.0, 0o711)?;

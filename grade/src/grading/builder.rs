@@ -33,9 +33,10 @@ const RAFTD: &str = "target/debug/raftd";
 
 /// Cargo's profile settings for the student crates.
 ///
-/// Submissions are built with different settings from the initial build, which forces cargo to rebuild these crates.
-/// Cargo detects changed sources only by timestamp. If the clock had gone back since the initial build, cargo would
-/// otherwise reuse the staff's solution, and that would be graded instead of the submission.
+/// Submissions use a different profile from the initial build of the unmodified workspace, which forces cargo to
+/// rebuild these crates. Changing the sources is not enough, because cargo detects changes only by timestamp. If the
+/// clock had gone back since the initial build, cargo would reuse the staff's solution, which would then be graded
+/// instead of the submission.
 type Profile = [&'static str; 2];
 const INITIAL: Profile = ["codegen-units=2", "debug=false"];
 /// The profile for a graded binary, which runs thousands of times. It omits debug information, because reports can cite
@@ -49,8 +50,8 @@ const AS_AT_HOME: Profile = ["codegen-units=256", "debug='line-tables-only'"];
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Grading,
-    /// The binary is used to print the call stack of a panic. That requires the process to read its own binary, so the
-    /// binary must not contain anything secret.
+    /// A build for printing the call stack of a panic. To print it, the process must be allowed to read its own binary,
+    /// so the binary must not contain anything secret.
     CallStacks,
 }
 
@@ -178,8 +179,10 @@ impl Builder {
         own.iter().any(|(path, contents)| self.reference.get(path) != Some(contents))
     }
 
-    /// Returns `true` if a submission includes a crate but has added no lines to its skeleton. An exact comparison
-    /// would not work, because a handout omits other labs' lines and editors may change line endings.
+    /// Returns `true` if the submission includes the crate `name`, but has added no lines to the crate's starter code.
+    ///
+    /// Comparing the files exactly would not work: a handout omits the starter lines of other labs, and editors may
+    /// change line endings.
     pub(crate) fn is_skeleton(&self, submission: &Files, name: &str) -> bool {
         let own = workspace::sources(submission, &[name]);
         let is_unchanged = |(path, contents): (&String, &Vec<u8>)| {
@@ -217,8 +220,8 @@ impl Builder {
         workspace::write(&files, root)?;
 
         let run = |mut arguments: Vec<String>| {
-            // A compile error in the student's code can quote the reference function that it calls, so omit source
-            // snippets.
+            // If the build includes a secret reference solution, omit source snippets from compile errors. An error in
+            // the student's code could otherwise quote a reference function that the code calls.
             let format = if has_secret { cargo::JSON_WITHOUT_QUOTES } else { cargo::JSON };
             arguments.push(format.to_owned());
             arguments.extend(profile(&self.labs, if is_graded { GRADED } else { AS_AT_HOME }));
@@ -275,8 +278,8 @@ impl Builder {
     }
 }
 
-/// Returns the skeleton files, each concatenated from every lab's version of that file. All labs are included because
-/// a handout may contain more labs than are graded.
+/// Returns the starter code of all labs. If several labs have a version of the same file, the versions are
+/// concatenated. Ungraded labs are included too, because a handout may contain them.
 fn skeleton_of_all(labs: &Labs, pristine: &Files) -> Files {
     let mut files = Files::new();
     for (name, folder) in labs.all().iter().flat_map(|lab| &lab.skeleton) {
@@ -287,8 +290,8 @@ fn skeleton_of_all(labs: &Labs, pristine: &Files) -> Files {
     files
 }
 
-/// Checks that `raftd` built. It uses only parts of the submission that the tests also use, so a build failure is not
-/// blamed on the student and needs manual review.
+/// Checks that `raftd` built successfully. A failure needs manual review and is not blamed on the student, because
+/// `raftd` uses only parts of the submission that the tests also use.
 fn ensure_raftd(built: &Output) -> Result<()> {
     ensure!(
         built.status.success(),
@@ -328,7 +331,7 @@ fn hide_log(files: &mut Files, crates: &[&str]) -> Result<()> {
         let mut manifest = document(files, &path)?;
         let dependencies = manifest["dependencies"].as_table_like_mut();
         if dependencies.and_then(|table| table.remove("log")).is_some() {
-            // Students cannot use the new name, because the scan rejects such paths.
+            // Students cannot use the name `__log`, because the source scan rejects library paths that start with `__`.
             manifest["dependencies"]["__log"]["package"] = value("log");
             manifest["dependencies"]["__log"]["version"] = value("*");
             files.insert(path, manifest.to_string().into_bytes());

@@ -28,7 +28,8 @@ const VARIABLES: [&str; 6] = [
     // Needed by the macOS linker.
     "DEVELOPER_DIR",
     "SDKROOT",
-    // These select the build folder's layout. If it differed from the initial build's, cargo would rebuild everything.
+    // These two select the build folder's layout. It must be the same as when the unmodified workspace was built, or
+    // cargo would rebuild everything.
     "CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT",
     "RUSTC_BOOTSTRAP",
 ];
@@ -123,8 +124,8 @@ impl Compiler {
     }
 }
 
-/// Applies the settings that the initial build and the submission builds must share, so that cargo can reuse the
-/// initial build's artifacts. The command must run in `root`.
+/// Applies the settings that all builds must share. This lets a submission's build reuse the artifacts from the initial
+/// build of the unmodified workspace. The command must run in `root`.
 pub(crate) fn configure(cargo: &mut Command, root: &Path) {
     cargo
         .envs(cargo::FOLDERS.map(|name| (name, "target")))

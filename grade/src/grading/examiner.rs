@@ -111,8 +111,8 @@ impl Examiner<'_> {
         failed: &RunRecord,
     ) -> Result<Option<(String, Files)>> {
         let stem = outputs::stem(failed);
-        // One seed can expand into a batch of runs with derived seeds. The runner names its files after the seed of the
-        // run that failed, which may differ from the seed in the record.
+        // For the one seed in its record, a test may do a batch of runs, each with a derived seed. The runner names its
+        // output files after the failing run's seed, which may therefore differ from `failed.seed`.
         let seed = seed_to_rerun(failed);
         let own_stem = outputs::stem(&Record { seed, ..failed.base.clone() });
         let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
@@ -154,8 +154,8 @@ impl Examiner<'_> {
         let observed =
             |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
         let is_same = match again.shrunk {
-            // A readable binary has debug symbols, so a panic inside a library also names its caller, and the message
-            // differs from the graded run's.
+            // Do not compare messages if the binary is readable. Unlike in the graded run, it can load its own debug
+            // symbols, so the message of a panic inside a library also names the calling line.
             _ if binary.is_readable() => {
                 again.trace == failed.trace && again.verdict == failed.verdict
             }

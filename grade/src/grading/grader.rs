@@ -48,8 +48,8 @@ pub(crate) struct Grading {
     /// A hash of the workspace.
     pub(crate) sources: String,
     pub(crate) policy: Policy,
-    /// The choice of labs and reference crates. Omitted when it has the default value, so that runs that predate this
-    /// setting can resume.
+    /// Which labs are graded, and for which crates the reference solution is used. A default value is left out of the
+    /// file, so that grading runs started before this field existed can resume.
     #[serde(default, skip_serializing_if = "Choice::is_empty")]
     pub(crate) choice: Choice,
     /// The test filters given with `--tests`.
@@ -188,8 +188,8 @@ impl Grader<'_> {
 
     /// Updates a grade's list of ignored files.
     ///
-    /// A finished grade from release 36622d98 also lists routine files, such as `.DS_Store`. Such a list is kept as
-    /// long as it is accurate, so that reports that staff have annotated do not become outdated.
+    /// Release 36622d98 also listed routine files, such as `.DS_Store`. If a finished grade has such a list and the
+    /// list is accurate, it is left unchanged. Changing it would make reports that staff have annotated outdated.
     fn update_ignored(&self, grade: &mut Grade, entry: &Entry, submission: &Submission) {
         let is_listed = |submission: &Submission| {
             grade.ignored_files().into_iter().eq(&self.ignored_in(submission))
@@ -202,8 +202,8 @@ impl Grader<'_> {
         }
     }
 
-    /// Returns the grade stored by an earlier run, without any results that need manual review. Returns an empty grade
-    /// if there is nothing to resume.
+    /// Returns the grade that an earlier grading run stored. Test results that need manual review are discarded, so
+    /// that those tests run again. Returns an empty grade if there is nothing to resume.
     fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
         let mut grade = self.empty_grade(entry, submission)?;
         if let Some(mut stored) = self.stored(&grade)? {
@@ -323,8 +323,10 @@ impl Grader<'_> {
         Ok(())
     }
 
-    /// Reruns a panicking test with a binary that can print call stacks. Returns `None` if that does not apply or
-    /// fails, in which case the ordinary report tells the student how to get the stack.
+    /// Reruns a panicking test with a binary that can print call stacks.
+    ///
+    /// Returns `None` if the failure is not a panic, if it comes from unimplemented code, or if the rerun cannot be
+    /// done. For a panic without this analysis, the ordinary report tells the student how to get the stack.
     fn analyse_panic(&self, compiled: &Compiled, failed: &RunRecord) -> Option<(String, Files)> {
         if failed.verdict != Verdict::Panic || failed.is_unwritten() {
             return None;

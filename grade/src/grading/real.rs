@@ -31,8 +31,8 @@ pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
 /// Returns the resource limits for real-process tests.
 pub(crate) fn limits(usual: &Limits) -> Limits {
     Limits {
-        // A run normally takes 15 s, but on a busy machine the test waits for up to five minutes before it gives up
-        // without blaming the server.
+        // A run normally takes 15 s. On a busy machine, however, the test waits for up to five minutes, and then gives
+        // up without blaming the server. The wall time limit must allow for that wait.
         wall_seconds: usual.wall_seconds.max(600),
         cpu_seconds: usual.cpu_seconds.max(60),
         memory_mib: usual.memory_mib + THREADS,

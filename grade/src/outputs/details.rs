@@ -25,7 +25,7 @@ pub(crate) struct Details {
     /// The tests that timed out.
     pub(crate) timed_out: String,
     pub(crate) remarks: Vec<Remark>,
-    /// The note that only MIT's tests were graded, if present.
+    /// A note saying that only the tests from MIT's labs were graded. Present if the policy has `graded = "mit"`.
     pub(crate) mit_only: Option<String>,
     /// The first failure of each test that failed, keyed by the test's index in the grade.
     pub(crate) failures: BTreeMap<usize, Failure>,

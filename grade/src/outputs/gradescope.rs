@@ -8,7 +8,8 @@ use super::{Shown, shown};
 use crate::class::grade::{Grade, TestGrade, rounded};
 use crate::submission::scan::Finding;
 
-/// Formats a grade. Hidden tests keep their real names, because Gradescope itself hides them and the total.
+/// Formats a grade as Gradescope's `results.json`. Hidden tests keep their real names, because Gradescope itself hides
+/// those tests and the total score from students.
 pub fn results(grade: &Grade) -> Result<String> {
     listing(grade, &grade.findings)
 }

@@ -1,8 +1,10 @@
 //! Writes a grading run's output files, with one module per format.
 //!
 //! `results` manages the output folder. It writes through a `Ledger`, which never overwrites files that a user added or
-//! edited. `summary` (text) and `page` (HTML) present the same data to staff: an `overview` of the gradebook, and the
-//! `details` of each grade.
+//! edited.
+//!
+//! Staff get the same data as text (`summary`) and as HTML (`page`). That data comes from `overview`, which covers the
+//! whole gradebook, and from `details`, which covers each grade.
 
 pub mod classroom50;
 pub mod csv;
@@ -32,7 +34,7 @@ pub use crate::files::{read_json as read, replace_text as write};
 /// The subfolder of a submission's results that holds everything the student may see.
 pub(crate) const FEEDBACK: &str = "feedback";
 
-/// Further places for the results of a single submission.
+/// Additional files to write a single submission's results to.
 #[derive(Debug, Clone, Default, clap::Args)]
 #[command(next_help_heading = "For a single submission")]
 pub(crate) struct Formats {
@@ -108,7 +110,8 @@ pub(crate) struct Output<'a> {
     pub(crate) text: String,
 }
 
-/// Returns `true` if a file is empty or contains results in a known format. A platform may create placeholder results.
+/// Returns `true` if a file with these contents may be overwritten, because it is empty or holds results in a known
+/// format. A grading platform may have created such a file as a placeholder.
 fn is_replaceable(contents: &[u8]) -> bool {
     let json: Value = serde_json::from_slice(contents).unwrap_or_default();
     contents.is_empty()

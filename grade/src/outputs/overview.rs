@@ -59,8 +59,8 @@ const URGENT: [(&str, &str); 15] = [
     ("the last by name is not the best", "Use --times to specify which submission is the latest."),
 ];
 
-/// The least urgent concerns, each with advice. They are listed last, after the concerns that are in neither table,
-/// such as a lab that does not compile.
+/// The least urgent concerns, each with advice. They are listed last. A concern that is in neither `URGENT` nor
+/// `MINOR`, such as a lab that does not compile, is listed between the two groups.
 const MINOR: [(&str, &str); 13] = [
     (TIMED_OUT, "If the machine was overloaded, delete these results and rerun the grader."),
     (PASSED_OVER, "Check that the right version was graded."),
@@ -166,7 +166,7 @@ impl<'a> Overview<'a> {
         self.details.get(&row.submission)
     }
 
-    /// Returns the note that only MIT's tests were graded, if present.
+    /// Returns a note saying that only the tests from MIT's labs were graded, or `None` if no grade has such a note.
     pub(crate) fn mit_only(&self) -> Option<&'a str> {
         self.details.values().find_map(|details| details.mit_only.as_deref())
     }
@@ -179,8 +179,8 @@ impl<'a> Overview<'a> {
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
 
-    /// Returns `true` if some student who is not excused has no score. Students with a submission that belongs to
-    /// another shard do not count.
+    /// Returns `true` if any student has no score and is not excused. A student is ignored if one of their submissions
+    /// belongs to another shard of the grading run.
     pub(crate) fn lacks_a_score(&self) -> bool {
         let rows = self.book.rows_by_student();
         self.standings.iter().any(|standing| {
@@ -208,7 +208,7 @@ pub(crate) fn averages(scores: &[f64]) -> Option<(f64, f64)> {
     Some((rounded(scores.iter().sum::<f64>() / count as f64), rounded(median)))
 }
 
-/// Divides `most` into `steps` equal steps, and returns how many of them `score` reaches.
+/// Converts a score out of `most` to a whole number from 0 to `steps`, rounding down.
 pub(crate) fn step(score: f64, most: f64, steps: usize) -> usize {
     (1..=steps).filter(|step| score + 1e-9 >= most * *step as f64 / steps as f64).count()
 }

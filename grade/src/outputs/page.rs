@@ -12,10 +12,10 @@ use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, Standing};
 use crate::files::text::clip;
 
-/// The number of tests shown before the list is expanded.
+/// The maximum number of failed tests that the page lists initially. The remaining tests are in a collapsed section.
 const TESTS: usize = 12;
 
-/// The number of names shown for a concern before it is expanded.
+/// The number of names in the one-line summary of a `Concern`, which is an issue that staff should review.
 const NAMES: usize = 2;
 
 /// The maximum number of characters shown from an error message or other long text. The student's report has the rest.

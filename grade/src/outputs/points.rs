@@ -27,7 +27,8 @@ pub(super) fn hundredths(grade: &Grade) -> Vec<Points<f64>> {
         .collect()
 }
 
-/// Returns the points for a part's tests, in units of `1 / scale` points. `round` rounds the part's score.
+/// Returns the points of each test in one part, multiplied by `scale` and rounded to integers. `round` is used to round
+/// the part's total score.
 fn divide(tests: &[TestGrade], scale: f64, round: fn(f64) -> u64) -> Vec<Points<u64>> {
     let earned: Vec<f64> = tests.iter().map(|test| test.score() * scale).collect();
     let lost: Vec<f64> =
@@ -37,8 +38,8 @@ fn divide(tests: &[TestGrade], scale: f64, round: fn(f64) -> u64) -> Vec<Points<
     let score = if all_lost > 0.0 { round(all_earned) } else { most };
 
     let earned = apportion(score, earned.into_iter());
-    // Break ties in the opposite order for lost points. If two tests each earn 2.5 of 5 points, the one whose score is
-    // rounded up then has its loss rounded down, so both are still worth 5.
+    // Reverse the order, so that ties are broken the opposite way for lost points. Suppose that two tests each earn 2.5
+    // of 5 points. One then earns 3 and loses 2, and the other earns 2 and loses 3, so both are still worth 5.
     let lost = apportion(most.saturating_sub(score), lost.into_iter().rev());
     let both = earned.into_iter().zip(lost.into_iter().rev());
     both.map(|(score, lost)| Points { score, most: score + lost }).collect()

@@ -118,8 +118,8 @@ impl Results {
         Ok(())
     }
 
-    /// Writes a file in a submission's folder. If a user has edited the file, it is left alone, and counts as up to
-    /// date as long as the results that it shows have not changed.
+    /// Writes a file in a submission's folder, unless a user has edited that file. An edited file counts as up to date
+    /// as long as the results that it reports have not changed.
     fn write_output(
         &self,
         grade: &Grade,
@@ -134,8 +134,9 @@ impl Results {
         };
         let path = Path::new(&grade.submission).join(name);
         self.ledger.write_report(&path, contents, fingerprint, || {
-            // `contents` may come from a file that was edited in a shard's folder. Such a file cannot be rendered in an
-            // older wording, so treat it as changed.
+            // Return this report as earlier releases would have worded it. That is impossible if `contents` was copied
+            // from a shard's folder in which a user had edited it. In that case, return nothing, so that the report is
+            // treated as changed.
             let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
                 return Vec::new();
             };
@@ -148,20 +149,21 @@ impl Results {
     pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         let json = serde_json::to_string(grade)? + "\n";
         let fingerprint = self.note_fingerprint(grade, json.as_bytes());
-        // The fingerprint does not cover the environment data in Classroom 50's file, so omit it under Classroom 50.
+        // `formats.identity` is set only under Classroom 50, whose results file includes data from the environment. The
+        // fingerprint would miss a change in that data, so do not pass the fingerprint in that case.
         self.write_outputs(grade, formats, formats.identity.is_none().then_some(&fingerprint))?;
         self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
     }
 
     /// Records and returns a fingerprint of the data in a grade's reports. `json` is the serialized grade.
     fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> String {
-        // Include the score even though it is derived from the grade: a later release might compute it differently.
+        // The score is derived from `json`, but include it anyway, because a later release might derive it differently.
         let fingerprint = format!("{} {} {}", self.course, checksum(json), grade.score());
         self.state.lock().fingerprints.insert(grade.submission.clone(), fingerprint.clone());
         fingerprint
     }
 
-    /// Replaces a submission's results with those from a shard.
+    /// Replaces a submission's results with those in `shard`, the output folder of a run that graded part of the class.
     pub(crate) fn copy(&self, submission: &str, shard: &Path) -> Result<()> {
         let stored = read_json(&shard.join(submission).join(GRADE))?;
         let grade = Grade { submission: submission.to_owned(), ..stored };
@@ -169,7 +171,7 @@ impl Results {
         if self.ledger.is_unknown(Path::new(submission).join(GRADE)) {
             self.stored(submission, &Formats::default())?;
         }
-        // An earlier merge may have left feedback that the policy does not allow.
+        // Delete any feedback left by an earlier merge of shards, because the current policy may not allow it.
         self.clear_feedback(submission)?;
         let fingerprint = files.get(GRADE).map(|json| self.note_fingerprint(&grade, json));
         for (name, contents) in &files {
@@ -207,7 +209,8 @@ impl Results {
         Ok(())
     }
 
-    /// Writes the class-wide files and prints the summary. Fails if an edited file is missing new results.
+    /// Writes the class-wide files and prints the summary. Fails if an output file is out of date and could not be
+    /// overwritten, because a user has edited it.
     ///
     /// Returns the gradebook, and `true` if no student is waiting for a score.
     pub(crate) fn close(self) -> Result<(Gradebook, bool)> {
@@ -261,8 +264,9 @@ fn write_class(
     grades: &BTreeMap<String, String>,
 ) -> Result<()> {
     let files = class_files(overview)?;
-    // Only the summary and the page may be reworded without becoming outdated. The other files are read by programs, so
-    // any difference in them matters.
+    // A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are
+    // written for people, so they become outdated only if the results change, not the wording. A fingerprint of the
+    // results detects that. The other files are read by programs, so any change makes them outdated.
     let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
     let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
     let results: String = tables.chain(grades.values()).map(String::as_str).collect();

@@ -14,7 +14,7 @@ const COLUMNS: usize = 100;
 /// The maximum number of tests shown on screen.
 const TESTS: usize = 5;
 
-/// The number of columns reserved for names in a line. A long title is truncated to leave this much room.
+/// The number of columns that `list` reserves for the names after a title. A long title is truncated to make room.
 const NAMES: usize = 18;
 
 /// The maximum width of a bar in the score histogram, in columns.
@@ -51,8 +51,8 @@ impl Overview<'_> {
         distribution.retain(|line| !line.is_empty());
         let notes = self.sheet_notes(COLUMNS);
 
-        // Reserve one line for the page's path and two blank lines. The concerns must leave room for the tests' heading
-        // and three tests.
+        // Reserve three lines: one for the page's path, and two blank ones. The list of concerns must then leave four
+        // lines for the pass rates: a heading and three tests.
         let room = LINES - distribution.len() - notes.len() - 3;
         let mut concerns = self.first_concerns(room - 4);
         let rates = self.lowest_rates(TESTS.min(room - concerns.len() - 1));

@@ -109,8 +109,10 @@ pub(super) fn has(key: &str) -> bool {
     TABLES.contains(&key)
 }
 
-/// Fails if a top-level key looks like a misspelling of `term` or `assignments`, or belongs inside a table. `Policy`
-/// does not have these two tables as fields, so its error for an unknown key would not suggest them.
+/// Fails if a top-level key looks like a misspelling of `term` or `assignments`, or if the key belongs inside a table.
+///
+/// Parsing a `Policy` also rejects unknown keys. But its error cannot suggest `term` or `assignments`, because `Policy`
+/// has no such fields.
 pub(super) fn check_spelling(policy: &str) -> Result<()> {
     let keys: toml::Table = lenient::parse(policy, |key| !has(key))?;
     for key in keys.keys() {
@@ -131,7 +133,8 @@ impl Course {
         lenient::find(file, root, |text| Course::parse(text, labs))
     }
 
-    /// Parses the course from a policy's text. `labs` must already have this policy's labs selected.
+    /// Parses the course from the text of a policy file. The caller must already have applied the policy's choice of
+    /// labs to `labs`.
     pub fn parse(text: &str, labs: &Labs) -> Result<Course> {
         check_spelling(text)?;
         let File { term, assignments } = lenient::parse(text, has)?;
@@ -242,8 +245,9 @@ impl AssignmentTable {
         })
     }
 
-    /// Returns the parts of the assignment's labs, plus those it names directly. A part that belongs to no lab must
-    /// have settings in the policy.
+    /// Returns all parts that the assignment covers: every part of the labs in `self.labs`, plus `self.parts`.
+    ///
+    /// Fails if a name in `self.parts` is neither a part of some lab nor a key of `policy.parts`.
     fn all_parts(&self, policy: &Policy, labs: &Labs) -> Result<Vec<String>> {
         let mut parts = Vec::new();
         if !self.labs.is_empty() {

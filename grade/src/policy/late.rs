@@ -35,8 +35,10 @@ struct Table<Due> {
     grace_minutes: u64,
 }
 
-/// The rules for counting late days. The default value has the rules of a gradebook in format version 0: 24-hour days,
-/// counted from the exact second of the deadline, with no grace period.
+/// The rules for counting late days.
+///
+/// The default is 24-hour days, counted from the exact second of the deadline, with no grace period. These are the
+/// rules for gradebooks in the oldest file format, version 0.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Clock {
     /// The time zone that determines when a day ends. Without one, every day is 24 hours long.
@@ -77,10 +79,10 @@ impl Clock {
         Ok(Clock::new(Some(&late.due), late.grace_minutes))
     }
 
-    /// Returns the clock to use for an existing grading run that started with the clock `first`.
+    /// Returns the clock to use when continuing a grading run that started with the clock `first`.
     ///
-    /// This is normally `self`. A run with a version 0 gradebook keeps its original way of counting days, so that its
-    /// scores do not change. Only the grace period is then taken from `self`.
+    /// This is normally `self`. However, if the run's gradebook is in the oldest file format (version 0), the run keeps
+    /// that format's way of counting days, so that scores do not change. It takes only the grace period from `self`.
     pub(crate) fn continuing(self, first: &Clock) -> Clock {
         if first.includes_minute {
             return self;

@@ -32,8 +32,10 @@ pub(crate) const UNGRADED_PARTS: [&str; 2] = ["torture", test_names::REAL];
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Policy {
-    /// Which tests are graded. The default value is not serialized, so that grading runs from releases without this
-    /// setting can still be resumed.
+    /// Which tests are graded.
+    ///
+    /// Earlier releases did not have this field. It is not serialized if it has the default value, so that grading runs
+    /// started by those releases can still be resumed.
     #[serde(skip_serializing_if = "is_all")]
     pub graded: Graded,
     pub seeds: u64,
@@ -41,8 +43,8 @@ pub struct Policy {
     pub final_seeds: Option<u64>,
     pub curve: Curve,
     pub detail: Detail,
-    /// The number of submissions for which a student gets the configured `detail`. Later submissions get only
-    /// [`Detail::Rule`]. `None` means no limit.
+    /// How many of a student's submissions get the configured `detail`, counting from the first. Later submissions get
+    /// only [`Detail::Rule`]. `None` means no limit.
     pub detailed_submissions: Option<usize>,
     /// The number of failures per submission that get a replay and a timeline.
     pub replays: usize,
@@ -367,8 +369,10 @@ impl Policy {
         }
     }
 
-    /// Warns if the policy gives points to only some of a part's tests, and sets no total for the part. The policy may
-    /// have been meant to list every test, in which case tests that were added later raise the total unnoticed.
+    /// Warns if the policy sets the points of some but not all of a part's tests, and sets no total for the part.
+    ///
+    /// The policy's author may have meant to list every test. Any test that was added to the part later would then
+    /// raise its total without anyone noticing.
     fn warn_of_open_totals(&self, terms: &[Terms], totals: &BTreeMap<&str, f64>) {
         for of_part in terms.chunk_by(|a, b| a.about.part == b.about.part) {
             let part = &*of_part[0].about.part;

@@ -23,8 +23,8 @@ fn curves() {
     near(Curve::All.share(19, 20), 0.0);
     near(Curve::Threshold(0.9).share(18, 20), 1.0);
     near(Curve::Threshold(0.9).share(17, 20), 0.0);
-    // These two curves model a real course that runs 400 seeds. It gives half a percent for each passing seed beyond
-    // the first 200, plus a bonus for pass rates close to 100 %.
+    // These two curves model a real course that runs 400 seeds. `half` awards 0.5 % of the points for each passing seed
+    // beyond the first 200. `bonus` rewards pass rates close to 100 %.
     let half = Curve::Slope { from: 0.5, power: 1.0 };
     near(half.share(300, 400), 0.5);
     near(half.share(100, 400), 0.0);
@@ -211,7 +211,8 @@ fn a_new_test_changes_neither_named_points_nor_a_named_total() {
     }
 }
 
-/// A grading run can resume only if its policy serializes exactly as it did when the run started.
+/// A grading run can resume only if its policy serializes exactly as it did when the run started. Settings that were
+/// added in later releases must therefore be left out unless they are used.
 #[test]
 fn newer_settings_are_not_saved_unless_they_are_used() {
     assert!(

@@ -59,8 +59,8 @@ pub(crate) const ORDERS: [Order; 3] = [Order::DayFirst, Order::MonthFirst, Order
 
 /// A parsed timestamp whose time zone and date field order may still be undetermined.
 pub(crate) struct Written {
-    /// The possible dates, each with the field order that produces it. An unambiguous format has the same date for
-    /// every order.
+    /// The date that results from each possible order of day, month and year. If the format is unambiguous, all orders
+    /// give the same date.
     readings: Vec<(Order, Date)>,
     /// The time of day in 24-hour format, such as `23:59:00`. The seconds may have a fractional part.
     clock: String,
@@ -138,8 +138,10 @@ impl Written {
         Ok(format!("{year}-{month:02}-{day:02}T{}", self.clock))
     }
 
-    /// Converts the timestamp to an instant. The caller must have checked that the date is unambiguous given the field
-    /// `orders`. `zone` is used only if the timestamp has no time zone of its own.
+    /// Converts the timestamp to an instant. `zone` is used only if the timestamp does not specify a time zone.
+    ///
+    /// `orders` lists the allowed orders of day, month and year. The caller must have checked that the date is
+    /// unambiguous under those orders.
     pub(crate) fn time(&self, orders: &[Order], zone: Option<&Zone>) -> Result<Time> {
         let local = self.local(orders)?;
         let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));

@@ -209,8 +209,8 @@ mod system {
             .scope(Scope::from_all(abi))?
             .create()?
             .add_rules(path_beneath_rules(LIBRARIES, reading))?
-            // Landlock requires read access to execute a file. The program's file permissions are what keep it from
-            // being read.
+            // Landlock only lets a file be executed if it also has `ReadFile`. So it is the file's permission bits,
+            // not Landlock, that stop `run` from being read.
             .add_rules(path_beneath_rules(run, AccessFs::Execute | AccessFs::ReadFile))?
             .add_rules(path_beneath_rules(read, reading))?
             .add_rules(path_beneath_rules(write, everything))?

@@ -80,7 +80,7 @@ pub struct Confinement {
     /// Whether namespaces are available. They cut a sandboxed process off from the network, and ensure that its
     /// children exit with it.
     pub namespaces: bool,
-    /// Whether Landlock is available. It keeps a sandboxed test from writing any file, or reading any but libraries.
+    /// Whether Landlock is available. With Landlock, a sandboxed test can read only libraries, and cannot write files.
     pub files: bool,
 }
 
@@ -120,7 +120,7 @@ pub struct Options {
     /// Do not restrict file access.
     #[arg(long)]
     any_files: bool,
-    /// Treat the program as rustc, started by a cargo process with unrestricted file access.
+    /// Act as a rustc wrapper for a cargo process that has unrestricted file access. The program must be rustc.
     #[arg(long)]
     compiler: bool,
     /// Program to run, with its arguments. If omitted, report which limits this machine cannot

@@ -25,11 +25,12 @@ const MAX_VERSIONS: usize = 5;
 pub(super) struct Found {
     /// The source files of each workspace, keyed by the workspace's path. The path is empty or ends in `/`.
     pub(super) workspaces: BTreeMap<String, Sources>,
-    /// For each workspace, the source files that a later, different copy in the same tar file has replaced.
+    /// For each workspace, the source files that occur more than once in a tar file, with different contents. The later
+    /// copy replaces the earlier one.
     pub(super) replaced: BTreeMap<String, BTreeSet<String>>,
     /// The result of reading each nested archive, keyed by path. Readable archives without any Rust files are left out.
     pub(super) archives: BTreeMap<String, Result<Submission>>,
-    /// All other paths, each with the reason for ignoring it.
+    /// The paths that are neither workspace sources nor nested archives, each with the reason why it is ignored.
     pub(super) others: BTreeMap<String, &'static str>,
     /// The paths in `others` that are not worth reporting, such as `target/` and other files that tools generate.
     pub(super) routine: BTreeSet<String>,
@@ -137,8 +138,8 @@ impl Version {
     }
 }
 
-/// Converts `work` to a submission. Fails unless it contains at least one of the crates in `wanted.first`, which are
-/// those that do not build on another student crate.
+/// Converts `work` to a submission. Fails unless `work` has at least one of the crates in `wanted.first`, which lists
+/// the student crates that do not depend on another student crate.
 pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
     if !wanted.first.iter().any(|name| work.has(name)) {
         let why = wanted.first.iter().find_map(|name| work.why_left_out(name));
@@ -147,8 +148,8 @@ pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
     Ok(Submission { files: work.files, ignored: work.ignored, passed_over: Vec::new() })
 }
 
-/// Adds the paths in `others` to `work.ignored`. `root` is the graded workspace's path. A folder that contains no
-/// graded source is listed once, instead of file by file.
+/// Adds the paths in `others` to `work.ignored`, the list of files that were not graded. If a folder contains no graded
+/// file, the folder is listed instead of its contents. `root` is the path of the graded workspace within the upload.
 fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'static str>) {
     for (path, why) in others {
         let within = path.strip_prefix(root).filter(|_| !root.ends_with(|c| c != '/'));

@@ -10,9 +10,10 @@
 //! An upload may contain several versions of the work:
 //!
 //! - If the upload has sources, and also a nested archive or workspace with different contents, the outer sources are
-//!   graded. The student's notice and the summary mention the other version.
+//!   graded. The student's feedback and the grading summary both mention the other version.
 //! - Several archives or workspaces count as one upload if they are in the same archive, or if an option such as
-//!   `--gradescope` is used. Sources then take precedence over archives, and any other conflict needs manual review.
+//!   `--gradescope` is used. Within that upload, unpacked sources take precedence over archives. Any other conflict
+//!   between versions needs manual review.
 //! - If a source file appears twice in one tar file, as after `tar --update`, the later copy is graded. This is also
 //!   reported.
 //! - If a source file appears twice with different contents in a zip file or in concatenated tar files, the submission
@@ -40,7 +41,7 @@ use crate::labs::{Labs, crates_of};
 pub struct Submission {
     /// The source files, such as `raft/src/lib.rs`.
     pub files: Files,
-    /// Maps every other submitted file or folder to the reason for ignoring it.
+    /// The submitted files and folders that are not in `files`, each with the reason why it was ignored.
     pub ignored: BTreeMap<String, String>,
     /// The paths of workspaces and archives with other versions of the work, which are not graded.
     pub passed_over: Vec<String>,
@@ -55,7 +56,7 @@ pub(crate) struct NoWorkspace {
     wanted: String,
 }
 
-/// The crates that a search looks for.
+/// The crates to look for when searching an upload for a workspace.
 struct Wanted<'a> {
     crates: Vec<&'a str>,
     /// The crates that identify a submission: it must contain at least one of them.
@@ -93,8 +94,8 @@ impl Submission {
         search::anywhere(path, &Wanted::of(labs))
     }
 
-    /// Like [`read_for`](Self::read_for), but leaves files that any upload might contain out of `ignored`: unchanged
-    /// handout files, the sources of other labs, and files that tools generate.
+    /// Like [`read_for`](Self::read_for), but the result's `ignored` list omits files that any upload might contain.
+    /// These are unchanged handout files, the sources of other labs, and files that tools generate.
     pub(crate) fn read_against(
         path: &Path,
         labs: &Labs,

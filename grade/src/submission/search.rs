@@ -34,11 +34,11 @@ const MAX_SHOWN: usize = 512;
 #[derive(Default)]
 struct Spent {
     budget: Budget,
-    /// Whether a pristine handout archive has been unpacked already. Unpacking one does not count against `budget`, so
-    /// it is done only once.
+    /// `true` once the search has unpacked `PRISTINE`, the archive of a handout's original files. Unpacking that
+    /// archive does not count against `budget`, so it is done at most once.
     has_read_pristine: Cell<bool>,
     kept: Cell<usize>,
-    /// The number of bytes of ignored files that were read to compare those files with the handout.
+    /// The number of bytes read from ignored files, in order to check whether they differ from the handout's files.
     compared: Cell<usize>,
 }
 
@@ -46,8 +46,8 @@ struct Search<'a> {
     wanted: &'a Wanted<'a>,
     found: Found,
     spent: &'a Spent,
-    /// The resources used by nested archives. They are counted separately, so that a large archive cannot cause the
-    /// sources next to it to be rejected.
+    /// The resources used by nested archives. These are kept separate from `spent`, so that a large nested archive
+    /// cannot use up the limits and cause the source files outside it to be rejected.
     spent_within: &'a Spent,
     nesting: usize,
 }
@@ -153,8 +153,8 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Records the checksum of an ignored file, so that it can be compared with the handout later. If the file is the
-    /// handout's pristine archive, also records the checksums of the files in it.
+    /// Records the checksum of an ignored file, so that the file can later be compared with the handout's version. If
+    /// the file is `PRISTINE`, the archive of the handout's original files, also records the checksums of its members.
     fn add_checksum(&mut self, path: &str, file: &mut dyn Read) -> Result<()> {
         if self.wanted.originals.is_none() || self.spent.compared.get() > MAX_KEPT {
             return Ok(());
@@ -164,8 +164,8 @@ impl Search<'_> {
         self.spent.compared.update(|bytes| bytes + contents.len());
         self.found.checksums.insert(path.to_owned(), Checksum::of(&contents));
 
-        // If the pristine archive is damaged, `pristine` stays empty, and files are compared with the staff's
-        // originals.
+        // If the student's copy of this archive is damaged, `pristine` stays empty. The ignored files are then compared
+        // with the staff's copy of the handout, `wanted.originals`.
         if path.ends_with(PRISTINE) && !self.spent.has_read_pristine.replace(true) {
             self.found.pristine = originals::of_archive(&contents).unwrap_or_default();
             self.found.routine.insert(path.to_owned());
@@ -279,9 +279,10 @@ fn split<'a>(path: &'a str, wanted: &Wanted) -> Option<(&'a str, &'a str)> {
     Some(path.split_at(start))
 }
 
-/// Looks for a hidden or tool-generated file or folder in `path`, and returns the prefix that ends with it, such as
-/// `lab/target/`. Such folders are skipped because they may hold copies of the sources. Names inside `src` are not
-/// checked, since a module may have any name.
+/// Returns `path` up to and including its first hidden or tool-generated component, such as `lab/target/`.
+///
+/// The search skips these paths, because they may hold copies of the sources. Components inside `src` are not checked,
+/// since a module may have any name.
 fn clutter<'a>(path: &'a str, wanted: &Wanted) -> Option<&'a str> {
     let outside_src = split(path, wanted).map_or(path, |(root, _)| root);
     let mut end = 0;

@@ -19,14 +19,16 @@ use labworkspace::files::replace;
 use parking_lot::Mutex;
 use walkdir::{DirEntry, WalkDir};
 
-/// The folder that holds the stamps.
+/// The folder that holds the stamps. A stamp lists the checksums of the contents that `grade` wrote to one file.
 const STAMPS: &str = ".written-by-grade";
 
-/// The extension added to stamps, so that globs such as `**/junit.xml` do not match them.
+/// The extension appended to an output file's name to name its stamp (its checksum file). Without it, a glob such as
+/// `**/junit.xml` would match the stamp too.
 const ENDING: &str = "sum";
 
-/// The prefix of a stamp's fingerprint line, which includes the version of the stamp format. Increase the version if a
-/// change makes reports state different facts about the same data, for example by correcting a late penalty.
+/// The prefix of the line in a report's stamp that holds the fingerprint of the report's results. `v2` is the version
+/// of the stamp format. Increase it if a change makes reports state different facts about the same data, for example
+/// by correcting a late penalty.
 const RESULTS: &str = "v2 results";
 
 /// The maximum number of files to list in an error.
@@ -53,7 +55,7 @@ enum Found {
     Nothing,
     /// An unmodified file that `grade` wrote, with its checksum.
     Ours(String),
-    /// A foreign or edited entry, with its checksum if it is a regular file.
+    /// Something that `grade` did not write, or that the user has edited. Holds its checksum if it is a regular file.
     Theirs(Option<String>),
 }
 
@@ -66,15 +68,15 @@ impl Ledger {
         &self.folder
     }
 
-    /// Returns `true` if the file exists but has no stamp. Such a file is either foreign or was written by a release
-    /// that did not write stamps.
+    /// Returns `true` if the file exists but has no stamp (the record that `grade` wrote it). Either `grade` did not
+    /// write the file, or the release that wrote it did not keep stamps.
     pub fn is_unknown(&self, name: impl AsRef<Path>) -> bool {
         self.folder.join(&name).symlink_metadata().is_ok()
             && !self.stamp_of(name.as_ref()).is_file()
     }
 
-    /// Creates a stamp for a file that has none, so that the file counts as written by `grade` if it matches one of
-    /// `contents`. List the contents from oldest to newest.
+    /// Treats an existing file as written by `grade`, provided that it matches one of `contents`. List the contents
+    /// from oldest to newest. Does nothing if the ledger already tracks the file.
     pub fn adopt(&self, name: impl AsRef<Path>, contents: &[impl AsRef<[u8]>]) -> Result<()> {
         if !self.is_unknown(&name) {
             return Ok(());
@@ -87,8 +89,8 @@ impl Ledger {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
     }
 
-    /// Fails if one of these names is taken by a file that has no stamp. Long-running commands call this first, to fail
-    /// early.
+    /// Fails if one of these names is taken by a file that the ledger has no record of writing. Long-running commands
+    /// call this first, to fail early.
     pub fn ensure_free(&self, names: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<()> {
         for name in names {
             let name = name.as_ref();
@@ -102,15 +104,17 @@ impl Ledger {
         Ok(())
     }
 
-    /// Writes a file atomically. A foreign or edited file is left untouched, and [`close`](Self::close) reports it.
+    /// Writes a file atomically. If the existing file was edited or was not written by `grade`, it is left untouched,
+    /// and [`close`](Self::close) reports it.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
         self.write_report(name.as_ref(), contents.as_ref(), None, || None)
     }
 
-    /// Like [`write`](Self::write), but an edited file still counts as up to date if `contents` only rewords it.
+    /// Like [`write`](Self::write), but for a report. If the user has edited the report, it counts as outdated only
+    /// when its results have changed, not when its wording has.
     ///
-    /// `results` is a one-line fingerprint of all the data shown in `contents`. An old stamp may have no fingerprint to
-    /// compare it with. For that case, `earlier` returns the same report as earlier releases would have worded it.
+    /// `results` is a one-line fingerprint of all the data shown in `contents`. An earlier release may not have stored
+    /// a fingerprint to compare it with. For that case, `earlier` returns this report in each earlier wording.
     #[doc(hidden)]
     pub fn write_report<Texts: IntoIterator<Item = String>>(
         &self,
@@ -133,7 +137,8 @@ impl Ledger {
                         || earlier().into_iter().any(|text| *last == checksum(text.as_bytes()))
                 });
                 if is_current && results.is_some() {
-                    // Update only the fingerprint. The checksums describe the text that the user edited, so keep them.
+                    // Update only the stamp's fingerprint line. Keep its checksums, which identify the version of the
+                    // report that the user edited.
                     lines.retain(|line| !line.starts_with(RESULTS));
                     self.stamp(name, results.into_iter().chain(lines))?;
                 }
@@ -147,7 +152,7 @@ impl Ledger {
         create(&self.folder.join(name), contents)
     }
 
-    /// Deletes a file, unless it is foreign or was edited.
+    /// Deletes a file, unless it was edited or was not written by `grade`.
     pub fn remove(&self, name: impl AsRef<Path>) -> Result<()> {
         let (name, file) = (name.as_ref(), self.folder.join(&name));
         if !self.stamp_of(name).is_file() {

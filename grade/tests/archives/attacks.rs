@@ -35,8 +35,8 @@ fn names_and_links_lead_nowhere() {
             fs::write(folder.join("upload"), pack(format, &members)).unwrap();
             Submission::read(&folder.join("upload"))
         };
-        // `#[path]` makes the reader keep every source file, not just the declared modules. The links and the paths
-        // that escape must still be dropped.
+        // When a source contains `#[path]`, `Submission::read` keeps every source file, not just the declared modules.
+        // Even then, it must drop the links and the files whose paths lead out of the archive.
         let submission = read(r#"#[path = "soft.rs"] mod a;"#).unwrap();
         assert!(submission.files.keys().eq(["raft/src/lib.rs"]), "{format}: {submission:?}");
         for module in ["soft", "hard"] {

@@ -31,7 +31,8 @@ struct Upload(PathBuf);
 
 impl Upload {
     fn new(test: &str) -> Upload {
-        // With a `.zip` extension, a file in an unrecognized format is reported as a damaged archive.
+        // Name the file `.zip` whatever its format. If damage makes the format unrecognizable, the extension ensures
+        // that the file is reported as a damaged archive.
         Upload(scratch(test).join("upload.zip"))
     }
 
@@ -59,8 +60,8 @@ impl Upload {
         self.expect_work(whole, case);
         let expect_no_other_work = |bytes: &[u8], how: &str, at: usize| match self.read(bytes) {
             Ok(read) => assert!(is_the_work(&read), "{case}, {how} at {at}: {read:?}"),
-            // Damage must not be reported as "no sources". If the student also uploaded an intact archive, the damaged
-            // one would then be skipped as unrelated, like a written report.
+            // A damaged archive must not be reported as having no sources. If the student also uploaded an intact
+            // archive, the grader would silently skip the damaged one, just as it skips an unrelated file.
             Err(error) => assert!(!error.contains("there is no"), "{case}, {how} at {at}: {error}"),
         };
         for at in 0..whole.len() {

@@ -151,7 +151,8 @@ fn a_full_disk_costs_no_points() {
     assert!(codes.contains(&("cut", 2)) && codes.contains(&("build", 1)), "{codes:?}");
 }
 
-/// The submission stays within its memory limit, but the machine has less memory than that limit allows.
+/// The kernel kills a test because the machine runs out of memory, although the submission stays within the grader's
+/// memory limit.
 #[test]
 #[ignore = "it needs root and control groups"]
 fn a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {

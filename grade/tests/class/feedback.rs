@@ -63,7 +63,8 @@ fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
     assert!(feedback.keys().any(|name| name.ends_with("replay")), "{:?}", feedback.keys());
 }
 
-/// The metadata makes this a Gradescope regrade after the deadline, so `final_seeds` applies.
+/// This test's `metadata.json` describes a Gradescope regrade after the deadline. The grader therefore uses the
+/// policy's `final_seeds` instead of `seeds`.
 #[test]
 fn a_crash_scores_zero_but_a_tester_failure_does_not() {
     let course =
@@ -104,7 +105,8 @@ fn a_build_that_exceeds_its_limit_does_not_need_staff() {
     assert!(course.read("out/eve/feedback/report.txt").contains("CPU time or memory limit"));
 }
 
-/// The source scan does not reject any of these submissions, so the build itself must protect the secret files.
+/// The submissions in this test try to read staff files and hidden tests. They all pass the source scan, so the build
+/// itself must keep those files secret.
 #[test]
 fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
     let course = Course::new("class-secrets", "seeds = 1\nscan.outside = 'allow'", 0);

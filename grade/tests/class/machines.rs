@@ -42,7 +42,8 @@ fn every_version_of_landlock_grades_and_keeps_the_secret() {
     grade("own", trace);
     let trace = course.read("trace");
     let own = trace.lines().find_map(|line| line.split_once("_VERSION) = ")?.1.parse().ok());
-    // The grader uses no features beyond version 6, so a kernel with that version can also pose as a future one.
+    // Also simulate a future Landlock version, 99. This works if the real kernel has at least version 6, because the
+    // grader uses no newer features.
     let future = own.filter(|own| *own >= 6).map(|_| 99);
     for version in (1..=own.unwrap_or(0).min(6)).chain(future) {
         assert!(grade(&format!("v{version}"), &with_landlock(&format!("retval={version}"))));
@@ -70,7 +71,8 @@ fn a_lower_hard_limit_on_memory_costs_no_points() {
 #[test]
 fn nothing_is_graded_if_the_sandbox_cannot_build() {
     let course = Course::new("class-no-build", "", 1);
-    // The first build, outside the sandbox, can read this variable.
+    // Make the tests compile only if `OUTSIDE` is set. The grader's first build runs outside the sandbox, so it sees
+    // the variable and succeeds. A sandboxed build does not see it, and fails.
     let tests = course.0.join("toy/tests/lab/main.rs");
     let source = fs::read_to_string(&tests).unwrap() + r#"const _: &str = env!("OUTSIDE");"#;
     fs::write(tests, source).unwrap();
@@ -92,14 +94,15 @@ fn a_checkout_with_crlf_grades() {
     assert!(course.read("out/correct0/feedback/report.txt").contains("35 of 35"));
 }
 
-/// These submissions imitate the watchdog: they report "stuck" when they are run with the short step timeout.
+/// To detect infinite loops early, the grader may use a short step timeout, and retry a stuck run with the usual one.
+/// These toy submissions imitate the watchdog: they report "stuck" whenever they are run with the short timeout.
 #[test]
 fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
     let course = Course::new("class-loops", "seeds = 3\nscan.foreign = 'allow'", 0);
     let is_short = r#"std::env::var_os("SUPERVISOR_PATIENCE_MS").is_some()"#;
     course.hand_in("slow", &format!(r#"if {is_short} {{ "stuck" }} else {{ "pass" }}"#));
-    // With the usual timeout, this loop ends in 3B but not in 3A. Both are at the same location, so once 3A has shown
-    // that the loop is infinite, 3B is not retried.
+    // With the usual timeout, this submission is still stuck in 3A, but would pass 3B. Both tests report being stuck at
+    // the same source location. So once 3A has shown that the loop there is infinite, the grader does not retry 3B.
     let same = format!(r#"if {is_short} || test.contains("3A") {{ "stuck" }} else {{ "pass" }}"#);
     course.hand_in("loops", &same);
     let scores = |options: &str, out: &str| {

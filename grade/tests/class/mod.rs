@@ -1,8 +1,8 @@
-//! Tests that grade whole classes in the toy workspace. `make class-trials` runs the ignored ones.
+//! Tests the grader on whole classes of students. `make class-trials` runs the tests that are marked `#[ignore]`.
 //!
-//! They use the real grader, compiler and sandbox, but the toy workspace's tests do not run a Raft. They check the
-//! guarantees below. The `corpus` script in this folder (`corpus 200 20`) checks the first two on a class of real Raft
-//! solutions.
+//! The `corpus` script in this folder (`corpus 200 20`) uses real Raft solutions: it grades a class twice, and checks
+//! that the gradebooks are identical. The tests here use the real grader, compiler and sandbox, but on a toy workspace
+//! that does not run Raft. They check these guarantees:
 //!
 //! | condition | result |
 //! | --- | --- |

@@ -127,7 +127,8 @@ fn thirty_students_get_the_same_grades_in_any_packaging() {
     assert!(summary.contains("has other versions that were not graded (6)"), "{summary}");
 }
 
-/// The uploads are in a single `submission` folder, which is how Gradescope passes them to the grader.
+/// Gradescope passes all of a student's uploads to the grader in one folder named `submission`. The feedback must name
+/// the uploads that were not graded, or explain why none could be.
 #[test]
 fn a_single_submission_is_told_what_was_graded_or_why_nothing_was() {
     let course = Course::new("class-single", "seeds = 1", 0);

@@ -40,8 +40,8 @@ const SYLLABLES: [&str; 8] = ["bar", "den", "kol", "lin", "mor", "sa", "tu", "vi
 const TITLES: [&str; 4] =
     ["no agreement", "two leaders in one term", "a committed entry was lost", "too many <RPCs>"];
 
-/// Writes fake results for a class of `students` students to `folder`, as a single shard that covers the whole class.
-/// It includes the tests whose part names begin with one of the digits in `labs`.
+/// Writes fake grading results for `students` students to `folder`, as a single shard that covers the whole class.
+/// `labs` selects the tests by lab number: for example, `'3'` selects the tests of 3A, 3B and so on.
 pub(crate) fn grading(folder: &Path, students: usize, labs: &[char]) {
     let time = |day: u64| Time::try_from(format!("2026-11-{day}T12:00:00Z")).unwrap();
     let late = Some(Late { due: time(10), free_days: 0, percent_per_day: 10.0 });

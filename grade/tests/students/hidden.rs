@@ -1,4 +1,4 @@
-//! Follows hidden tests from the staff's workspace to the results on Gradescope.
+//! Checks how hidden tests, which students do not receive, get from the staff's workspace to the results on Gradescope.
 
 use std::fs;
 use std::path::PathBuf;
@@ -48,7 +48,8 @@ const TELLING: [&str; 2] = ["known_to_nobody", "mod raft_3B_hidden;"];
 #[test]
 fn graders_get_hidden_tests_and_students_do_not() {
     let staff = staff_with_a_hidden_test("hidden");
-    // The grader's tree includes every lab that is implemented in its crates, so hand out Lab 6 too for the comparison.
+    // The handout is compared with the grader's tree below. That tree includes Lab 6, which is implemented in the same
+    // crate as Lab 3, so hand out Lab 6 too.
     graded(&staff, &["handout", "--no-build", "--out", "out", "--labs=3,4,6"]);
     let students = workspace::read(&staff.join("out")).unwrap();
     assert_eq!(containing(&students, &TELLING), [""; 0]);
@@ -76,8 +77,8 @@ fn hidden_tests_leave_no_trace_in_the_published_rubric() {
     let plain = handout::write(&staff, Reader::Student, &scratch("rubric")).unwrap();
     assert_eq!(containing(&plain, &["not_sent_again\".points = 3"]), ["grade/rubric.toml"]);
 
-    // Add a hidden part, and a hidden test inside a public module. That test has the same name as a test in another
-    // module.
+    // Add a hidden part (3E), and a hidden test inside a public module (`raft_3B::basic`). Another module also has a
+    // test called `basic`.
     let secret = "parts.3E.points = 9\ntests.'raft_3E::known_to_nobody'.points = 9\n\
         tests.'raft_3B::basic' = { points = 4, curve.threshold = 0.5 }\n";
     staff.insert("grade.toml".to_owned(), [public, secret, POLICY].concat().into());

@@ -13,7 +13,8 @@ const FAILS: &str = "pub const WORKS: bool = false;\n";
 const WORKS: &str = "pub const WORKS: bool = true;\n";
 const PAGE: &str = "book/en/src/raft/index.md";
 
-/// The toy workspace with skeletons, and a learner's folder. Lab 6 adds a module to the crate of Lab 3.
+/// A test fixture with two folders: `raftlab` is the toy workspace with skeleton code added, and `folder` is where the
+/// learner works. In this workspace, Lab 6 has no separate crate, but adds a module to Lab 3's.
 struct Learner {
     raftlab: PathBuf,
     folder: PathBuf,

@@ -1,4 +1,4 @@
-//! Checks that a submission with three bugs fails exactly the tests that each of those bugs fails on its own.
+//! Grades a submission that combines three bugs. It must fail the tests that each bug fails alone, and no others.
 
 use std::fs;
 use std::process::Command;
@@ -9,8 +9,8 @@ use grade::workspace;
 /// The three bugs: each is a patch in `raft/mutants/wrong`, with the graded tests that it fails on its own. See
 /// `raft/mutants/MATRIX.csv`.
 const MISTAKES: [(&str, &[&str]); 3] = [
-    // The leader skips entries that were appended while an RPC was in flight, so its next RPC is rejected. This makes
-    // it slow under load.
+    // After a successful RPC, the leader sets `next_index` past the entries that it appended while the RPC was in
+    // flight. The follower then rejects the next RPC, which makes replication slow under load.
     ("R56-next-from-own-log", &["raft_3B::costs::a_command_waits_for_one_round_trip_at_most"]),
     // The log is not saved when new entries replace the same number of old ones.
     (
@@ -28,7 +28,7 @@ const MISTAKES: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// The secret from which the seeds are derived, so that every run of this test has the same ones.
+/// The secret from which the grader derives its seeds. It is fixed, so that this test always uses the same seeds.
 const SECRET: &str = "three mistakes";
 
 #[test]

@@ -44,8 +44,8 @@ fn solved(part: &str) -> Files {
     files
 }
 
-/// The reference solution also solves Lab 6, but it must not need anything that is missing from a handout without that
-/// lab.
+/// The default handout omits Lab 6, but the reference solution implements that lab too. The solution must nevertheless
+/// depend only on what the default handout contains.
 #[test]
 fn the_reference_fits_into_the_default_hand_out() {
     let staff = handout::staff(root()).unwrap();
@@ -57,8 +57,8 @@ fn the_reference_fits_into_the_default_hand_out() {
     graded(&folder, &["scan"]);
 }
 
-/// After each part is finished, its tests and all earlier tests pass. The next part's tests that fail must report that
-/// the part is not written yet.
+/// After each part is finished, its tests and all earlier tests pass. If a test of the next part fails, it must report
+/// that the part is not written yet.
 #[test]
 #[ignore = "builds the labs seven times: some minutes"]
 fn a_student_can_write_one_part_after_the_other() {

@@ -7,7 +7,8 @@ use super::labs::WORKS;
 use super::supplied::{hand_out, write};
 use crate::common::{command, graded, read_grade, refused, text};
 
-/// A Raft that fails `raft_3B::agrees` on every seed, and passes the toy's other tests.
+/// The source of a fake `raft` crate for the toy lab. It fails `raft_3B::agrees` on every seed, and passes the other
+/// tests.
 const RAFT: &str = r#"pub const WORKS: bool = true;
 pub fn verdict(test: &str, _: u64) -> &str { if test.ends_with("agrees") { "safety" } else { "pass" } }
 "#;
@@ -71,7 +72,7 @@ fn an_added_dependency_costs_points_only_if_the_code_needs_it() {
 
     for (code, score) in [
         ("", "total 15 of"),
-        // Only the compiler can tell whether this conditional import needs the crate.
+        // This import is conditional, so only the compiler can tell whether the code needs the crate `extra`.
         ("#[cfg(debug_assertions)] pub use extra::Thing;", "total 0 of"),
         ("pub use extra::Thing;", "total 0 of"),
     ] {

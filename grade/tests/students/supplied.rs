@@ -142,7 +142,8 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
     assert!(!said.contains("ignored"), "{said}");
     assert_eq!(packed(&tree)["raft/src/lib.rs"], before["raft/src/lib.rs"]);
 
-    // Finally, grade with the handout itself as the workspace, as an autograder does if students can read its files.
+    // Finally, grade with the handout as the workspace. An autograder does this when students can read the
+    // autograder's files.
     let folder = tree.parent().unwrap();
     graded(&tree, &["use", "own", "raft"]);
     assert!(!sweep().status.success());

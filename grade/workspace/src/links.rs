@@ -26,11 +26,11 @@ pub fn with_handout_paths(text: &str) -> String {
     text.split_inclusive(char::is_whitespace).map(moved).collect()
 }
 
-/// Rewrites a file's links so that they still work after all `files` have moved. `place` maps a file's old path to its
-/// new one.
+/// Rewrites the links in the file at `path`, so that they still work after all `files` have moved. `place` maps a
+/// file's old path to its new one.
 ///
-/// Links that do not resolve to one of `files` are left alone, because they may already be written for the page's
-/// location in the book.
+/// A link that does not resolve to one of `files` is left unchanged, because its author may have written it relative to
+/// the page's final location in the book.
 pub fn relocated(
     path: &str,
     contents: Vec<u8>,

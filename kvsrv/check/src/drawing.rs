@@ -6,8 +6,8 @@ use linearize::model::Verdict;
 use crate::mistake;
 use crate::model::{History, Quoted, VersionedStore};
 
-/// Adds all operations to the run. Marks their linearization points and, if the history is not linearizable, the
-/// operations that contradict each other.
+/// Adds the operations in `history` to the recording `run`, and marks their linearization points. If the history is not
+/// linearizable, also marks the operations that contradict each other.
 pub(crate) fn add(history: &History, run: &mut Run) {
     let mut drawn = Vec::new();
     for operation in history.operations() {

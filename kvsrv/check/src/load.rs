@@ -22,8 +22,8 @@ pub struct Load {
     pub keys: Vec<String>,
     /// The longest pause between a get and its put, and after the put. Half of the pauses are zero.
     pub longest_pause: Duration,
-    /// The probability that a put uses an unusual value, and also the probability that it uses a
-    /// version other than the one read.
+    /// The probability that a put writes an unusual value, such as an empty or long string. Independently, with the
+    /// same probability, a put uses an unusual version instead of the one that the client read.
     pub oddness: f64,
 }
 

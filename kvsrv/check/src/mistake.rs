@@ -15,11 +15,11 @@ use crate::model::{History, Operation, Output, Quoted, output_at};
 pub enum Kind {
     /// A clerk resent a put that had taken effect, and reported it as rejected.
     RejectedAfterResend,
-    /// A put was reported as rejected, although it took effect or should have.
+    /// A put was reported as rejected, but it either took effect or should have been accepted.
     WronglyRejected,
     /// Two operations show different values for the same version of a key, or two puts at that version both succeeded.
     Fork,
-    /// An operation saw an older version of a key than an operation that had already returned.
+    /// An operation saw an old version of a key, after an earlier operation had shown that the key was newer.
     Stale,
     /// A put returned `Maybe`, but a later operation found the key still at the version that the put was to replace.
     MaybeUnsent,
@@ -130,8 +130,8 @@ struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Checks whether the culprit is a get that returned a value and version that no put wrote, or that only rejected
-    /// puts would have written.
+    /// Checks whether the culprit is a get whose result was never written. That is the case if no put would write that
+    /// value and version, or if all the puts that would were rejected.
     fn unwritten_read(&self) -> Option<Mistake> {
         let Some(Output::Get(Some(read))) = output(self.culprit) else { return None };
         let wrote_value =
@@ -161,7 +161,8 @@ impl<'a> Case<'a> {
         Some(self.mistake(rejection(writer), Some(id), reason))
     }
 
-    /// Looks for an operation that shows the same version of the key as the culprit, but written by a different put.
+    /// Looks for an operation that disagrees with the culprit about one version of the key. Either the two show
+    /// different values for that version, or both are successful puts that created it.
     fn fork(&self) -> Option<Mistake> {
         let own = shown(self.culprit)?;
         let (id, other) = self.others().find(|(_, other)| {

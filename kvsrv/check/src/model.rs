@@ -67,9 +67,11 @@ impl Answer {
 /// The sequential model of a versioned store. Its state is the value and version of one key.
 ///
 /// A put that returns [`PutError::Maybe`] is modelled like any other put: it executes once, during its call, and only
-/// its result is unknown. Further copies of the request have no effect, however late they arrive, because the key has
-/// a newer version by then. This holds only if callers pass versions that the key has already reached, or will never
-/// reach.
+/// its result is unknown. Duplicates of the request have no effect, however late they arrive, because the version in
+/// the request does not match the key's by then.
+///
+/// This assumes that every put passes a version that the key has already reached, or will never reach. Otherwise, a
+/// late duplicate could succeed after the call has returned.
 #[derive(Debug, Clone, Copy)]
 pub struct VersionedStore;
 

@@ -82,8 +82,8 @@ fn errors_and_versions_are_checked() {
     assert_eq!(after_creating(put("b", 0, Ok(()), ONCE)), Some(Kind::Fork));
 }
 
-/// The model treats an ambiguous put at an outdated version as read-only. Without that shortcut, the search would visit
-/// 2^20 states in each round.
+/// Each round has 20 concurrent puts that return `Maybe`. Once one of them takes effect, the others have an outdated
+/// version, so the model treats them as read-only. Without that shortcut, the search would visit 2^20 states per round.
 #[test]
 fn many_overlapping_maybes_are_refuted_within_the_budget() {
     let race = |version| -> Vec<_> {

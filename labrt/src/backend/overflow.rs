@@ -20,8 +20,8 @@ pub(crate) use windows::install;
 
 /// Passes a message about the running task to `write`, and aborts the process.
 ///
-/// This is safe in a signal handler: it does not allocate or lock, and only tries to borrow the kernel. The kernel is
-/// never borrowed while lab code runs. If it is borrowed, the message leaves out the task's name.
+/// This is safe in a signal handler, because it does not allocate or lock. It needs the kernel for the task's name,
+/// and leaves the name out if the kernel is already borrowed. That is never the case while lab code is running.
 fn report(write: impl FnOnce(&[u8])) -> ! {
     let mut text = [0_u8; 1024];
     let mut rest = &mut text[..];

@@ -152,7 +152,8 @@ pub(super) struct Reservation<'q> {
 }
 
 impl Reservation<'_> {
-    /// Releases the slot without waking other senders, because the caller is about to fill it.
+    /// Consumes the reservation just before the caller fills its slot. Unlike dropping the reservation, this does not
+    /// wake other senders.
     pub(super) fn redeem(self) {
         self.reserved.fetch_sub(1, Relaxed);
         mem::forget(self);

@@ -112,8 +112,8 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits for a timer on the real engine. This uses a [`Select`], which is the only kind of wait on that engine that
-    /// wakes up when the timer is reset.
+    /// Waits for a timer when running in real time, outside the simulator. This uses a [`Select`], because no other
+    /// kind of real-time wait wakes up when the timer is reset.
     fn recv_real_tick(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         let mut select = Select::new();
         select.recv(self);
@@ -127,7 +127,8 @@ impl<T> Receiver<T> {
     #[track_caller]
     fn wait(&self, until: Option<Instant>) -> Woken {
         if mode() == Mode::Real {
-            // This must be a `never` receiver, because `take` has already handled real channels and timers.
+            // `take` has already handled real channels and timers, so this receiver must come from `never()`. No
+            // message can arrive, so just wait for the deadline.
             real::wait_until(until);
             return if std::thread::panicking() { Woken::Refused } else { Woken::TimedOut };
         }

@@ -109,8 +109,8 @@ impl Rendezvous {
         }
     }
 
-    /// Waits for a sender. Returns `None` if the caller should retry: the sender that claimed this task is gone,
-    /// another sender is waiting, or the channel is disconnected.
+    /// Waits for a sender. Returns `None` if the caller should retry, which happens in three cases: the sender that was
+    /// paired with this task is gone, another sender is waiting, or the channel is disconnected.
     #[track_caller]
     fn wait_to_receive(
         &self,
@@ -127,7 +127,8 @@ impl Rendezvous {
                 return None;
             }
             if waiter.is_free() {
-                // A sender may have claimed this task and then given up, while a second sender arrived in between.
+                // Retry if a sender is already waiting. That can happen if it arrived while this task was paired with
+                // another sender, which then gave up.
                 if self.is_ready(Side::Receiving) {
                     return None;
                 }
@@ -203,10 +204,11 @@ impl Rendezvous {
         self.state.lock().waiting[side as usize].push(Waiter { claim, arm, packet });
     }
 
-    /// Removes all waiters that share `claim`.
+    /// Removes all waiters that share `claim`. `arm` is the `select!` arm that the caller is going to complete, if any.
     ///
-    /// A partner may already have claimed one of them. If that waiter's index is `arm`, it moves to `begun` so that the
-    /// caller can complete it. Otherwise its packet is withdrawn, and the partner must retry.
+    /// A task on the other side may already have claimed one of these waiters. If that waiter belongs to `arm`, it
+    /// moves to `begun` so that the caller can complete it. Otherwise its packet is withdrawn, and the other task must
+    /// retry.
     pub(super) fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
         let mut withdrawn = None;
         let mut state = self.state.lock();

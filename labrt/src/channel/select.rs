@@ -329,8 +329,8 @@ impl<'a> Select<'a> {
 
     /// Selects the operation at `index`.
     ///
-    /// This task may have consumed a wake-up from another operation that is also ready. To avoid losing that wake-up,
-    /// this wakes one waiter for each such operation.
+    /// Other operations may be ready too, and this task may have been woken for one of them. That wake-up would be lost
+    /// to the other tasks that wait on the same channel, so this wakes one waiting task for each other ready operation.
     fn chosen(&self, index: usize, claim: Option<Arc<Claim>>) -> SelectedOperation<'_> {
         for (other, arm) in self.arms.iter().enumerate() {
             if other != index
@@ -354,8 +354,10 @@ struct Waiting<'s, 'a> {
 }
 
 impl<'s, 'a> Waiting<'s, 'a> {
-    /// Registers each arm that uses a channel of capacity 0. If there are any, also adds their shared claim's key to
-    /// `keys`, so that the task wakes up when a partner claims one of them.
+    /// Registers each arm that uses a channel of capacity 0 with its channel, so that a task at the other end can claim
+    /// the arm as its partner.
+    ///
+    /// All these arms share one `Claim`. Its key is added to `keys`, so that this task wakes up when an arm is claimed.
     fn new(arms: &'s [&'a dyn Arm], keys: &mut Vec<Key>) -> Self {
         let mut claim = None;
         for (index, arm) in arms.iter().enumerate() {
@@ -367,7 +369,8 @@ impl<'s, 'a> Waiting<'s, 'a> {
         Waiting { arms, claim }
     }
 
-    /// Returns the operation that a partner claimed during the wait, if any. The caller must complete it.
+    /// Returns the operation that a task at the other end of its channel claimed during the wait, if any. The caller
+    /// must complete that operation.
     fn claimed(mut self) -> Option<(usize, Arc<Claim>)> {
         let index = self.claim.as_ref()?.claimed()?;
         let claim = self.claim.take()?;
@@ -407,7 +410,8 @@ pub struct SelectedOperation<'s> {
     begun: Option<Begun<'s>>,
     /// The slot reserved for the message, if the operation sends to a simulated bounded queue.
     room: Option<Reservation<'s>>,
-    /// The tick that has already been taken, if the operation receives from a timer on the real engine.
+    /// The timer's tick, if the operation receives from a timer on the real engine. The tick is taken from the timer as
+    /// soon as the operation is selected.
     tick: Option<Instant>,
 }
 
@@ -459,7 +463,8 @@ impl<'s> SelectedOperation<'s> {
             return parcel.map_or_else(|| receiver.recv(), |parcel| Ok(channel.open(parcel)));
         }
         match receiver.try_take() {
-            // The operation was not completed immediately, and another task has received the message.
+            // Another task took the message after this operation was selected, because the caller did not complete the
+            // operation immediately. Wait for the next message.
             Err(TryRecvError::Empty) => receiver.recv(),
             taken => taken.map_err(|_| RecvError),
         }

@@ -64,7 +64,8 @@ macro_rules! __select_arm {
     };
 }
 
-/// Adds one arm to the `Select`, and remembers how to complete it.
+/// Registers one arm's operation with the `Select`. Also appends the arm to `$done`, from which `__select_run!` later
+/// generates the code that runs it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_add {

@@ -176,7 +176,8 @@ impl Ticks {
         self.state.lock().due
     }
 
-    /// Returns the key that is notified when this timer is reset in a simulation, or `None` if it cannot be reset.
+    /// Returns the key on which simulated tasks wait to be woken when this timer is reset. Returns `None` if the timer
+    /// cannot be reset.
     pub(super) fn wait_key(&self) -> Option<Key> {
         self.can_be_reset.then(|| self.key())
     }

@@ -61,18 +61,19 @@ impl Claim {
         Arc::new(Claim { arm: AtomicUsize::new(0) })
     }
 
-    /// Returns the index of the claimed operation, if any.
+    /// Returns the index of the blocked operation that a task on the other side of the channel has claimed, if any.
     pub(super) fn claimed(&self) -> Option<usize> {
         self.arm.load(Relaxed).checked_sub(1)
     }
 
-    /// Marks the operation at index `arm` as claimed. Passing `None` makes the task available to other partners again.
+    /// Marks the blocked operation at index `arm` as claimed. Passing `None` releases the claim, so that another task
+    /// can claim one of the operations.
     pub(super) fn set(&self, arm: Option<usize>) {
         self.arm.store(arm.map_or(0, |arm| arm + 1), Relaxed);
     }
 
-    /// Returns the key that is notified when the waiting task is claimed, or must recheck the channel for another
-    /// reason.
+    /// Returns the key on which a task that is blocked in a `select!` waits. The key is notified when one of the task's
+    /// operations is claimed, or when the task must recheck the channel for another reason.
     pub(super) fn key(&self) -> Key {
         Key::of(&raw const self.arm, Kind::Receive)
     }

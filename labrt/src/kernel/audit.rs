@@ -32,7 +32,8 @@ pub(super) struct Audits {
     shares: Vec<Share>,
     saved: u64,
     saved_at: Option<&'static Location<'static>>,
-    /// The thread-local counters of [`heap`], saved here while the kernel moves to another thread.
+    /// `held` and `ceiling` are copies of the thread-local variables in [`heap`]. They carry those values along when
+    /// the kernel moves to another OS thread.
     pub(super) held: i64,
     pub(super) ceiling: i64,
 }

@@ -300,7 +300,8 @@ impl Kernel {
         holder.is_some()
     }
 
-    /// Records whether the running task stalled another task by holding a lock during the RPC that has just returned.
+    /// Records a stall if another task waited a long time for a lock that the running task held during an RPC. Call
+    /// this just after the RPC returns.
     #[cold]
     pub(crate) fn note_blocked_by_call(&mut self, at: &Location<'_>) {
         if let Some(slot) = self.current {
@@ -308,7 +309,7 @@ impl Kernel {
         }
     }
 
-    /// Records whether any blocked task is stalling another by holding a lock.
+    /// Records a stall if a parked task holds a lock for which another task has waited a long time.
     pub(super) fn note_blocked_by_waiting_tasks(&mut self) {
         for (_, slot) in self.live_tasks() {
             let task = self.task(slot);

@@ -46,8 +46,10 @@ impl Kernel {
         }
     }
 
-    /// The fast path for acquiring a mutex, which counts the operation and records the lock. Does nothing and returns
-    /// `false` if the task might be [interrupted](Self::interruption), or if recording the lock would allocate.
+    /// The fast path for acquiring a mutex. Records the lock as held, and counts the call towards `MAX_OPERATIONS`.
+    ///
+    /// Does nothing and returns `false` if the task might be [interrupted](Self::interruption) first, or if recording
+    /// the lock would allocate.
     #[inline]
     pub(crate) fn hold_if_undisturbed(
         &mut self,
@@ -75,8 +77,8 @@ impl Kernel {
         }
     }
 
-    /// The slow path of [`release`](Self::release), for when locks are released out of order or a gap hook is
-    /// installed.
+    /// The slow path of [`release`](Self::release). It is used if locks are released out of order, or if the harness
+    /// has installed a hook to preempt tasks between critical sections (`gap_hook`).
     #[cold]
     fn release_any(&mut self, slot: u32, lock: Key) {
         let place = self.held.iter().rposition(|held| (held.slot, held.lock) == (slot, lock));

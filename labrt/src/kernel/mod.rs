@@ -135,8 +135,8 @@ pub(crate) enum Interruption {
     Gap,
 }
 
-/// The maximum number of labrt calls that a task may make without blocking, and of events that may run at one instant.
-/// Exceeding it fails the run as a livelock. A polling loop gets there within a fraction of a second.
+/// The limit for detecting livelock. A run fails if a task makes more labrt calls than this without blocking, or if
+/// more events than this run at one instant. A polling loop reaches the limit within a fraction of a second.
 const MAX_OPERATIONS: u32 = 200_000;
 
 /// The virtual time that each context switch takes, in nanoseconds. It is not zero, so that time advances even in a
@@ -282,7 +282,8 @@ impl Kernel {
         }
     }
 
-    /// Forks the run if the fork is due. Fails the run and returns `false` if it has exceeded its time limit.
+    /// Handles the clock reaching `horizon`. If the time limit is exceeded, fails the run and returns `false`.
+    /// Otherwise, applies `Config::fork` if it is due, which makes the run use different random numbers from now on.
     #[cold]
     fn pass_horizon(&mut self) -> bool {
         if self.now > self.time_limit {
@@ -356,7 +357,8 @@ impl Kernel {
         self.attach_hash_keys();
     }
 
-    /// Gives the calling thread the hash keys of the current step, if this run seeds them.
+    /// Sets the keys that std's hash maps use on the calling thread, deriving them from the seed and the current step.
+    /// Does nothing unless `seeds_std_hashers` is set.
     fn attach_hash_keys(&self) {
         if self.seeds_std_hashers {
             hash_keys::attach();
@@ -491,8 +493,8 @@ impl Kernel {
         }
     }
 
-    /// Removes and returns everything that is queued or scheduled. The result can own lab code's values, so do not drop
-    /// it while the kernel is borrowed.
+    /// Removes and returns the run queue and the timers. Do not drop them while the kernel is borrowed, because that
+    /// can run destructors in lab code.
     pub(crate) fn take_pending(&mut self) -> (Vec<Runnable>, Timers) {
         (std::mem::take(&mut self.queue), std::mem::take(&mut self.timers))
     }

@@ -89,7 +89,7 @@ impl Kernel {
         self.queue.extend(stalled.into_iter().map(Runnable::Task));
     }
 
-    /// If the task's node is paused, sets the task aside until the node is resumed and returns `true`.
+    /// Returns `true` if the task's node is paused. In that case, also sets the task aside until the node is resumed.
     pub(super) fn stall_if_paused(&mut self, slot: u32) -> bool {
         let node = &mut self.nodes[self.tasks[slot as usize].node().0];
         if node.paused {

@@ -27,7 +27,8 @@ enum Policy {
     Pos,
 }
 
-/// The minimum priority of a new task. Under PCT, a task drops below this when it yields or reaches a change point.
+/// The minimum priority of a new task. Under `Policy::Pct`, a task's priority drops below this value when the task
+/// yields or reaches a change point.
 const NEW: u64 = 1 << 32;
 
 impl Scheduling {

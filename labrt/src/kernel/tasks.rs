@@ -63,8 +63,8 @@ pub(crate) struct Task {
     pub(crate) timed_out: bool,
     /// Set if the task was woken by a notification, and has not run since.
     pub(crate) notified: bool,
-    /// How far a killed task must unwind, as the number of entries that will remain in `nodes`. `Some(0)` ends the
-    /// task, and `None` means that it has not been killed.
+    /// If the task has been killed, the length to which its `nodes` stack must unwind. `Some(0)` unwinds the whole
+    /// stack, which ends the task. `None` if the task has not been killed.
     pub(crate) unwind_to: Option<usize>,
     /// Set when the task begins to unwind, because it panicked or was killed.
     pub(crate) unwinding: bool,
@@ -72,11 +72,13 @@ pub(crate) struct Task {
     pub(crate) swallowed: u32,
     /// The number of labrt calls since the task last waited, saved here while it is preempted.
     pub(super) calls: u32,
-    /// The line where the task acquired the lock that it most recently released, or `None` if it has blocked since.
-    /// This is used to detect gaps between critical sections, and is updated only while a gap hook is installed.
+    /// The source line that acquired the task's most recently released lock. Reset to `None` when the task blocks.
+    ///
+    /// This is used to detect gaps between critical sections, so it is updated only while a hook for such gaps is
+    /// installed.
     pub(crate) released: Option<&'static Location<'static>>,
-    /// The task's scheduling priority. Under PCT and POS, the highest priority runs first. The random schedule ignores
-    /// this field.
+    /// The task's scheduling priority. With the `Pct` and `Pos` schedules, the highest priority runs first. The
+    /// `Random` schedule ignores this field.
     pub(crate) priority: u64,
 }
 
@@ -108,7 +110,7 @@ impl Task {
         TaskRef { slot, epoch: self.epoch }
     }
 
-    /// Returns the node that the task is currently running on. Inside `Node::run`, this is the node being visited.
+    /// Returns the node that the task is currently running on. Inside `node.run(...)`, that is `node`.
     pub(crate) fn node(&self) -> NodeId {
         self.node
     }

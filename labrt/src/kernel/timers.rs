@@ -48,7 +48,8 @@ impl Timers {
         self.list.pop_if(|(at, _)| *at <= now).map(|(_, due)| due)
     }
 
-    /// Removes and returns the timers of the tasks that `is_chosen` accepts, earliest last.
+    /// Removes the wake-up timers of every task for which `is_chosen` returns `true`. Returns them sorted by time,
+    /// latest first.
     pub(crate) fn take(&mut self, is_chosen: impl Fn(TaskRef) -> bool) -> Vec<(u64, Due)> {
         self.list
             .extract_if(.., |(_, due)| matches!(due, Due::Wake(task) if is_chosen(*task)))

@@ -24,7 +24,7 @@ pub(crate) struct TraceStep {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TraceWhat {
-    /// A task started, or resumed from its last wait.
+    /// A task ran. `from` is the source location of the wait that it resumed from, or `None` if it had just started.
     Task { serial: u64, from: Option<&'static Location<'static>> },
     /// An event ran.
     Event,

@@ -124,8 +124,10 @@ impl Kernel {
         true
     }
 
-    /// Forwards the notification of a task that was woken but killed before it could run, so that the wake-up is not
-    /// lost. For each key that the task waited on, this wakes the first waiter that is not also being killed.
+    /// Passes a task's wake-up on to other waiters. Call this if the task was woken but then killed before it could
+    /// run, because the wake-up would otherwise be lost.
+    ///
+    /// For each key that the task waited on, this wakes the first waiter that is not also being killed.
     pub(super) fn pass_on(&mut self, slot: u32) {
         let keys = std::mem::take(&mut self.tasks[slot as usize].wait.keys);
         for &key in &keys {
@@ -168,7 +170,8 @@ impl Kernel {
         found.epoch == task.epoch && found.state == State::Parked
     }
 
-    /// Ends a task's wait by removing the task from all of its keys and invalidating every `TaskRef` to that wait.
+    /// Ends a task's wait. Removes the task from the waiters of every key that it was parked on, and invalidates every
+    /// `TaskRef` for that wait.
     #[inline(always)]
     pub(super) fn unlink(&mut self, slot: u32, by_timer: bool) {
         let task = &mut self.tasks[slot as usize];

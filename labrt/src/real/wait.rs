@@ -1,7 +1,8 @@
 //! Blocking operations on the real engine.
 //!
-//! Except for locks and pauses, every wait is a `crossbeam` select that includes the channels that signal a
-//! kill. So a killed task wakes immediately, and unwinds with the same payload as in a simulation.
+//! Killing a task disconnects a channel. Every wait, except for a lock or a pause, is a `crossbeam` select that
+//! includes the task's kill channels. A killed task therefore wakes immediately, and unwinds with the same payload as
+//! in a simulation.
 
 use std::any::Any;
 use std::panic;

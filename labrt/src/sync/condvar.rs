@@ -1,4 +1,4 @@
-//! A condition variable that works on both engines.
+//! A condition variable that works both in a simulation and on the real engine (OS threads and the wall clock).
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -45,10 +45,11 @@ use crate::time::Instant;
 /// ```
 #[derive(Default)]
 pub struct Condvar {
-    /// The tasks that are waiting on the real engine, in order of arrival. In a simulation, the queue stays empty, and
-    /// the kernel uses this field's address to identify the condition variable.
+    /// The waiting tasks, in order of arrival. The queue is used only outside a simulation. In a simulation it stays
+    /// empty, and the kernel uses this field's address to identify the condition variable.
     waiters: parking_lot::Mutex<VecDeque<Sender<Parcel>>>,
-    /// The `Key` that identifies the waiters' mutex, or 0 if no task has waited yet. Used to detect a second mutex.
+    /// The `Key` of the mutex that was used in the latest wait, or 0 if no task has waited yet. It is kept to detect
+    /// tasks that wait at the same time with different mutexes.
     mutex: AtomicU64,
     live: Live,
 }
@@ -147,7 +148,8 @@ impl Condvar {
         self.notify_real(usize::MAX)
     }
 
-    /// Wakes at most `limit` tasks on the real engine, in order of arrival. Returns the number of tasks woken.
+    /// Wakes at most `limit` tasks in order of arrival, and returns how many were woken. Used only outside a
+    /// simulation.
     fn notify_real(&self, limit: usize) -> usize {
         let mut waiters = self.waiters.lock();
         let woken = waiters.len().min(limit);
@@ -212,7 +214,7 @@ impl Condvar {
         self.mutex.store(mutex.0, Relaxed);
     }
 
-    /// Waits on the real engine. Returns `true` if the wait timed out.
+    /// Implements a wait outside a simulation, by blocking the OS thread. Returns `true` if the wait timed out.
     #[track_caller]
     fn wait_real(&self, mutex: Key, unlock: &mut dyn FnMut(), deadline: Option<Instant>) -> bool {
         let (waiter, notified) = crossbeam_channel::bounded(1);

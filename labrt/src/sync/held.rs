@@ -66,7 +66,8 @@ fn wait<G>(
     }
 }
 
-/// Unwraps the result of trying a lock during `sim::observe`. Aborts the observation if the lock was already held.
+/// Unwraps the result of a `try_lock` made during `sim::observe`. If the lock was already held (`None`), aborts the
+/// observation, which must not wait.
 pub(super) fn observed<G>(guard: Option<G>) -> G {
     guard.unwrap_or_else(|| observe::abort(observe::ObserveError::Unavailable))
 }
@@ -117,7 +118,7 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
     }
 }
 
-/// Records that the running task has acquired a lock at the caller's line.
+/// Records that the running task now holds `lock`, along with the caller's source location.
 #[track_caller]
 pub(super) fn note(lock: Key, access: Access) {
     let taken_at = Location::caller();

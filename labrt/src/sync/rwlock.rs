@@ -187,8 +187,8 @@ impl<T: ?Sized> DerefMut for RwLockWriteGuard<'_, T> {
     }
 }
 
-/// Tells the kernel that a lock was released, and wakes waiting tasks, when dropped. It must be the last field of a
-/// lock guard, so that the underlying lock is released first.
+/// When dropped, tells the kernel that a lock was released and wakes the waiting tasks. This must be the last field of
+/// a lock guard, so that the underlying lock is released first.
 struct Released(Key);
 
 impl Drop for Released {

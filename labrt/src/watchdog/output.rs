@@ -25,7 +25,7 @@ pub(super) fn is_backed_up() -> bool {
 fn print_would_block() -> bool {
     [libc::STDOUT_FILENO, libc::STDERR_FILENO].into_iter().any(|fd| {
         let mut stream = libc::pollfd { fd, events: libc::POLLOUT, revents: 0 };
-        // SAFETY: the pointer points to one live local.
+        // SAFETY: the pointer refers to the local `stream`, which outlives the call, and the count of entries is 1.
         unsafe { libc::poll(&raw mut stream, 1, 0) == 0 }
     })
 }

@@ -66,7 +66,8 @@ fn a_server_is_charged_only_for_its_own_time() {
     watchdog.progress.begin_visit(Location::caller());
     watchdog.progress.set_away(true);
     assert!(watchdog.check().is_none());
-    // Now the server exceeds its own limit, although the total is still within the main task's higher limit.
+    // Now the server computes for longer than its limit, `PATIENCE`. The main task's limit is higher and is not
+    // reached, so a report can only come from the server's limit.
     assert!((0..2).any(|_| {
         compute(PATIENCE * 11 / 10);
         watchdog.check().is_some()

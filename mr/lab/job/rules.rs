@@ -13,8 +13,8 @@ use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
 use crate::journal::{ATTEMPTS, Journal};
 use crate::output::{Difference, Flaw};
 
-/// How long a job may go without a call or a fault before it counts as stuck. This allows for a 10 s timeout that the
-/// coordinator checks only every 10 s, plus a slow worker.
+/// How long a job may go without a `map` call, a `reduce` call or a fault before it counts as stuck. A coordinator may
+/// need 20 s to reassign a task, if it checks a 10 s timeout only every 10 s. The rest allows for a slow worker.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Job {
@@ -48,8 +48,8 @@ impl Job {
             )
             .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
             .servers(self.hit_and(server));
-        // A worker that exits early only violates `WORKERS_EXIT`, because the other workers may still finish the job.
-        // Any other flaw fails the run immediately.
+        // If a worker exits before an output file exists, the other workers may still finish the job. So report this as
+        // a violation of the `WORKERS_EXIT` requirement. Any other flaw fails the run immediately.
         let is_early_exit =
             matches!(flaw, Flaw::Absent) && server != COORDINATOR && !self.is_done();
         if !is_early_exit {
@@ -61,9 +61,9 @@ impl Job {
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
-        // A missing file is not always the worker's fault. The tester may have paused a thread that was handling the
-        // reply that assigned the task. During the pause, a late report can complete the task, after which its input
-        // files may be deleted.
+        // A missing file is not always the worker's fault. The tester may have paused the worker just as it was given a
+        // task. During the pause, a delayed report of an earlier attempt can complete that task, after which the
+        // task's input files may be deleted.
         let is_missing =
             result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let is_outdated = is_missing
@@ -104,8 +104,8 @@ impl Job {
         });
     }
 
-    /// Returns every worker that has had a fault, followed by `server`. A report quotes the faults and messages of
-    /// these servers.
+    /// Returns the servers whose faults and messages a failure report should quote: every worker that has had a fault,
+    /// followed by `server`.
     fn hit_and(&self, server: ServerId) -> Vec<ServerId> {
         self.faults
             .lock()
@@ -124,8 +124,8 @@ impl Job {
     }
 
     pub(super) fn expect_done(&self) {
-        // Limit the number of attempts, allowing for each fault to waste one or two. Also allow extra idle time for
-        // each reduce task, because one without keys takes time but never calls `reduce`.
+        // `most` limits the number of task attempts, and allows for each fault to waste one or two. `patience` adds
+        // idle time for each reduce task, because a task without keys takes time but never calls `reduce`.
         let most = 3 * (self.plan.inputs.len() + self.plan.reduces + 2 * self.plan.faults.len());
         let patience =
             PATIENCE + Duration::from_secs(3) * u32::try_from(self.plan.reduces).expect("a few");
@@ -158,8 +158,10 @@ impl Job {
         }
     }
 
-    /// Waits for the workers to exit, since they can damage the output for as long as they run. A worker that keeps
-    /// running is reported only in a job without faults, because a stalled worker may miss the instruction to exit.
+    /// Waits for the workers to exit, since they can damage the output for as long as they run.
+    ///
+    /// Reports a worker that keeps running, but only if the job has no faults. A worker that was stalled by a fault may
+    /// have missed the instruction to exit.
     pub(super) fn expect_exits(&self) {
         let (group, deadline) = (self.group(), sim::elapsed() + PATIENCE);
         let runs =

@@ -56,8 +56,8 @@ pub(crate) struct Plan {
 pub(crate) enum Snapshots {
     Never,
     Every(u64),
-    /// Snapshots are left to the fuzzer (a hunt) or to the background fault injector, which installs its own hooks on
-    /// the cluster.
+    /// The fuzzer (in a hunt) or the background fault injector decides when to take snapshots, through hooks that it
+    /// installs on the cluster.
     ByFaults,
 }
 
@@ -113,7 +113,8 @@ pub(crate) struct History {
     /// `true` if leaders must complete a membership change unprompted. By default, the tester submits occasional
     /// commands while it waits for a change; see `withhold_commands`.
     pub(crate) withholds_commands: bool,
-    /// The hint that the report shows if a read served under a lease turns out to be stale. Set by `suspect`.
+    /// The hint that the failure report shows if a read served under a lease turns out to be stale. A scenario sets it
+    /// by calling `ExtCluster::suspect`.
     pub(crate) suspicion: Option<&'static str>,
 }
 
@@ -242,8 +243,9 @@ impl ExtCluster {
         self.shared.relaxes_deadlines.store(true, Ordering::Relaxed);
     }
 
-    /// Calls `method` on a server, and fails the run if it does not return promptly, unless deadlines are relaxed.
-    /// Returns `None` if the server is down or paused, or crashes during the call.
+    /// Calls `method` on a server. Returns `None` if the server is down or paused, or crashes during the call.
+    ///
+    /// Fails the run if `method` does not return promptly, unless the scenario has called `relax_deadlines`.
     pub(crate) fn call<T>(
         &self,
         server: ServerId,

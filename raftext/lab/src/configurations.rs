@@ -49,7 +49,8 @@ impl PossibleVoters {
         PossibleVoters { always: ever.iter().copied().filter(is_in_all).collect(), ever }
     }
 
-    /// Returns `true` if `servers` includes a majority of every voter set between `always` and `ever`.
+    /// Returns `true` if `servers` includes a majority of every possible voter set, that is, of every set that is a
+    /// superset of `always` and a subset of `ever`.
     pub(crate) fn have_a_majority_in(&self, servers: &BTreeSet<ServerId>) -> bool {
         self.always.intersection(servers).count() > self.ever.difference(servers).count()
     }
@@ -116,19 +117,20 @@ impl Configurations {
         self.committed.range(self.at(index).id.index..).map(|(_, committed)| committed)
     }
 
-    /// Returns bounds on the voter sets that a server may have used since it applied `index`. This includes sets from
-    /// configurations that are not committed.
+    /// Returns which servers must be voters, and which may be, in the configurations that a server could have used
+    /// since it applied `index`. This includes configurations that are not committed.
     pub(crate) fn possible_voters(&self, index: LogIndex) -> PossibleVoters {
         PossibleVoters::of(&self.voters_since(self.at(index).id))
     }
 
-    /// Returns the voter sets that may be in effect at or after this committed entry, in any log
-    /// that contains it.
+    /// Returns the voter sets that a server may use once the committed `entry` is in its log. These are the set in
+    /// effect at `entry`, and any later sets that have been committed or requested.
     fn voters_since(&self, entry: EntryId) -> Vec<&BTreeSet<ServerId>> {
         let committed = self.since(entry.index).map(|committed| &committed.configuration);
         let committed =
             committed.flat_map(|configuration| [&configuration.voters, &configuration.old_voters]);
-        // Ignore requests from terms before `entry`'s, because their entries cannot come after it in any log.
+        // Ignore membership changes that were accepted in a term before `entry.term`. Terms never decrease along a log,
+        // so those changes cannot follow `entry`.
         let requests =
             self.requests().filter(|request| request.term.is_none_or(|term| term >= entry.term));
         let requested = requests.filter_map(|request| match &request.change {
@@ -144,8 +146,9 @@ impl Configurations {
         let sets = self.voters_since(entry);
         let possible = PossibleVoters::of(&sets);
         let servers: BTreeSet<_> = servers.iter().copied().collect();
-        // Each server must be a voter in every possible configuration. One that does not know that it is a voter need
-        // not start an election, yet it could have the longest log and so refuse to vote for the others.
+        // Each of `servers` must be a voter in every possible configuration. Otherwise, elections could stall: the
+        // server with the longest log could refuse to vote for the others, yet never start an election because it does
+        // not know that it is a voter.
         if !servers.is_subset(&possible.always) {
             return false;
         }
@@ -207,7 +210,8 @@ impl Configurations {
         configuration: &Configuration,
         now: Duration,
     ) -> Result<bool, Failure> {
-        // The configuration is not new. If servers deliver different entries at one index, the Lab 3 checks catch it.
+        // A configuration at this index or a later one has been delivered before. There is no need to compare them,
+        // because the Lab 3 checks catch servers that deliver different entries at one index.
         if id.index <= self.latest().id.index {
             return Ok(false);
         }
@@ -331,7 +335,8 @@ fn is_explained(
             _ => false,
         });
     }
-    // An outgoing voter keeps its vote only while the configuration is joint.
+    // `is_voter` also counts the `old_voters` of a joint configuration. A server may vote in that role only if it could
+    // already vote in `old`.
     if new.is_voter(server) {
         return old.is_voter(server);
     }

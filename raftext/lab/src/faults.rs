@@ -16,7 +16,8 @@ const UNBOUNDED_SLOW: f64 = 0.1;
 /// The longest time that the network keeps a caller waiting, as in Lab 3.
 pub(crate) const LONGEST_CALL: Duration = Duration::from_secs(7);
 
-/// How long a scenario waits after a held-back message was sent, to be sure that the message can be released.
+/// How long a scenario waits before it releases a message that the network is holding back. A message that was sent
+/// more recently than this may not be ready to be released.
 pub(crate) const IN_TRANSIT: Duration = Duration::from_millis(11);
 
 /// A guard for clock drift. Dropping it restores the normal clock rates.
@@ -28,7 +29,7 @@ pub struct Drift {
 
 impl Drop for Drift {
     fn drop(&mut self) {
-        // A panic means that the run has ended, so there are no clocks left to restore.
+        // If this guard is dropped by a panic, the run has ended, and there are no clocks left to restore.
         if std::thread::panicking() {
             return;
         }
@@ -57,8 +58,10 @@ impl ExtCluster {
         self.lose_messages_on(links.collect())
     }
 
-    /// Holds back the messages on every link for which `is_held(from, to)` returns `true`. Messages that are already
-    /// held stay delayed even after the scenario's faults end, unless the scenario [releases](Self::release) them.
+    /// Holds back the messages on every link for which `is_held(from, to)` returns `true`.
+    ///
+    /// Ending this fault does not deliver the messages that it has already held back. They stay delayed, even after all
+    /// of the scenario's faults end, unless the scenario [releases](Self::release) them.
     pub(crate) fn hold_messages(
         &self,
         is_held: impl Fn(ServerId, ServerId) -> bool,
@@ -108,7 +111,8 @@ impl ExtCluster {
         let Some(ratio) = self.clock_ratio() else {
             return self.set_clocks(&[(slow, UNBOUNDED_SLOW)]);
         };
-        // Stay slightly below the bound, so that a solution can round its lease duration to milliseconds.
+        // Keep the ratio between the fast and slow rates slightly below `ratio`. The margin allows a solution to round
+        // its lease duration to milliseconds.
         let fast = (0.98 * ratio).sqrt().max(1.0);
         let rate = |server| (server, if server == slow { 1.0 / fast } else { fast });
         self.set_clocks(&self.servers().map(rate).collect::<Vec<_>>())

@@ -45,7 +45,8 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     let test = test.time_limit(TIME_LIMIT).virtual_time_only();
     let plan =
         Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
-    // Every part except 6C changes the rules for when a leader steps down, so those parts enforce `TENURE`.
+    // Every part except 6C changes the rules for when a leader steps down. Those parts therefore enforce `TENURE`, the
+    // requirement that a leader does not step down without a reason.
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
     Lab { test, plan, chosen_by: ChosenBy::Scenario, has_premises: false, is_about_leaders }
 }
@@ -54,8 +55,10 @@ impl Lab {
     /// Sets the points for passing, and the [coverage conditions](crate::premises) that must be met
     /// for a pass to count. Panics if `premises` is empty.
     ///
-    /// When the scenario ends, all faults are removed. Each kind of request that the scenario made
-    /// must then succeed, and the other servers must make progress without the leader.
+    /// This also enables final checks, which run after the scenario has ended and all faults have been removed. Each
+    /// kind of request that the scenario made (leadership transfer, read or membership change) must then succeed. The
+    /// cluster must also make progress without its leader or, if the scenario requested a membership change, with only
+    /// a majority of a new set of voters.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
     }
@@ -127,8 +130,8 @@ impl Lab {
 
 /// Chooses the cluster settings for a hunt.
 ///
-/// All servers start as voters. A hunt checks durability by starting extra servers from copies of the disks, and those
-/// always have every server as a voter in their initial configuration.
+/// All servers start as voters, to match the hunt's durability check. That check starts extra servers from copies of
+/// the disks, and always gives them an initial configuration in which every server is a voter.
 fn plan_of_hunt(seed: u64) -> Plan {
     let mut rng = Stream::new(seed, "hunt/lab 6").fixed_rng();
     Plan {

@@ -11,8 +11,8 @@ use crate::hints::TRANSFER_ENDS;
 use crate::premises::{LEADER_GIVES_UP, PRE_VOTE};
 use crate::{ExtCluster, TIMEOUT};
 
-/// How long a leader without a majority may keep accepting commands. It may check its quorum only
-/// once per election timeout, and so take two timeouts to notice.
+/// How long a leader without a majority may keep accepting commands. A leader may check its quorum only once per
+/// election timeout, so it can take two timeouts to notice the loss. The limit allows one more than that.
 pub(crate) const STEPS_DOWN: Duration = TIMEOUT.saturating_mul(3);
 
 /// An upper bound on both the heartbeat interval and the time that a call over a dead link takes to
@@ -148,8 +148,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that none of these servers has a term above `term`. Use this only if none of them can
-    /// have won a pre-vote.
+    /// Checks that none of these servers has a term above `term`. Use this only if none of them can have won a
+    /// pre-vote, since a server that has won one may raise its term.
     pub fn expect_terms_at_most(&self, term: Term, servers: &[ServerId]) {
         self.expect_no_term_after(term, servers, "");
     }
@@ -270,8 +270,8 @@ impl ExtCluster {
     fn expect_progress_within(&self, patience: Duration, situation: &str, hint: &str) {
         let _checking = self.recorder().check("progress");
         let Err(failure) = self.try_agreement_on(&self.command(), 1, patience) else { return };
-        // If the leader refused the command in a term with a transfer, the transfer is the likely cause. A hint from
-        // the scenario still takes precedence, because the scenario knows the situation better.
+        // If the leader refused the command, and a leadership transfer was requested in the same term, hint that the
+        // transfer is the likely cause. If the caller passed a hint, prefer that one: the caller knows the situation.
         let transfer = self.history().transfers.last().map(|last| last.term.0);
         let follows_a_transfer = transfer.is_some() && transfer == failure.subject.term;
         let of_refusal = if hint.is_empty() && follows_a_transfer { TRANSFER_ENDS } else { hint };

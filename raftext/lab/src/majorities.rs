@@ -22,8 +22,10 @@ const WHO_CAMPAIGNS: &str = "which servers start an election on a timeout or on 
      yet";
 
 impl ExtCluster {
-    /// Submits a command to a server, and checks that it is not committed unless `side`, the server's side of a
-    /// partition, is a majority. The partition must last throughout the call, and no server may crash.
+    /// Submits a command to `server`, and checks that a minority does not commit it. `side` lists the servers on the
+    /// same side of a partition as `server`. If they are a majority, they may commit the command.
+    ///
+    /// The partition must last throughout the call, and no server may crash.
     pub fn expect_no_commit_by_a_minority(&self, server: ServerId, side: &[ServerId]) {
         let applied = self.checker().ask(|history| history.applied.progress(server));
         let Some(id) = self.propose(server) else { return };
@@ -31,8 +33,10 @@ impl ExtCluster {
         self.check_committed_by(side, id, applied.unwrap_or_default());
     }
 
-    /// Checks that `side`, one side of a partition, has not committed a configuration after `index` unless it is a
-    /// majority. The partition must have begun before any such configuration was appended, and must still be in place.
+    /// Checks that a minority has not committed a configuration entry after `index`. `side` lists the servers on one
+    /// side of a partition. If they are a majority, they may commit such entries.
+    ///
+    /// The partition must have begun before any such entry was appended, and must still be in place.
     pub fn expect_no_change_by_a_minority(&self, index: LogIndex, side: &[ServerId]) {
         let ids: Vec<_> =
             self.history().configurations.since(index).map(|entry| entry.id).collect();
@@ -41,10 +45,11 @@ impl ExtCluster {
         }
     }
 
-    /// Fails the run if a server in `side` was the first to apply the entry `id`, even though `side` is not a majority.
+    /// Fails the run if the servers in `side` committed the entry `id` without being a majority. They are considered to
+    /// have committed it if one of them was the first to apply it.
     ///
-    /// The caller must ensure that the entry cannot have reached any server outside `side`. `applied` is an index that
-    /// the leader had already applied when it appended the entry.
+    /// The caller must ensure that the entry cannot have reached any server outside `side`. `applied` is a log index
+    /// that the leader had already applied when it appended the entry.
     fn check_committed_by(&self, side: &[ServerId], id: EntryId, applied: LogIndex) {
         let first = self.checker().ask(|history| {
             let applied = &history.applied;
@@ -56,8 +61,8 @@ impl ExtCluster {
             return;
         };
 
-        // Solutions differ in when a configuration takes effect, so the entry may have been committed under any of
-        // these configurations.
+        // Solutions differ in when a configuration takes effect. The entry may therefore have been committed under the
+        // configuration at index `applied`, or under any later one.
         let possible: Vec<Configuration> = {
             let history = self.history();
             let since = history.configurations.since(applied);
@@ -85,11 +90,11 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that the servers in `side`, one side of a partition, either apply an entry after `highest` or stop
+    /// Checks that the servers in `side`, one side of a partition, either apply an entry beyond index `highest` or stop
     /// accepting commands.
     ///
-    /// This must hold whichever configuration they use: servers that can elect a leader, or keep it from stepping down,
-    /// are a majority and so can also commit.
+    /// This must hold regardless of which configuration they use. Only a majority can elect a leader or keep one from
+    /// stepping down, and a majority can also commit.
     pub(crate) fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
         let began = sim::elapsed();
         let has_committed = || {
@@ -130,9 +135,11 @@ impl ExtCluster {
         }
     }
 
-    /// Checks that a majority of the latest configuration is both necessary and sufficient. A
-    /// minority of the voters plus all non-voters must not commit anything or elect another leader,
-    /// and a bare majority must make progress alone. All servers must be up and connected.
+    /// Checks that a majority of the current voters is both necessary and sufficient for progress.
+    ///
+    /// First, a minority of the voters is cut off together with all non-voters. That side must not commit anything or
+    /// elect another leader. Then a bare majority of the voters must make progress alone. All servers must be up and
+    /// connected before the call.
     pub fn expect_majorities_to_decide(&self, leader: ServerId, rng: &mut Rng) {
         let (configuration, mut voters) = (self.configuration(), self.voters());
         let needed = quorums(&configuration).map(labtester::Quorum::needed).max().unwrap_or(1);
@@ -155,9 +162,9 @@ impl ExtCluster {
     /// Changes the voters, and checks that the change really takes effect: bare majorities of the new voters must make
     /// progress, with and without the leader. All servers must be up and connected.
     ///
-    /// The new voters are the leader and the last two other servers. A majority of these is too small for a Raft that
-    /// still counts all peers, or the initial voters. If there are at most three servers, the last one becomes the only
-    /// voter.
+    /// The new voters are the leader and the two highest-numbered other servers. Two of these three must be enough to
+    /// commit, so a Raft fails if it still needs a majority of all peers or of the initial voters. In a cluster of at
+    /// most three servers, the highest-numbered server becomes the only voter instead.
     pub(crate) fn expect_new_voters_to_decide(&self) {
         let voters = if self.len() > 3 {
             let leader = self.expect_quiet_recovery();
@@ -232,8 +239,10 @@ impl ExtCluster {
         );
     }
 
-    /// Waits for `length`, and checks that `learner` starts no election, meaning that its term never exceeds all the
-    /// others. It must already have applied the configuration that makes it a learner, and all servers must be up.
+    /// Waits for `length`, and checks that `learner` starts no election. An election is detected when the learner's
+    /// term is higher than every other server's.
+    ///
+    /// The learner must already have applied the configuration that makes it a learner, and all servers must be up.
     pub(crate) fn expect_no_campaign_of(&self, learner: ServerId, length: Duration) {
         let others = self.all_but(&[learner]);
         let own_term = || {
@@ -257,8 +266,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that a leader could be a voter according to its own log: either it was an initial voter, or the test has
-    /// requested a change that makes it one.
+    /// Fails the run if `leader` cannot be a voter in any server's log. That is the case if it was not an initial
+    /// voter, and the test has requested no change that could make it one.
     pub(crate) fn check_is_voter(&self, leader: ServerId, term: Term, when: Duration) {
         if !self.history().configurations.was_never_a_voter(leader) {
             return;

@@ -66,8 +66,8 @@ impl ExtCluster {
         if self.change(server, &self.small_enough(server, change.clone())) {
             return true;
         }
-        // This refusal may be the first sign that the solution changes only one voter at a time. If so, retry with just
-        // the first step.
+        // The tester may have learned only from this refusal that the solution changes one voter at a time. If so,
+        // retry with a request that adds or removes a single voter.
         !asked
             && self.history().takes_single_steps
             && self.change(server, &self.small_enough(server, change))
@@ -166,18 +166,19 @@ impl ExtCluster {
         Err(last)
     }
 
-    /// Stops the tester from submitting extra commands to help membership changes complete. This lasts for the rest of
-    /// the run.
+    /// Limits the extra commands that the tester submits to help membership changes complete. This lasts for the rest
+    /// of the run.
     ///
-    /// Normally, the tester submits an occasional command while it waits for a change. After this
-    /// call, it does so only if the leader has not committed an entry in its term, so any other
-    /// leader must complete the change unprompted.
+    /// Normally, the tester submits an occasional command while it waits for a change. After this call, it does so only
+    /// until the leader has committed an entry in its own term. From then on, the leader must complete the change
+    /// without further commands.
     pub fn withhold_commands(&self) {
         self.history().withholds_commands = true;
     }
 
-    /// Submits a command to a leader, so that it can commit its earlier entries. Does nothing if commands are
-    /// [withheld](Self::withhold_commands) and the leader has already committed an entry in its term.
+    /// Submits a command to `leader`, which lets it commit entries from earlier terms. After a call to
+    /// [`withhold_commands`](Self::withhold_commands), this does nothing if the leader has already committed an entry
+    /// in its own term.
     fn help(&self, leader: ServerId) {
         let has_committed = || {
             let term =
@@ -273,7 +274,8 @@ impl ExtCluster {
         self.expect_change_to(&voters, &learners);
     }
 
-    /// Checks that a leader that is no longer a voter steps down in time, unless a voter has moved on to a newer term.
+    /// Checks that a leader that is no longer a voter steps down in time. The check also passes if a voter is in a
+    /// newer term than that leader.
     fn expect_removed_leader_to_yield(&self) {
         let (voters, began) = (self.voters(), sim::elapsed());
         let outsider = || {
@@ -367,12 +369,14 @@ impl ExtCluster {
 /// Returns the next request needed to get from `current` to `target`, or `None` if they are the
 /// same.
 pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Option<Change> {
-    // In some solutions, a new leader completes its predecessor's change only if the request is repeated.
+    // A joint configuration means that a change is unfinished, so request that change again. In some solutions, a new
+    // leader does not otherwise complete a change that its predecessor began.
     if current.is_joint() {
         return Some(Change::SetVoters(current.voters.clone()));
     }
     let first = |servers: BTreeSet<ServerId>| servers.first().copied();
-    // This also handles demotion: the voter is first removed below, and a later call adds it back here as a learner.
+    // Add each missing member as a learner. Demoting a voter also ends up here: `SetVoters` below removes it from the
+    // cluster, and a later call finds it missing.
     if let Some(server) = first(&target.members() - &current.members()) {
         return Some(add_learner(server));
     }

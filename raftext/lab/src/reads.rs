@@ -1,4 +1,4 @@
-//! Part 6C: reads that bypass the log (dissertation 6.4). Whichever test makes a read, this module checks that the
+//! Part 6C: reads that bypass the log (dissertation 6.4). For every read in every test, this module checks that the
 //! index returned by `read_index` is not stale.
 
 mod reports;
@@ -64,9 +64,9 @@ impl ExtCluster {
         if sim::elapsed() <= began + PROMPTLY {
             self.witness(PROMPT_READ);
         }
-        // A server that answers without receiving a message must be relying on a lease. That does not follow if there
-        // may be fewer than three voters, since the server may then know that no other leader can be elected without
-        // its vote.
+        // If the server received no message during the read, it must be relying on a lease. The exception is a cluster
+        // that may have fewer than three voters. There, the server may know that no other leader can be elected
+        // without its vote.
         let can_be_outvoted = self.len() > 2 && !self.allows(Extension::Membership);
         if can_be_outvoted && self.traffic(server).received == received {
             if self.clock_ratio().is_none() {
@@ -119,8 +119,8 @@ impl ExtCluster {
         const SITUATION: &str = "a majority answers the leader";
         self.expect_read_succeeds(leader, SITUATION);
         let highest = self.highest_applied();
-        // Read twice more: if the first read appended an entry, it is applied by the end of the
-        // second.
+        // Read two more times. If the first of these two reads appends an entry, that entry has been applied by the
+        // time the second one ends.
         for _ in 0..2 {
             self.expect_read_succeeds(leader, SITUATION);
         }
@@ -129,8 +129,8 @@ impl ExtCluster {
         }
     }
 
-    /// Like [`expect_calm`](Self::expect_calm), but also performs two reads at the leader. If
-    /// leases are allowed, the leader then holds one, even in a solution where only reads renew it.
+    /// Like [`expect_calm`](Self::expect_calm), but also performs two reads at the leader. If the test allows leases,
+    /// this ensures that the leader holds one, even in a solution that renews its lease only when it serves a read.
     pub fn expect_reading_leader(&self) -> ServerId {
         let leader = self.expect_calm();
         for _ in 0..2 {
@@ -177,9 +177,8 @@ impl ExtCluster {
         answered.recv_timeout(patience).or(Err(StillWaits))
     }
 
-    /// Commits a command while the leader `old` is unaware of its replacement, and then issues the reads that are most
-    /// likely to be stale.
-    /// most likely to be stale.
+    /// Commits a command through a new leader while `old` still believes that it leads, and then issues the reads that
+    /// are most likely to be stale.
     ///
     /// Waits for another server to become the leader, immediately starts a read there, and submits a command. As soon
     /// as the command is applied, starts a read at every other server. Returns early, without failing, if no leader is

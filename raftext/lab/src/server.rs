@@ -20,7 +20,8 @@ pub(crate) const SYSTEM: System = System::of_raft(|peers, me, persister, apply| 
     Arc::new(Server::start(peers, me, persister, apply, options, |_, _| {}))
 });
 
-// `Server` is one incarnation of a server, created by `Raft::with_options`.
+// Define two adapters for the tester. `OurRaft` wraps the `Raft` under test. `Server` wraps an `OurRaft`, and is one
+// incarnation of a server, created with `Raft::with_options`.
 labtester::adapt_raft!(pub(crate) Server, Guarded<OurRaft>);
 labtester::adapt_raft!(pub(crate) OurRaft, Raft);
 

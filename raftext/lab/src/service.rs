@@ -139,8 +139,8 @@ impl Client {
         let incarnation = cluster.incarnation(leader)?;
         let Some(id) = cluster.start(leader, &command) else {
             // A server that crashed during `start` may still have accepted the command, so a retry could apply it
-            // twice. In that case, wait until the clients are stopped. Check the node too, since it dies before the
-            // cluster notices the crash.
+            // twice. After a crash, therefore, wait until the clients are stopped instead of retrying. `is_running`
+            // alone could miss the crash, because the node dies before the cluster notices.
             let has_crashed = !incarnation.node.is_alive() || !cluster.is_running(leader);
             while has_crashed && self.phase.sleep(TIMEOUT) {}
             return None;
@@ -161,7 +161,8 @@ impl Client {
     fn try_get(&mut self, key: &str) -> Option<KvOutput> {
         let cluster = &self.cluster;
         let anybody = ServerId(self.rng.random_range(0..cluster.len()));
-        // Prefer the oldest leader, which is the most likely to return a stale index.
+        // Of the servers that believe they lead, the one with the lowest term is the most likely to return a stale read
+        // index. Ask it half of the time.
         let leader = cluster.leaders().first().map(|(_, leader)| *leader);
         let server = leader.filter(|_| self.rng.random_bool(0.5)).unwrap_or(anybody);
         let index = cluster.read_within(server, TIMEOUT).ok()??;

@@ -1,8 +1,10 @@
 //! Checks in every run that a leader steps down only for a valid reason (dissertation 4.2.3, 6.2, 9.6).
 //!
-//! When a server stops leading, the check looks for a cause: a crash, a pause, a transfer, its removal, a newer term on
-//! another server, or failed calls. The check is lenient and accepts any possible cause, so scenarios that know more
-//! about the situation add stricter checks. It is disabled while tasks may be paused or clocks may be inaccurate.
+//! When a server stops leading, the check looks for a cause: a crash, a pause, a leadership transfer, the server's
+//! removal from the voters, a newer term on another server, or failed calls. The check is lenient and accepts any
+//! possible cause, so scenarios that know more about the situation add stricter checks.
+//!
+//! The check is disabled while tasks may be paused or clocks may be inaccurate.
 
 use std::collections::BTreeSet;
 
@@ -28,8 +30,8 @@ pub(crate) struct Tenure {
     node: Node,
     term: Term,
     since: Duration,
-    /// An index that had taken effect on the leader when it was elected. The leader's configuration is at least as new
-    /// as the one at this index.
+    /// A log index that the leader had certainly applied by the time it was elected. The leader's configuration is
+    /// therefore at least as new as the one at this index.
     applied: LogIndex,
 }
 
@@ -111,8 +113,8 @@ impl Tenure {
 
     /// Returns the leader, and the servers that have answered all its calls promptly.
     fn answering(&self, cluster: &Cluster, shared: &Shared) -> BTreeSet<ServerId> {
-        // Also count failures from shortly before the election, because such a call may still have been blocking one of
-        // the leader's tasks.
+        // Also consider calls from shortly before the election. Such a call, if it failed, may still have been blocking
+        // one of the leader's tasks after the election.
         let since = self.since.saturating_sub(LONGEST_CALL);
         let mut round_trips = shared.round_trips.lock();
         let answers = |server: &ServerId| {

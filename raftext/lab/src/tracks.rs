@@ -37,14 +37,15 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
             _ => None,
         };
         let Some(sender) = sender else { return };
-        // When a reply is delivered, the server has not handled it yet. If the reply renews the lease, this shows only
-        // in the next sample.
+        // On `ReplyDelivered`, the server has not handled the reply yet. A lease that the reply renews therefore
+        // appears only in the next sample.
         let view =
             sim::observe(|| observed.latest_incarnation(sender)?.raft.extended_view()).flatten();
         sampled.lock().extend(view.map(|view| Sample { server: sender, at: event.at, view }));
     });
 
-    // This callback outlives the run and the servers must not, so capture the history rather than all of `shared`.
+    // The callback below outlives the run, and must not keep the servers alive. `shared` holds the servers, so capture
+    // only its history.
     let history = Arc::clone(&shared.history);
     cluster.world().record(move |run| {
         let samples = samples.lock();
@@ -56,8 +57,8 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
             let text = format!("{} is asked to hand over to {}", transfer.leader, transfer.target);
             run.track("transfers").mark(micros(transfer.at), text);
         }
-        // If membership changes were enabled by a request during the run, `run.extensions` lists them only after this
-        // callback. So check for requests too.
+        // Checking `run.extensions` is not enough. If a membership request enabled the extension during the run, the
+        // extension is added to that list only after this callback.
         let has_changes = history.configurations.requests().next().is_some();
         if has_changes || run.extensions.contains(&Extension::Membership) {
             draw_members(run, &history.configurations, &samples);
@@ -99,8 +100,9 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
     }
 }
 
-/// Adds a timeline marker for the last snapshot that a server loaded, if the server ends up with the wrong
-/// configuration. If the solution provides no view, the configuration is unknown, so the marker is always added.
+/// Adds a timeline marker for the last snapshot that a server loaded, unless the server's last sample shows a correct
+/// configuration. If the solution does not implement `extended_view`, there are no samples, so the marker is always
+/// added.
 fn mark_snapshot(
     run: &mut Run,
     server: ServerId,

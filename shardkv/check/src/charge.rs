@@ -20,8 +20,8 @@ pub(crate) struct Controllers {
 
 #[derive(Default)]
 struct Charge {
-    /// The active controller, which is the last one started. `None` if no controller has been started, or if the last
-    /// one has been killed or another has run since.
+    /// The active controller, which is the one that was started last. It is reset to `None` when that controller is
+    /// killed, or when any other controller runs. It is also `None` before the first controller starts.
     holder: Option<Operator>,
     /// `true` if the tester calls `recover` on each controller that it starts.
     with_recovery: bool,
@@ -36,8 +36,8 @@ impl Sharded {
         self
     }
 
-    /// Returns the active controller, starting one if necessary. Calls its `query` first, so that it has seen the
-    /// current configuration.
+    /// Returns the active controller, starting one if necessary. The controller runs `query` before it is returned, so
+    /// that it has seen the current configuration.
     pub fn controller(&self) -> Operator {
         let holder = self.controllers.charge.lock().holder.clone();
         let Some(holder) = holder else { return self.start_controller().0 };

@@ -44,12 +44,12 @@ impl Request {
         wait_until(Duration::from_millis(millis), || self.has_ended());
     }
 
-    /// Checks that the operations finish, even if the clerk tries an isolated leader first. That
-    /// leader is allowed to leave the call unanswered, but if it replies, the clerk must move on to
-    /// another server.
+    /// Checks that the operations finish, unless the clerk is waiting on a call that gets no reply. The clerk may try
+    /// an isolated leader first, and that leader is allowed to leave the call unanswered. If the leader does reply, the
+    /// clerk must move on to another server.
     pub fn expect_end_or_silence(&self) {
-        /// The number of replies at which a clerk that has not finished counts as stuck. It is more than a clerk gets
-        /// by asking each server of a group twice.
+        /// A clerk counts as stuck if it has received this many replies without finishing. The limit leaves room to ask
+        /// each server of a group twice.
         const REPLIES: usize = 8;
         let (began, client) = (sim::elapsed(), self.task.client().name());
         if wait_until(PATIENCE, || self.has_ended()) {
@@ -91,8 +91,8 @@ impl Request {
 }
 
 impl Sharded {
-    /// Creates a clerk on a new node. Its constructor may use the service, so the first
-    /// configuration must already be stored, and its groups should be up.
+    /// Creates a clerk on a new node. The clerk's constructor may use the service, so the first configuration must
+    /// already be stored, and the groups in that configuration should be up.
     pub fn new_clerk(&self) -> KvClient {
         // Each put uses a version learned from earlier operations, so shrinking must not remove any operation.
         let client = self.world.client().unshrinkable();
@@ -166,8 +166,8 @@ impl Sharded {
             self.wire.pause_after_next_request(clerk.client().node());
         }
         let write = self.begin(&clerk, move |service, clerk| {
-            // The scenario's task enters this node to spawn the write. Sleep until that task has left the node, or it
-            // would be paused along with the clerk.
+            // The clerk's whole node is paused when the write sends its request. The scenario's task enters that node
+            // to spawn this task, so first give it time to leave. Otherwise the scenario would be paused too.
             time::sleep(Duration::from_millis(1));
             service.write(clerk, shard);
         });
@@ -262,8 +262,8 @@ impl Sharded {
                     service.keys.of(shard);
                 service.put(clerk, tracer, tracer_value);
                 service.put(clerk, hot, "first");
-                // Write the key twice, so that it reaches version 2. At version 1, a move that wrongly recreates the
-                // key would go unnoticed.
+                // Write `cold` twice, so that it reaches version 2. A faulty shard move may recreate the key at
+                // version 1, which would go unnoticed if that were already its version.
                 for value in ["first", cold_value] {
                     service.overwrite(clerk, cold, value);
                 }
@@ -304,8 +304,8 @@ impl Sharded {
         });
     }
 
-    /// Reads the keys that [`verify`](Self::verify) skips: each shard's `tracer` key, and the keys created during the
-    /// run.
+    /// Reads the keys that [`verify`](Self::verify) skips. These are the keys created during the run, and each shard's
+    /// `tracer` key, which is written at the start and not read until the end.
     pub(crate) fn read_the_rest(&self) {
         self.run(|service, clerk| {
             let created = service.keys.created.lock().clone();
@@ -318,8 +318,8 @@ impl Sharded {
         });
     }
 
-    /// Stops a group in the configuration, and checks that only its shards become unavailable. Then
-    /// restarts it, and checks that the blocked gets finish.
+    /// Stops `group`, which must be in the current configuration, and checks that only its shards become unavailable.
+    /// Then restarts the group, and checks that the gets that were waiting on those shards finish.
     pub fn outage(&self, group: GroupId) {
         let config = self.query();
         let readers: Vec<_> =

@@ -25,10 +25,10 @@ const LATE: Conditions = Conditions {
     ..Conditions::reliable()
 };
 
-/// The probability that the caller of a late request waits for the reply.
+/// The probability that the caller of a late request keeps waiting for the reply, instead of getting `NoReply`.
 const AWAITED: f64 = 0.7;
 
-/// The window over which late messages arrive, at random times, when the tester cuts their delay short.
+/// When the tester cuts a late message's delay short, the message arrives after a random time of at most this length.
 const SPREAD: Duration = Duration::from_millis(5);
 
 impl Sharded {
@@ -39,8 +39,8 @@ impl Sharded {
         let cluster = self.group(group);
         await_late_requests(self.world.network(), AWAITED);
         self.world.set_conditions(LATE);
-        // Wait for up to a few round trips, so that the leader can be deposed at any point in a
-        // call.
+        // Wait for a random time of up to a few round trips, so that the leader change below can happen at any stage of
+        // an RPC.
         self.world.sleep(Duration::from_micros(rng.random_range(0..3000)));
         self.depose_in_favour_of(group, cluster.after(self.leader_of(group), 1));
         let arrived = self.let_arrive(0.5, rng, |message| group_of(message.to) == Some(group));
@@ -48,8 +48,8 @@ impl Sharded {
 
         self.world.sleep(Duration::from_millis(rng.random_range(0..1000)));
         self.world.set_conditions(Conditions::reliable());
-        // Wait before delivering the remaining late messages, because even a late message cannot arrive sooner than a
-        // normal one would have.
+        // `let_arrive` skips a late message that has not yet been in flight for the normal network delay. Wait first,
+        // so that it skips none.
         self.world.sleep(SPREAD);
         let is_clerk = |name: &str| self.journal.lock().awaited.contains_key(name);
         self.let_arrive(1.0, rng, |message| !is_clerk(message.from) && !is_clerk(message.to));

@@ -14,8 +14,7 @@ use crate::explain;
 use crate::keys::random_text;
 use crate::service::Sharded;
 
-/// The number of writes that it takes to fill the Raft state limit when forcing a snapshot. This determines the size of
-/// each value.
+/// To force a snapshot, the tester writes values of such a size that this many of them add up to `max_raft_state`.
 const WRITES_PER_LIMIT: usize = 2;
 
 /// The maximum amount of data to write when forcing one snapshot, as a multiple of the Raft state limit. Part 4D allows
@@ -30,8 +29,8 @@ const IDLE: Duration = Duration::from_secs(2);
 /// The retries allow for a controller that deletes shards in a background task.
 const ATTEMPTS: usize = 3;
 
-/// The number of checks to make instead of `ATTEMPTS` if only some of a group's servers still have the shard. It is
-/// higher because those servers may be lagging followers.
+/// How many times to check that a moved shard is gone, if only some of its old owner's servers still have it. This is
+/// higher than `ATTEMPTS` because those servers may be lagging followers.
 const ATTEMPTS_FOR_SOME: usize = 8;
 
 /// How long to wait after reconnecting followers. This is enough for most of them to catch up.
@@ -71,11 +70,11 @@ impl Sharded {
         have_saved()
     }
 
-    /// Runs `scenario` while one follower in each of `groups` is disconnected.
+    /// Runs `scenario` while one follower in each of `groups` is disconnected. `scenario` must complete every
+    /// configuration change that it starts.
     ///
-    /// The closure must complete all configuration changes. Each follower is then reconnected and
-    /// catches up, from a snapshot if snapshots are enabled. Finally, the tester tries to make it
-    /// the leader, because only a leader reveals its state.
+    /// Afterwards, each follower is reconnected and catches up, from a snapshot if snapshots are enabled. The tester
+    /// then tries to make that follower the leader, because only a leader reveals its state to clients.
     pub fn without_followers(&self, groups: &[GroupId], scenario: impl FnOnce()) {
         let mut away = Vec::new();
         for &group in groups {
@@ -159,7 +158,8 @@ impl Sharded {
         }
     }
 
-    /// Returns the names of the group's servers whose snapshots contain the value of the shard's `tracer` key.
+    /// Returns the names of the group's servers whose snapshots still hold the shard's data. This is detected by
+    /// searching each snapshot for `tracer_value`, a marker that was written to the shard at the start.
     fn keepers(&self, group: GroupId, shard: Shard) -> Vec<String> {
         let (tracer, cluster) = (&self.keys.of(shard).tracer_value, self.group(group));
         let keeps = |server: &ServerId| {

@@ -1,8 +1,8 @@
 //! Builds Lab 5's failure reports.
 //!
-//! A report states only what the journal shows: the key, its shard, the shard's last move, and the groups that replied.
-//! It also quotes events from the timeline tracks that `picture.rs` draws. `Failure::about` selects the track to quote:
-//! either a shard's track or the controllers' track.
+//! A report states only what the tester has recorded in its `Journal`: the key, its shard, the shard's last move, and
+//! the groups that replied. It also quotes events from the timeline, where `picture.rs` draws a track for each shard
+//! and one for the controllers. `Failure::about` selects the track to quote.
 
 mod answers;
 mod configs;
@@ -26,7 +26,8 @@ fn last_move(journal: &Journal, key: &str, by: Duration) -> Option<Journey> {
     journal.journeys(Shard::of(key)).into_iter().rfind(|journey| journey.proposed <= by)
 }
 
-/// Describes a key's shard, its [`last_move`], and any recent losing proposal for it.
+/// Describes a key's shard and the shard's [`last_move`]. Also mentions any recent configuration that was proposed with
+/// a different owner for the shard, but lost to a competing one.
 fn whereabouts(journal: &Journal, key: &str, by: Duration) -> String {
     let shard = Shard::of(key);
     let place = match last_move(journal, key, by) {
@@ -42,8 +43,8 @@ fn whereabouts(journal: &Journal, key: &str, by: Duration) -> String {
     format!("{key:?} is in {shard}, {place}.{}", loser(journal, shard).unwrap_or_default())
 }
 
-/// Describes a recent losing proposal that would have assigned the shard to another group, if there
-/// is one.
+/// Describes a recently proposed configuration that would have assigned the shard to another group, but lost to a
+/// competing proposal with the same number. Returns `None` if there is none.
 fn loser(journal: &Journal, shard: Shard) -> Option<String> {
     journal.published.iter().rev().take(3).find_map(|winner| {
         let num = winner.config.num;

@@ -20,17 +20,18 @@ use crate::operator::Job;
 use crate::service::{Setting, Sharded, Store};
 use crate::solution::Solution;
 
-/// The number of changes in a run.
+/// The number of configuration changes that each run interrupts.
 const CHANGES: usize = 5;
 
-/// The number of keys added to a large shard. This exceeds most batch size limits.
+/// The number of keys that are added to a shard to make it large. This exceeds most limits that a solution might put on
+/// the number of keys in one batch.
 const MANY_KEYS: usize = 130;
 
 /// The groups in a run. There are only three, so that shards often return to a previous owner.
 const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
-/// How long a group stays down during a recovery. Waiting clerks are expensive to simulate, so long
-/// outages are left to a scripted test.
+/// How long a group stays down while a controller recovers an interrupted change. Clerks wait during the outage, which
+/// is expensive to simulate, so longer outages are left to a scripted test.
 const OUTAGE: Duration = Duration::from_secs(3);
 
 /// The maximum time for which a task is paused between two lock acquisitions. It is long enough for a shard to move,
@@ -48,11 +49,11 @@ const PAUSE_PERIOD: Duration = Duration::from_secs(5);
 const LARGE_SHARD: f64 = 0.08;
 /// The probability that a write to a moving shard loses its reply, and is retried only after the move.
 const STALLED_WRITE: f64 = 0.8;
-/// The probability that many messages are delayed, starting a few calls before the controller is interrupted. This
-/// applies only on a reliable network.
+/// The probability that the network delays many messages during a configuration change. The delays begin a few RPCs
+/// before the controller is interrupted. This applies only to runs whose network is otherwise reliable.
 const LATE_MESSAGES: f64 = 0.4;
-/// The probability that the controller calls an isolated leader, which cannot commit and is replaced. This applies only
-/// to changes without delayed messages.
+/// The probability that a group's leader is isolated while the controller runs. That leader cannot commit the
+/// controller's requests, and is replaced. This applies only to configuration changes without delayed messages.
 const DOOMED_LEADER: f64 = 0.4;
 /// The probability that a paused controller loses the reply to its last call.
 const LOST_REPLY: f64 = 0.3;
@@ -70,18 +71,19 @@ const SOURCE_IS_HIT: f64 = 0.6;
 const OTHERS_ARE_USED: f64 = 0.3;
 /// The probability that a follower in the targeted group misses the end of the change, and then becomes the leader.
 const FOLLOWER_AWAY: f64 = 0.25;
-/// The probability that the whole targeted group is down when the next controller takes over. This applies only in 5B,
-/// to changes in which no follower is disconnected.
+/// The probability that the group targeted by the faults is entirely down when a new controller takes over. This
+/// applies only in part 5B, and only to configuration changes without the `FOLLOWER_AWAY` fault.
 const GROUP_AWAY: f64 = 0.15;
 
 /// What happens to an interrupted controller in each part of the lab.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// The controller is resumed (5A).
+    /// The interrupted controller resumes and finishes its change (part 5A).
     Resumed,
-    /// The controller is killed, and another one takes over (5B).
+    /// The interrupted controller is killed, and another one takes over (part 5B).
     Killed,
-    /// Usually another controller takes over, and the old one resumes some changes later (5C).
+    /// Usually, a new controller takes over while the interrupted one stays paused. The interrupted controller resumes
+    /// later, possibly after further configuration changes (part 5C).
     Superseded,
 }
 
@@ -150,7 +152,7 @@ struct Scenario {
     fate: Fate,
     /// Idle clerks, which last saw various earlier configurations.
     old_clerks: Vec<OldClerk>,
-    /// The calls of controllers that are still paused, although other controllers have taken over from them.
+    /// The unfinished jobs of paused controllers that other controllers have taken over from.
     superseded: Vec<Job>,
 }
 
@@ -226,8 +228,10 @@ impl Scenario {
         })
     }
 
-    /// Resumes some controllers that were paused in earlier changes, and may pause a new one inside
-    /// `recover`. Called while the current change is paused.
+    /// Resumes a random subset of the controllers that were paused during earlier configuration changes. Then it may
+    /// start another controller, and pause that one inside `recover`.
+    ///
+    /// This is called while the current change is paused.
     fn exchange_sleepers(&mut self) {
         for sleeper in std::mem::take(&mut self.superseded) {
             if self.rng.random() {
@@ -246,7 +250,8 @@ impl Scenario {
         }
     }
 
-    /// Returns a random successor of `old` that moves at least one shard, and starts any group that joins.
+    /// Returns a random configuration that follows `old` and moves at least one shard. If a group joins, this also
+    /// starts the group's servers.
     fn propose(&mut self, old: &Config) -> Config {
         loop {
             let group = *GROUPS.choose(&mut self.rng).expect("there are groups");
@@ -308,8 +313,8 @@ impl Scenario {
         }
     }
 
-    /// Completes a change according to the run's fate. If the controller is killed, the group
-    /// `away` is down for part of the recovery.
+    /// Finishes an interrupted configuration change. `self.fate` determines whether its controller is resumed, killed
+    /// or superseded. If the controller is killed, the group `away` is down for part of its successor's recovery.
     fn end(&mut self, change: Interrupted, old: &Config, away: Option<GroupId>) {
         match self.fate {
             Fate::Resumed => change.resume(),
@@ -319,8 +324,8 @@ impl Scenario {
             }
             Fate::Superseded if self.rng.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
-                // A rival proposal is needed only if the change has not been published. Otherwise, pass the published
-                // configuration as a placeholder, since it will not be proposed.
+                // The new controller may propose `rival`, but only if the interrupted change has not been published. If
+                // it has been, `rival` is never proposed, so the published configuration serves as a placeholder.
                 let is_open = self.service.query().num == old.num;
                 let rival = if is_open { self.propose(old) } else { change.new.clone() };
                 self.superseded.push(change.supersede(&rival));

@@ -10,16 +10,16 @@ use crate::operator::Job;
 use crate::premises::RECOVERED;
 use crate::service::Sharded;
 
-/// The last call after which `at_every_call` pauses a controller. This is more calls than any controller needs to move
-/// two shards on a reliable network.
+/// The maximum number of pause points that `at_every_call` tries, one after each of the controller's RPCs. No
+/// controller needs this many RPCs to move two shards on a reliable network.
 const MOST_CALLS: usize = 60;
 
 /// How long a group stays down during a recovery. If a controller wrongly gives up on a group, it is likely to do so
 /// within this time.
 const OUTAGE: Duration = Duration::from_secs(35);
 
-/// A configuration change whose controller was paused partway through, unless it finished before
-/// reaching the pause.
+/// A configuration change whose controller is paused partway through. The controller may instead have finished before
+/// it reached the pause point, in which case `was_paused` returns `false`.
 #[must_use = "the change must be ended"]
 pub struct Interrupted {
     service: Sharded,
@@ -81,12 +81,11 @@ impl Interrupted {
         self.service.verify_shards(others.collect());
     }
 
-    /// Uses clerks with outdated configurations to access a moving shard at both its old and its
-    /// new owner. At most one of the two may answer.
+    /// Accesses a moving shard at both its old and its new owner, using `clerks` whose configurations are outdated. At
+    /// most one of the two groups may answer.
     ///
-    /// The first write comes from a clerk that remembers the new owner from an earlier time when
-    /// that group owned the shard. The other clerks then take turns reading and writing at the old
-    /// owner.
+    /// A clerk goes to the new owner if its configuration dates from an earlier time when that group owned the shard.
+    /// Such clerks go first, and write. The remaining clerks then go to the old owner, and alternately read and write.
     pub fn challenge(&mut self, step: Move, clerks: Vec<OldClerk>) {
         let (ahead, behind): (Vec<_>, Vec<_>) =
             clerks.into_iter().partition(|old| old.config.owner(step.shard) == step.to);
@@ -104,8 +103,10 @@ impl Interrupted {
         self.waiting.push(request);
     }
 
-    /// Resumes the controller, and checks that its change is published. If another controller has run meanwhile, the
-    /// resumed one is allowed to leave the change unfinished, so a new controller takes over.
+    /// Resumes the paused controller, and checks that its change is published.
+    ///
+    /// If another controller ran during the pause, the resumed controller may return without finishing the change. In
+    /// that case, this starts a new controller to take over.
     pub fn resume(mut self) {
         let job = self.take_job();
         let is_in_charge = self.service.is_in_charge(job.controller());
@@ -118,9 +119,10 @@ impl Interrupted {
         self.expect_waiting_served();
     }
 
-    /// Kills the controller, and lets a new one take over. If `second_pause` is given, the first
-    /// successor is killed as well, after that many calls. The group `away` is down for the first
-    /// part of the recovery.
+    /// Kills the controller, and lets a new one take over.
+    ///
+    /// If `second_pause` is `Some(n)`, the new controller is also killed, after `n` RPCs, and a third one takes over.
+    /// If `away` names a group, that group is down when the last controller begins its recovery, and restarts later.
     pub fn kill_and_recover(self, second_pause: Option<usize>, away: Option<GroupId>) {
         self.kill_and_recover_after(OUTAGE, second_pause, away);
     }
@@ -145,8 +147,10 @@ impl Interrupted {
         self.expect_waiting_served();
     }
 
-    /// Lets a new controller take over, and returns the old controller's call, which is still paused. If the old
-    /// controller had not recorded its change, the new one proposes `rival`, which has the same configuration number.
+    /// Lets a new controller take over while the old one stays paused, and returns the old controller's unfinished job.
+    ///
+    /// If the old controller had not yet saved its change in the store, the new one proposes `rival` instead. `rival`
+    /// must have the same configuration number as the interrupted change.
     pub fn supersede(mut self, rival: &Config) -> Job {
         let job = self.take_job();
         self.service.take_over(rival, job.has_called_a_group());
@@ -174,11 +178,12 @@ impl Sharded {
         self.wire.lose_replies_in_pauses(are_lost);
     }
 
-    /// Starts a new controller, and checks that a configuration with the same number as `proposal` is then published.
-    /// That configuration need not be `proposal` itself.
+    /// Starts a new controller after an interrupted change, and checks that configuration number `proposal.num` is then
+    /// published. The published configuration need not be `proposal` itself.
     ///
-    /// `has_begun` says whether the previous controller had called a group for that change. If so, `recover` alone must
-    /// complete the change. Otherwise, the new controller proposes `proposal` if necessary.
+    /// `has_begun` says whether the previous controller had already sent an RPC to a group for the interrupted change.
+    /// If so, the new controller's `recover` must complete the change. Otherwise, the new controller proposes
+    /// `proposal` if `recover` has not published that number.
     pub fn take_over(&self, proposal: &Config, has_begun: bool) {
         self.take_over_despite(None, Duration::ZERO, proposal, has_begun);
     }
@@ -207,8 +212,8 @@ impl Sharded {
             self.expect_published(proposal.num, when);
             self.witness_if(was_unfinished, RECOVERED);
         } else if self.query_of(&successor).num < proposal.num {
-            // The predecessor's put to the store may still be in flight and beat this proposal, so
-            // call `recover` again afterwards.
+            // The previous controller's put may still be in flight, and may reach the store before this proposal does.
+            // Call `recover` again afterwards, to complete the previous controller's change in that case.
             self.begin_change(&successor, proposal, None).expect_return();
             self.begin_recovery(&successor, None).expect_return();
             self.expect_published(
@@ -226,19 +231,23 @@ pub enum Meanwhile {
     Nothing,
     /// The leader of the shards' old owner crashes, and a new leader is elected.
     NewLeader,
-    /// The tester replays the requests of the previous change that moved the shards in the same direction.
+    /// The tester replays the controller's requests from two changes ago. The shards move back and forth, so that
+    /// change moved them in the same direction as the current one.
     OldRequests,
 }
 
-/// Repeatedly moves two shards between two groups, pausing the controller one call later each time,
-/// until it finishes without being paused. `end` runs after the checks made during the pause, and
-/// must complete the change.
+/// Moves two shards back and forth between two groups, and pauses the controller once during each change. The pause
+/// comes after RPC 1 in the first change, after RPC 2 in the second, and so on. Stops when a change finishes before its
+/// pause point.
+///
+/// The service is checked during each pause. Then `end` is called, and must complete the change.
 pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMut(Interrupted)) {
     let groups = [GroupId(1), GroupId(2)];
     service.join(groups[1]);
     let shards: Vec<Shard> = service.query().shards_of(groups[0]).take(2).collect();
 
-    // One clerk per shard, whose outdated configuration assigns the shard to the group that it will move to next.
+    // One clerk per shard, created before the previous move. The shards move back and forth, so these clerks' outdated
+    // configuration already names the shards' next owner.
     let mut ahead: Vec<OldClerk> = Vec::new();
     for call in 1..=MOST_CALLS {
         let owner = service.query().owner(shards[0]);
@@ -259,11 +268,12 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
             change.challenge(step, challengers.iter_mut().filter_map(Vec::pop).collect());
         }
         service.heal(owner);
-        // Part 5A checks the other shards at every call, so the later parts check them only at every fourth call.
+        // Check that the shards that are not moving are still served. Part 5A does this at every pause point, so the
+        // later parts, which use recovery, do it only at every fourth one.
         if !service.has_recovery() || call % 4 == 0 {
             change.expect_others_served();
         }
-        // Once the change is published, its shards are no longer moving.
+        // If the controller published the new configuration before it paused, the moved shards must already be served.
         if service.query().num == change.new.num {
             service.verify_shards(shards.clone());
         }

@@ -24,7 +24,7 @@ pub(crate) struct Journal {
     pub(crate) events: Vec<Event>,
     /// The events that have affected controllers, such as pauses and kills, in order.
     pub(crate) notes: Vec<Note>,
-    /// Controllers' gets and puts to the store, in order. Empty unless the run is recorded.
+    /// The gets and puts that controllers sent to the configuration store, in order. Empty unless the run is recorded.
     pub(crate) store_calls: Vec<Note>,
     /// The requests that the tester has replayed, in order.
     pub(crate) resent: Vec<OldRequest>,
@@ -32,15 +32,15 @@ pub(crate) struct Journal {
     pub(crate) turns: Vec<Turn>,
     /// The messages to and from each clerk and controller, in order, keyed by node name.
     pub(crate) contacts: BTreeMap<String, Vec<Contact>>,
-    /// For each key, the operations that observed its version, in order. An operation is left out if a higher version
-    /// was already known.
+    /// For each key, the gets and puts that revealed the key's version, in order. An operation is left out if an
+    /// earlier one had already revealed a higher version.
     pub(crate) sightings: BTreeMap<String, Vec<Sighting>>,
     /// The operation that each clerk began most recently, keyed by node name. The entry remains after the operation
     /// returns.
     pub(crate) awaited: BTreeMap<String, Awaited>,
     /// For each client and key, the group that answered the client's latest operation on that key.
     pub(crate) answerers: BTreeMap<(String, String), GroupId>,
-    /// The groups that have restarted with a snapshot on every disk.
+    /// The groups that were restarted at a time when each of their servers had a saved snapshot.
     pub(crate) restored: BTreeSet<GroupId>,
 }
 
@@ -82,7 +82,8 @@ pub(crate) enum EventKind {
 pub(crate) struct Turn {
     pub(crate) controller: String,
     pub(crate) what: String,
-    /// The number of the configuration that the call proposes or, for `recover`, the highest number proposed before it.
+    /// For `change_config_to`, the number of the proposed configuration. For `recover`, the highest configuration
+    /// number that had been proposed before the call.
     pub(crate) num: ConfigNum,
     pub(crate) from: Duration,
     /// When the call returned or its controller was killed, or `None` while the call is running.
@@ -100,7 +101,8 @@ pub(crate) struct Contact {
     pub(crate) bytes: usize,
 }
 
-/// The client and time span of an operation, which suffice to find the group that answered it.
+/// Identifies an operation by its client and time span. `Journal::answered_by` uses this to find the group that
+/// answered the operation.
 #[derive(Clone)]
 pub(crate) struct Visit {
     pub(crate) client: String,
@@ -127,7 +129,7 @@ pub(crate) struct Journey {
     pub(crate) step: Move,
     pub(crate) num: ConfigNum,
     pub(crate) proposed: Duration,
-    /// When `query` first returned the move's configuration, or `None` if it has not done so yet.
+    /// When `query` first returned configuration `num`, or `None` if that has not happened yet.
     pub(crate) published: Option<Duration>,
 }
 
@@ -180,9 +182,10 @@ impl Journal {
         self.proposals.iter().filter(move |proposal| proposal.config.num == num)
     }
 
-    /// Returns the groups that may have served a shard since the given time. These are its owner in the latest
-    /// configuration known at that time, and its owner in every later proposal, except for proposals known to have lost
-    /// to a rival.
+    /// Returns the groups that may have served `shard` since the given time.
+    ///
+    /// These are the shard's owners in the latest configuration known at that time and in every later proposal. A
+    /// proposal is ignored if a different configuration was published with the same number.
     pub(crate) fn owners_since(&self, shard: Shard, since: Duration) -> BTreeSet<GroupId> {
         let known = self.published.iter().rfind(|published| published.seen <= since);
         let oldest = known.map_or(ConfigNum::FIRST, |known| known.config.num);

@@ -18,13 +18,14 @@ pub(crate) struct Keys {
 pub(crate) struct ShardKeys {
     /// A key that is written throughout a run.
     pub(crate) hot: String,
-    /// A key that is written at the start and then only read, so it survives only if every move transfers it.
+    /// A key that is written at the start and then only read. It is never rewritten, so it survives only if it is
+    /// transferred every time its shard moves.
     pub(crate) cold: String,
-    /// The random value of the `cold` key. It is longer than any reply without a value, so a reply's size shows whether
-    /// it could contain this value.
+    /// The random value of the `cold` key. The value alone is longer than any reply that carries no value, so the
+    /// tester can tell from a reply's size whether the reply could contain it.
     pub(crate) cold_value: String,
-    /// A key that is written at the start and not read until the end. If a server still has this key's value, it has
-    /// kept the shard itself, and not just a cached reply.
+    /// A key that is written at the start and not read until the end, so no cached reply contains its value. A server
+    /// that still has this value must therefore have kept the shard's data.
     pub(crate) tracer: String,
     pub(crate) tracer_value: String,
     /// A key that does not exist, unless a test uses it to store a large value.

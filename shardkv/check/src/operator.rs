@@ -20,8 +20,8 @@ use crate::service::{Sharded, wait_until};
 use crate::solution::Controller;
 use crate::store::WatchedStore;
 
-/// How long a controller method may take while the store and the groups are up. Moving twelve
-/// shards takes about forty calls, a fifth of which fail on an unreliable network.
+/// The time limit for a controller method while the configuration store and the groups are up. For scale, moving twelve
+/// shards takes about forty RPCs, a fifth of which fail on an unreliable network.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// How long a controller is kept from being dropped. This is longer than any test.
@@ -31,8 +31,8 @@ const LIFETIME: Duration = Duration::from_hours(24);
 /// network.
 const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
 
-/// How long a controller gets to return if shrinking removes its kill. This is enough for most changes to complete if
-/// their groups are up.
+/// How long to let a controller finish its call when shrinking omits the fault that would have killed it. This is
+/// enough for most configuration changes, if the groups involved are up.
 const TO_FINISH: Duration = Duration::from_secs(3);
 
 /// A handle to a controller under test, which runs one method at a time. Clones refer to the same controller.
@@ -157,8 +157,8 @@ impl Sharded {
             turns.len() - 1
         };
         let journal = Arc::clone(&self.journal);
-        // Avoid `Client::begin`: it enters the node from the scenario's task, which could then be
-        // paused along with the controller.
+        // Spawn the task directly. With `Client::begin`, the scenario's own task would run on the controller's node for
+        // a moment, and could be paused along with the controller.
         let task = move || {
             method(&*controller);
             journal.lock().turns[turn].to = Some(sim::elapsed());
@@ -167,7 +167,7 @@ impl Sharded {
         Job { service: self.clone(), client, turn, num }
     }
 
-    /// Calls a controller method that needs only the store, and returns its result.
+    /// Calls a controller method that contacts only the configuration store, and returns its result.
     pub(crate) fn ask<T: Send + 'static>(
         &self,
         operator: &Operator,
@@ -191,7 +191,7 @@ impl Job {
         self.client.name()
     }
 
-    /// Returns `true` if the method has returned.
+    /// Returns `true` if this job's controller call has returned.
     pub fn has_returned(&self) -> bool {
         self.service.journal.lock().turns[self.turn].to.is_some()
     }
@@ -215,9 +215,9 @@ impl Job {
         });
     }
 
-    /// Waits until the controller is paused, and its last request has had time to take effect. Returns `false` if the
-    /// method returned before reaching the pause point. If shrinking removes the pause, this waits until the method
-    /// returns.
+    /// Waits until the controller is paused and its last request has had time to take effect. Returns `false` if the
+    /// controller's call returned before it had sent `pause_at` RPCs. If shrinking omits the pause, this waits until
+    /// the call returns.
     pub fn await_pause(&self) -> bool {
         let is_paused = || self.service.wire.has_paused(self.controller());
         self.expect(|| is_paused() || self.has_returned());

@@ -1,8 +1,9 @@
 //! Draws Lab 5's timeline tracks: who serves each shard, the steps of its moves, and what the
 //! controllers do. Failure reports quote these tracks.
 //!
-//! Markers show the controllers' RPCs, whatever they are named. Spans show when a shard is frozen
-//! only if the RPCs have the usual names, so other solutions get a less detailed timeline.
+//! A track has *markers* for single events and *spans* for periods. The controllers' RPCs get markers regardless of
+//! their names. A span that shows a shard as frozen is drawn only if the RPC names contain the usual words, such as
+//! `freeze` and `install`. Solutions that use other names get a less detailed timeline.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,12 +26,13 @@ const OTHER_SHARDS: &str = " (may concern other shards)";
 struct Step {
     at: Micros,
     group: String,
-    /// The shard that the request names or, if it names none, all shards that the change moves to or from the group.
+    /// The shard that the request names. If it names no shard, this holds every shard that the configuration change
+    /// moves to or from `group`.
     shards: Vec<Shard>,
     /// The keys that appear in the request, with one example per shard.
     keys: BTreeMap<Shard, String>,
-    /// The RPC method's name in lowercase, or `None` unless the request names its shard and the group has acknowledged
-    /// it.
+    /// The RPC method's name in lowercase, if the request names its shard and the group replied without an error.
+    /// Always `None` for a request that the tester replayed.
     acknowledged: Option<String>,
     text: String,
 }
@@ -54,8 +56,8 @@ pub(crate) fn draw(journal: &Journal, resender: &str, run: &mut Run) {
     }
 }
 
-/// Draws each controller call on the first free track, so that concurrent calls appear side by
-/// side.
+/// Draws each call to a controller's `change_config_to` or `recover` as a span. Each span goes on the first track that
+/// is free at the time, so that concurrent calls appear side by side.
 fn draw_controllers(journal: &Journal, run: &mut Run) {
     let mut busy_until: Vec<Micros> = Vec::new();
     for turn in &journal.turns {
@@ -78,8 +80,8 @@ fn draw_controllers(journal: &Journal, run: &mut Run) {
     }
 }
 
-/// Adds markers for the controllers' store calls and faults. A fault is also marked on the track of each shard that the
-/// controller was supposed to move.
+/// Adds markers for the controllers' calls to the store, and for faults such as a controller being paused or killed. A
+/// fault is also marked on the track of each shard that the affected controller was supposed to move.
 fn mark_controllers(journal: &Journal, run: &mut Run) {
     for note in journal.store_calls.iter().chain(&journal.notes) {
         run.track(PUBLISHED).mark(micros(note.at), &note.text);
@@ -108,8 +110,8 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     let is_coarse = steps.iter().all(|step| step.acknowledged.is_none());
     track.begin(0, GroupId::FIRST.to_string());
     for Journey { step, num, proposed, published } in journal.journeys(shard) {
-        // Add a marker, because reports quote only markers. The spans below are just the tester's
-        // interpretation of the calls.
+        // Show the proposal as a marker, because failure reports quote markers but not spans. The spans drawn below are
+        // only the tester's interpretation of the controller's RPCs.
         track.mark(
             micros(proposed),
             format!("{num} is proposed, in which it belongs to {}", step.to),
@@ -220,8 +222,8 @@ fn read_step(
     let lacking = lacking
         .map(|key| format!("; it has other keys of the shard, but not {key:?}"))
         .unwrap_or_default();
-    // Warn that the request may concern other shards, unless it names one shard or the displayed text contains the
-    // number of every shard involved.
+    // If the request does not name its shard, `shards` is only a guess, so add a warning to the text. Omit the warning
+    // if there are several `shards` and the displayed request contains all of their numbers.
     let shown = clip(&short(request));
     let is_shown = |shard: &Shard| {
         shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(shard.0))

@@ -13,13 +13,13 @@ const FOLLOW: &str = "that a change moves the shards, and that the clerk asks th
 
 const CALL_GROUPS: &str = "that change_config_to sends the steps of each move to the groups";
 
-/// A `query` has been answered by the store.
+/// A `query` has received a reply from the key/value service that stores the configurations.
 pub const STORED: Premise = Premise::that("query reads a configuration from the store");
 
 /// A put has returned `NoKey` or `WrongVersion`.
 pub const REFUSED: Premise = Premise::that("a put at the wrong version is refused");
 
-/// A group has answered after its leader crashed or was isolated.
+/// A group has answered a clerk's operation after the group's leader crashed or was isolated.
 pub const NEW_LEADER: Premise = Premise::that("a group serves a key after it has lost its leader");
 
 /// A group has answered after all its servers were down.
@@ -30,8 +30,8 @@ pub const RESTARTED: Premise =
 pub const RESTORED: Premise =
     Premise::that("a group serves a key after all its servers have restarted from snapshots");
 
-/// A clerk has read a value for the first time, and got it from a different group than the one that it was written to.
-/// This happens in [`Sharded::verify`] after a shard has moved.
+/// A value was written to one group, and a clerk's first read of its key has been answered by a different group. This
+/// happens in [`Sharded::verify`] after a shard has moved.
 pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
 
 /// Different groups have answered two operations by the same clerk on the same key.
@@ -50,7 +50,7 @@ pub const SERVED_IN_OUTAGE: Premise = Premise::new(
     "that an operation needs no group but the owner of its shard",
 );
 
-/// An operation has begun and ended during a change.
+/// A clerk's operation has both begun and ended while one configuration change was in progress.
 pub const SERVED_IN_CHANGE: Premise = Premise::new(
     "a key is served while other shards are moving",
     "that a move affects only its own shard",
@@ -64,20 +64,22 @@ pub const PAUSED: Premise =
 pub const REPEATED: Premise =
     Premise::new("a group answers an old request of a controller", CALL_GROUPS);
 
-/// A controller has called a group that was shut down, and has returned after its restart.
+/// A controller has sent a request to a group that was shut down, and the controller's method has returned after the
+/// group restarted.
 pub const WAITED: Premise = Premise::new("a change waits for a group that is down", CALL_GROUPS);
 
 /// A `recover` call has completed a change that another controller had begun but not published.
 pub const RECOVERED: Premise =
     Premise::that("recover() completes the change of another controller");
 
-/// `query` has returned a configuration whose number had a competing proposal.
+/// Different configurations were proposed with the same configuration number, and `query` has returned one of them.
 pub const RIVALS: Premise = Premise::new(
     "one of several proposals for a number is published",
     "that the controller which records its proposal first carries it out",
 );
 
-/// A paused controller has resumed and returned after a configuration with its number had already been published.
+/// A paused controller has resumed, and its method has returned. Before it resumed, a configuration had already been
+/// published with the number that the controller was working on.
 pub const SUPERSEDED: Premise = Premise::new(
     "a controller continues after its change has been published",
     "that recover() completes a change whose controller is paused",

@@ -18,7 +18,8 @@ use crate::service::{Sharded, wait_until};
 /// it may be waiting for that rival.
 const TURN: Duration = Duration::from_secs(15);
 
-/// The point at which [`Sharded::race`] holds a controller. It is always just before a call to the store.
+/// The point at which [`Sharded::race`] suspends a controller. This is always just before one of the controller's calls
+/// to the configuration store.
 #[derive(Debug, Clone, Copy)]
 pub enum Before {
     /// Before the controller's first put.
@@ -65,16 +66,17 @@ impl Sharded {
     /// Makes two controllers propose different moves under one configuration number, and checks
     /// that exactly one takes effect.
     ///
-    /// The first controller is held at `before` until the second has moved its shard. The second is
-    /// then held just before it publishes, while the first continues. Both must return, and clerks
-    /// with old configurations must still see the latest writes.
+    /// The first controller is suspended at the point `before`, until the second has moved its shard. The second is
+    /// then suspended just before it publishes its configuration, while the first continues. Both controllers must
+    /// return, and clerks with old configurations must still see the latest writes.
     ///
     /// At least two groups must own shards.
     pub fn race(&self, before: Before) {
         let config = self.start_controller().1;
-        // The two largest groups swap one shard each, and each controller then proposes to move one of those shards
-        // back. The clerks created before the swap still expect the shards at their original groups, so they will
-        // notice if the losing controller moves its shard anyway.
+        // The two largest groups swap one shard each. Each controller then proposes to move one of those shards back.
+        //
+        // `old_clerks` are created before the swap, so they still send their requests to each shard's original group.
+        // They will therefore notice if the losing controller moves its shard back anyway.
         let mut groups: Vec<GroupId> = config.groups.keys().copied().collect();
         groups.sort_by_key(|group| Reverse(config.shards_of(*group).count()));
         let shards = [0, 1]

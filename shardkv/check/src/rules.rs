@@ -12,8 +12,10 @@ use crate::premises::{FOLLOWED, MOVED};
 use crate::service::Sharded;
 
 impl Sharded {
-    /// Checks that an operation got a reply from a group that may have owned its key at the time,
-    /// and returns all such groups that replied. `read` is the result, if the operation was a get.
+    /// Checks that an operation on `key` got a reply from a group that may have owned the key during the operation.
+    /// Returns every such group that replied.
+    ///
+    /// `visit` gives the operation's client and time span. `read` is the result, if the operation was a get.
     pub(crate) fn expect_served_by_owner(
         &self,
         key: &str,
@@ -39,9 +41,9 @@ impl Sharded {
         };
         let previous = journal.answerers.insert((visit.client.clone(), key.to_owned()), answerer);
 
-        // Use the reply's size to check that the value itself came from the owner. A cold key's value is random, so no
-        // encoding can halve its size. Check only a clerk's first read, since later reads may just ask whether the
-        // value has changed.
+        // Check that the owner's reply was long enough to contain the value. This works for the shard's `cold` key,
+        // whose value is random, so that no encoding can halve its size. Check only a clerk's first read, since later
+        // reads may just ask whether the value has changed.
         if let Some(Versioned { value, .. }) = read
             && *key == self.keys.of(shard).cold
             && previous.is_none()
@@ -62,7 +64,7 @@ impl Sharded {
         repliers
     }
 
-    /// Checks that one of these groups committed an entry during a successful put.
+    /// Checks that one of `groups` committed an entry during the successful put that `visit` describes.
     pub(crate) fn expect_committed(&self, key: &str, visit: &Visit, groups: &[GroupId]) {
         if groups.iter().any(|&group| self.group(group).has_committed_since(visit.from)) {
             return;
@@ -73,8 +75,8 @@ impl Sharded {
         }
     }
 
-    /// Checks that a group can serve a shard whichever one of its servers is missing. All groups
-    /// run the same code, so testing one is enough.
+    /// Checks that a group can still serve a shard when any one of its servers is missing. All groups run the same
+    /// code, so testing one group is enough.
     pub(crate) fn expect_no_indispensable_server(&self) {
         let shard = Shard(self.world.rng("shard of the last check").random_range(0..SHARDS));
         let owner = self.journal.lock().current().owner(shard);

@@ -27,8 +27,8 @@ use crate::{explain, picture};
 /// message in ten is lost, and requests take up to 26 ms. In addition, one request in fifty arrives
 /// up to 5 s late.
 ///
-/// The network does not duplicate messages, so a clerk can trust a rejection. The tester replays
-/// controller requests itself: see [`Sharded::resend_old_requests`].
+/// The network does not duplicate messages, so a clerk can be sure that a rejected request had no effect. Old
+/// controller requests are replayed by the tester rather than the network: see [`Sharded::resend_old_requests`].
 pub const UNRELIABLE: Conditions = Conditions::unreliable().with_late_requests(0.02);
 
 /// The number of servers in a group, and in the replicated store.
@@ -152,8 +152,8 @@ impl Sharded {
 
     /// Starts only the configuration store, which is empty.
     pub fn without_groups(world: &World, solution: &'static Solution, setting: Setting) -> Sharded {
-        // Whether an operation can finish depends on the state of its shard, which the world does not know. Suspend the
-        // world's client deadlines; the methods of `Sharded` enforce their own.
+        // Suspend the deadlines that `World` sets for client operations. Whether an operation can finish depends on the
+        // state of its shard, which `World` does not know. The methods of `Sharded` enforce their own deadlines.
         world.disturb();
         world.tolerate_flaws();
         if setting.loses_messages {

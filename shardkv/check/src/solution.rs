@@ -19,7 +19,8 @@ pub struct Solution {
     pub server: fn(Env, GroupId, Option<usize>) -> Arc<dyn KvServer>,
     /// Creates a controller, given a clerk for the configuration store.
     pub controller: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn Controller>,
-    /// Creates a clerk for the sharded service and its private controller, given a clerk for the configuration store.
+    /// Creates a clerk for the sharded service, along with a controller that only this clerk uses. The last argument is
+    /// a clerk for the configuration store.
     pub clerk: fn(Dialer, Arc<dyn KvClerk>) -> Arc<dyn KvClerk>,
     /// Starts a Lab 2 server, to act as the single-server configuration store.
     pub single_store: fn() -> Service,

@@ -62,7 +62,8 @@ impl WatchedStore {
             && self.choices.scenario_fault(ScenarioFault::DOUBT, about)
     }
 
-    /// Records a call that has just returned, if it is part of a change or a recovery.
+    /// Records a store call that has just returned, if the controller made it while changing the configuration or
+    /// recovering.
     fn record(&self, describe: impl FnOnce(&Journal) -> String) {
         if !self.is_recorded {
             return;

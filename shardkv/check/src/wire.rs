@@ -17,8 +17,9 @@ use shardapi::{ConfigNum, GroupId};
 
 use crate::journal::{Contact, Journal};
 
-/// The maximum number of consecutive identical requests that count as progress in a configuration change. A controller
-/// that sends more is just waiting for a group, so its retries stop waking the background writers.
+/// How many times in a row a controller can send the same request before it is assumed to be just waiting for a group.
+///
+/// The tester's background writers wake up whenever a controller calls a group, but not for retries beyond this limit.
 const ATTEMPTS: usize = 6;
 
 pub(crate) struct Wire {

@@ -21,9 +21,9 @@ const ROUND_TRIP: Duration = Duration::from_micros(1200);
 
 /// Clients that write and read until they are stopped.
 ///
-/// A put is only likely to expose a bug if it lands near the log entry that freezes its shard. To
-/// save time, writers are therefore mostly idle. Whenever a controller calls a group, the writers
-/// whose shards are moving race against that call.
+/// A put is likely to expose a bug only if it enters the log close to the entry that freezes its shard for a move. To
+/// save time, the writers are mostly idle until a controller calls a group. The writers whose shards are moving then
+/// send a put that races with that call.
 #[must_use = "writers must be stopped"]
 pub struct Writers {
     service: Sharded,

@@ -15,7 +15,8 @@ pub struct Tree {
     pub secret_lines: usize,
 }
 
-/// Assembles and checks the files for `reader`. The final lock file and the pristine copy are added later.
+/// Assembles and checks the files of a handout for `reader`. Two files are added later: the final `Cargo.lock`, and the
+/// pristine copy (an archive of the handout's original files).
 pub(super) fn of(
     staff: &Files,
     reader: Reader,
@@ -25,8 +26,8 @@ pub(super) fn of(
 ) -> Result<Tree> {
     labs.check(staff)?;
     let reference = if reader == Reader::Grader { labs.secret_reference() } else { Vec::new() };
-    // Staff try out a grader by submitting the reference solution. A crate's reference solution covers every lab that
-    // is implemented in that crate, so the grader's tree needs the libraries of all those labs.
+    // Staff try out a grader by submitting the reference solution. One solution crate can implement several labs, so a
+    // grader needs the libraries of every lab that shares a crate with the chosen labs.
     let is_solved = |lab: &&Lab| {
         reader == Reader::Grader && lab.crates.iter().any(|name| labs.crates().contains(&&**name))
     };
@@ -66,8 +67,8 @@ pub(super) fn of(
         *readme = String::from_utf8_lossy(&text).replace("{{course}}\n\n", &sections).into();
     }
     if !reference.is_empty() {
-        // Include the skeleton folders. As in the staff workspace, the grader uses them in place of any crates that are
-        // missing from a submission.
+        // Include the skeletons (the starter code). As in the staff workspace, the grader substitutes a skeleton for
+        // any crate that is missing from a submission.
         for folder in included.used().into_iter().flat_map(|lab| lab.skeleton.values()) {
             let files = workspace::below(staff, folder);
             handed_out

@@ -14,8 +14,10 @@ const MIN_LENGTH: usize = 24;
 /// The number of consecutive secret lines that counts as a leak. Short lines between them are ignored.
 const RUN: usize = 3;
 
-/// Returns the lines that `reader` must not see, each with its location. They come from all labs' solutions and their
-/// tests, the mutants, and the hidden tests. Lines that also appear in a skeleton are not secret.
+/// Returns the lines that `reader` must not see, each mapped to its `path:line`.
+///
+/// The lines come from the solution crates (including their own tests and examples) and the mutants. If `reader` is a
+/// student, they also come from the hidden tests. Lines that also appear in a skeleton are not secret.
 pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<String, String> {
     let is_in =
         |folders: &[String], path: &str| folders.iter().any(|folder| path.starts_with(folder));
@@ -61,10 +63,9 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     secrets
 }
 
-/// Returns the secret lines that must not appear in the `supplied` sources, which students are allowed to see.
+/// Like `secrets`, but for checking the `supplied` sources: the finished solutions that students receive.
 ///
-/// The lines are collected as in `secrets`, but not from the supplied files themselves, nor from the mutants' patches,
-/// which quote those files.
+/// The supplied files do not count as secret here. Neither do the mutants' patches, because they quote those files.
 pub(super) fn not_supplied(
     staff: &Files,
     labs: &Labs,
@@ -79,13 +80,14 @@ pub(super) fn not_supplied(
         !is_supplied && !labs.all().iter().any(|lab| path.starts_with(&lab.mutants))
     });
     let mut secrets = secrets(&others, labs, reader);
-    // Different crates have similar examples in their `//!` docs. The examples only call the crates' APIs, so they
-    // reveal nothing about a solution.
+    // Ignore `//!` docs, because a supplied crate and a secret crate may have similar examples there. The examples only
+    // call the crates' APIs, so they reveal nothing about a solution.
     secrets.retain(|line, _| !line.starts_with("//!"));
     secrets
 }
 
-/// Returns a message for each leak in `tree`, giving its location, the secret file that it matches, and its first line.
+/// Returns a message for each leak in `tree`. A leak is a sequence of at least `RUN` secret lines. The message quotes
+/// the first of those lines, and says where it occurs in `tree` and in the secret files.
 pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<String> {
     let mut leaks = Vec::new();
     for (path, contents) in tree {

@@ -74,8 +74,8 @@ pub(super) fn adapt(tree: &mut Files) -> Result<()> {
                 }
             }
             if folder == SOLUTIONS {
-                // Make this package depend on the crates of exactly the labs in the tree, even if the staff's manifest
-                // omits one of them.
+                // This package depends on every student crate, so that a plain `cargo check` includes them all. Rebuild
+                // those dependencies from the labs in the handout, because the staff's manifest may omit a crate.
                 retain(table(manifest.as_item_mut(), &["dependencies"]), |name, _| {
                     ["lablog", "labrecord"].contains(&name)
                 });
@@ -128,7 +128,8 @@ fn record_dependencies(manifest: &mut DocumentMut) {
 }
 
 /// Adapts a student crate's manifest: drops the style and documentation lints, and removes the mention of the reference
-/// solution from the description. The lints for code that bypasses the simulation come from `clippy.toml`.
+/// solution from the description. Clippy still flags code that bypasses the simulation, because those lints are
+/// configured in `clippy.toml`.
 fn for_students(manifest: &mut DocumentMut) {
     let mut lints = Table::new();
     lints["rust"]["unsafe_code"] = value("deny");
@@ -143,8 +144,8 @@ fn for_students(manifest: &mut DocumentMut) {
     }
 }
 
-/// Adds `file` as a test target, so that `cargo test 3A` also runs the graded tests when it is invoked inside a student
-/// crate's folder.
+/// Adds a test target that forwards test filters to the graded tests. This makes `cargo test 3A` work inside a student
+/// crate's folder too. `file` is the target's source file, relative to the workspace root.
 fn add_filters(manifest: &mut DocumentMut, file: &str) {
     if file == PARTS {
         manifest["dev-dependencies"].or_insert(toml_edit::table())["labmain"]["workspace"] =
@@ -168,8 +169,8 @@ pub(super) fn set_defaults(tree: &mut Files, labs: &Labs) -> Result<()> {
     Ok(())
 }
 
-/// Records in the lab manifests where the staff's version of each crate is, for the crates that the course supplies or
-/// replaces during grading.
+/// Records in the lab manifests where the staff's version of a crate is kept. This covers each crate that the course
+/// supplies to students, and each crate that it replaces during grading.
 pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
     for name in labs.crates() {
         let (Some(place), [first, later @ ..]) = (labs.place_of(name), &labs.writing(name)[..])
@@ -177,14 +178,15 @@ pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
             continue;
         };
         let path = format!("{}/{MANIFEST}", first.folder);
-        // If only the grader has the staff's version, a missing lab manifest is not an error: such a workspace can
-        // still be graded against the reference solution.
+        // A workspace can be graded against the reference solution even if it lacks this lab manifest. A missing
+        // manifest is therefore not an error if only the grader has the staff's version of the crate.
         if place == Place::Grader && !tree.contains_key(&path) {
             continue;
         }
         edit(tree, &path, |manifest| {
             manifest["staffs"].or_insert(toml_edit::table())[name] = value(place.name());
-            // A supplied crate also depends on the libraries of the labs that extend it, so allow those too.
+            // The staff's version of the crate also implements the later labs that extend it. If students receive that
+            // version, their lab must allow the libraries that those later labs allow.
             for (library, items) in later.iter().flat_map(|lab| &lab.allowed) {
                 if place != Place::Grader {
                     manifest["allowed"][library].or_insert(value(items));

@@ -86,7 +86,7 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
 
 fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let is_contents = path.ends_with("/SUMMARY.md");
-    // The tables on this page list mutant IDs in their last column, which is removed below.
+    // In `symptoms.md`, the last column of each table lists mutant IDs. The loop below removes that column.
     let has_numbers = path.ends_with("debugging/symptoms.md");
     let mut lines: Vec<String> = Vec::new();
     for line in page.lines() {
@@ -102,7 +102,8 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
         {
             kept = format!("{rest}|");
         }
-        // Remove a figure's `data-run` attribute, because its run can only be replayed with the reference solution.
+        // A figure's `data-run` attribute links it to the simulation run that it shows. Remove the attribute, because
+        // that run can only be replayed with the reference solution.
         if let Some((tag, _)) = kept.split_once(" data-run=") {
             kept = format!("{tag}>");
         }
@@ -115,7 +116,8 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
             text.split("\n# ").enumerate().filter(|(n, section)| *n == 0 || section.contains("]("));
         text = sections.map(|(_, section)| section).collect::<Vec<_>>().join("\n# ");
     }
-    // A page that quotes a skeleton must point to the student's `src` folder, where a handout keeps the skeleton.
+    // A code block names the file that it quotes with `from=PATH`. A handout has each crate's skeleton code in the
+    // crate's `src` folder, so update the paths of skeleton files to match.
     for (name, folder) in labs.all().iter().flat_map(|lab| &lab.skeleton) {
         text = text.replace(&format!(",from={folder}/"), &format!(",from={name}/src/"));
     }

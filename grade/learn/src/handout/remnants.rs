@@ -39,7 +39,7 @@ fn is_patch_number(word: &str) -> bool {
 }
 
 /// Returns true if `line` cites a source location, such as `raft/src/raft.rs:64`, that appears to be out of date. A
-/// valid location points to a `todo!`, a `spawn` call or a test.
+/// citation counts as up to date only if the cited line in `tree` has a `todo!`, a `spawn` call or a test's `run` call.
 fn quotes_a_changed_line(line: &str, tree: &Files) -> bool {
     let quoted = |word: &str| {
         let (file, rest) = word.split_once(".rs:")?;

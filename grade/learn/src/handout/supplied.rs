@@ -47,7 +47,8 @@ fn extended(mut supplied: Files, tree: &Files, staff: &Files, labs: &Labs, name:
     for (file, _) in later.flat_map(|lab| workspace::below(staff, &lab.skeleton[name])) {
         let path = format!("{name}/src/{file}");
         let mut contents = tree.get(&path).cloned().unwrap_or_default();
-        // If the supplied crate has a stub for this file, append it, because other files may still call the stub.
+        // The supplied crate may have a stub at this path. Append the stub's code to the skeleton file, because other
+        // files may call that code.
         if let Some(stand_in) = supplied.get(&path) {
             contents.extend(without_summary(stand_in));
         }
@@ -73,8 +74,8 @@ fn build_script(name: &str) -> String {
     )
 }
 
-/// Appends the README section that lists the crates that are supplied, or replaced by the staff's version during
-/// grading. Does nothing if there are none.
+/// Appends the README section on the staff's crates. It lists each crate that is supplied to students, and each crate
+/// that the grader replaces with the staff's version. Does nothing if there are no such crates.
 pub(super) fn describe(text: &mut String, labs: &Labs) -> fmt::Result {
     let recipes = labs.recipes();
     let mut rows = String::new();

@@ -123,7 +123,8 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
         if reader == Reader::Student {
             contents = sections::without("hidden", path, &contents)?;
         }
-        // A supplied crate needs the libraries of every lab that is implemented in it, whether chosen or not.
+        // A supplied crate contains the solutions to all of its labs, even those that the course did not choose. Its
+        // manifest must therefore keep the dependencies of all those labs.
         if let Some(name) = path.strip_suffix("/Cargo.toml").filter(|name| supplied.contains(name))
         {
             let names: Vec<String> =

@@ -58,7 +58,7 @@ pub struct Handout {
     unfinished: Option<Files>,
 }
 
-/// The action to take for one file of the new tree.
+/// What an update does with one file of the new handout.
 enum Step {
     Nothing,
     Write(Change, Vec<u8>),
@@ -92,7 +92,8 @@ impl Handout {
         self.unfinished.as_ref().unwrap_or(&self.base)
     }
 
-    /// Returns the names of the labs in the latest handout, excluding those included only for a supplied crate.
+    /// Returns the names of the labs in the latest handout. Omits any lab that is present only to supply a finished
+    /// crate to another lab.
     pub fn labs(&self) -> Result<Vec<String>> {
         if self.is_new() {
             return Ok(Vec::new());
@@ -138,7 +139,8 @@ impl Handout {
         Ok(changes)
     }
 
-    /// Returns the crates that contain the user's work, meaning a Rust file that matches neither the base nor `tree`.
+    /// Returns the crates that contain the user's work. A Rust file counts as work if it differs from both the previous
+    /// handout and the handout `tree`.
     fn work_beside(&self, tree: &Files) -> Result<BTreeSet<String>> {
         let labs = [Labs::of(&self.base)?, Labs::of(tree)?];
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {

@@ -51,8 +51,9 @@ impl Git<'_> {
         Ok(())
     }
 
-    /// Runs `git init`, unless the folder is already a repository or an enclosing repository tracks its handout. Fails
-    /// if a git operation is in progress or `HEAD` is detached.
+    /// Runs `git init`, unless the folder is already a repository, or is inside a repository that tracks the handout.
+    ///
+    /// Fails if a git operation, such as a merge, is in progress, or if `HEAD` is detached.
     pub(super) fn init(&self) -> Result<()> {
         let is_tracked = || self.run(&["ls-files", "--error-unmatch", PRISTINE]).is_ok();
         if !self.0.join(".git").exists() && !is_tracked() {

@@ -78,8 +78,8 @@ mod tests {
         let command =
             format!("\n  on Windows cargo test raft_3A::a -- --exact LAB_SEED={}", Seed(1));
         assert_eq!(lines(Verdict::Safety, None), command);
-        // A polling loop is detected by a counter rather than a real-time limit, so the machine's speed does not
-        // matter.
+        // `Stuck` without a cause stands for a polling loop. Such a loop is detected by a counter, not by a real-time
+        // limit, so the failure does not depend on the machine's speed.
         assert_eq!(lines(Verdict::Stuck, None), command);
         assert!(lines(Verdict::Stuck, Some(Cause::StuckTask)).contains("the limit is real time"));
         assert!(lines(Verdict::Panic, None).contains("also prints the call stack"));

@@ -1,7 +1,7 @@
-//! Notes for the student that do not affect the score or require a review.
+//! Informational notes for the student. They neither affect the score nor require a review by staff.
 //!
-//! Like remarks, notes are stored in `Grade::ignored`. A finished grade from an earlier release has no notes, so its
-//! reports do not become out of date.
+//! Notes are stored in `Grade::ignored`, alongside the ignored files and the entries of the `remarks` module. They are
+//! not added to a grade that an earlier release finished, because that would make its existing reports out of date.
 
 use super::Grade;
 use crate::files::text::counted;
@@ -28,7 +28,7 @@ impl Grade {
         let mit: Vec<&str> = labs.all().iter().flat_map(Lab::mits_tests).collect();
         let names = self.tests.iter().map(|test| &*test.terms.about.test);
         let others = match names.filter(|name| !mit.contains(name)).count() {
-            // A lab that has no MIT counterpart is graded in full, so the note does not apply.
+            // None of the tests is MIT's, so the lab has no MIT counterpart. It is graded in full and needs no note.
             count if count == self.tests.len() => return,
             0 => String::new(),
             count => format!(" and {}", counted(count as u64, "other test")),
@@ -39,9 +39,10 @@ impl Grade {
         self.ignored.insert(MIT_ONLY.to_owned(), note);
     }
 
-    /// Adds a note that says where the code depends on the iteration order of std's hash tables. This matters
-    /// regardless of the grader's operating system, because the student may try to reproduce a failure on a different
-    /// one.
+    /// Adds a note that says where the code depends on the iteration order of std's hash tables.
+    ///
+    /// The seed decides that order only on Linux. The note is added even if the grader runs on Linux, because the
+    /// student may try to reproduce a failure on another operating system.
     pub(crate) fn note_hash_order(&mut self, uses: &HashOrder) {
         self.ignored.extend(uses.note().map(|note| (HASH_ORDER.to_owned(), note)));
     }

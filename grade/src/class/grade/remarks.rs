@@ -1,5 +1,5 @@
-//! Remarks about individual labs in a submission: that a lab was not started, not tested, or not built on the staff's
-//! crates. Also records whether staff have reviewed the submission.
+//! Remarks about individual labs in a submission. A remark says that a lab was not started, was not tested, or does not
+//! compile with the staff's crates. This module also records whether staff have reviewed the submission.
 //!
 //! [`Grade`] cannot gain new fields, so remarks are encoded in the strings of `TestGrade::skipped` and
 //! `Grade::ignored`. Only this module and `notes` know the encoding.
@@ -12,17 +12,17 @@ use super::{Finding, Grade, Problem};
 /// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.
 const NOT_RUN: &str = "not run: ";
 
-/// The prefix of the reason in `ignored` when a lab does not compile with the staff's crates.
+/// The start of the remark that a lab does not compile with the staff's crates. It is stored in `Grade::ignored`.
 const ON_THEIR_OWN: &str = "does not compile with the staff's ";
 
-/// The reason in `ignored` for a crate that the student has not worked on.
+/// The remark that the student has not worked on a crate. It is stored in `Grade::ignored`.
 const SKELETON: &str = "nothing was added to the skeleton";
 
-/// The prefix of the reason in `ignored` for failures that could not be replayed.
+/// The start of the remark that some failures could not be replayed. It is stored in `Grade::ignored`.
 const NO_REPLAY: &str = "a replay is missing, which does not affect the score";
 
-/// The key under which a staff review is stored in `ignored`, and the prefix of the review's text. The prefix is
-/// followed by the hash of the reviewed sources, and then by one line per accepted finding.
+/// A staff review is stored in `Grade::ignored` under the key `SCAN`. Its value is `REVIEWED`, then the hash of the
+/// reviewed sources, then one line for each scan finding that staff accepted.
 const SCAN: &str = "scan findings";
 const REVIEWED: &str = "reviewed by staff\n\nAccepted in the sources with hash ";
 
@@ -55,8 +55,8 @@ impl Grade {
         skipped.chain(self.remarks_on_crates()).collect()
     }
 
-    /// Returns the remarks that are stored in `ignored`, such as that a crate is unchanged from the skeleton or was
-    /// used in place of the staff's.
+    /// Returns the remarks that are stored in `self.ignored`. For example, a remark may say that the student has not
+    /// worked on a crate, or that a lab was graded with the student's crates instead of the staff's.
     pub(super) fn remarks_on_crates(&self) -> impl Iterator<Item = Remark> {
         self.ignored.iter().filter(|(_, why)| is_remark(why)).map(|(parts, why)| {
             let (title, text) = why.split_once("\n\n").unwrap_or((why, ""));
@@ -69,11 +69,11 @@ impl Grade {
         self.ignored.iter().filter(|(path, why)| !is_remark(why) && !is_note(path)).collect()
     }
 
-    /// Replaces the list of ignored files, keeping the remarks and notes.
+    /// Replaces the ignored files with `files`. Keeps the remarks and notes, which are stored in the same map.
     pub(crate) fn ignore(&mut self, files: BTreeMap<String, String>) {
         self.ignored.retain(|key, why| is_remark(why) || is_note(key));
-        // Drop any path that equals a note's key. The student controls the paths in an archive, and could otherwise
-        // forge a note.
+        // Notes for the student are stored in this map under reserved keys. Drop any path that equals such a key, or a
+        // student could forge a note by choosing the paths in their archive.
         for (path, why) in files.into_iter().filter(|(path, _)| !is_note(path)) {
             // A file name may collide with a remark's key, in which case the remark wins.
             self.ignored.entry(path).or_insert(why);

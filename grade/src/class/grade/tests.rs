@@ -11,7 +11,8 @@ use crate::testing::trial::no_record;
 #[test]
 fn another_attempt_does_not_erase_a_failure() {
     use Verdict::{Safety, Stuck};
-    // A busy machine can make a simulated task seem stuck, so a simulated test's `Stuck` verdict is not kept.
+    // A retry keeps the failures that the grading machine cannot have caused. A busy machine can make a simulated task
+    // seem stuck, so `Stuck` is kept only for the test that runs real processes.
     for (test, kept) in [("real::three_servers", &[Safety, Stuck][..]), ("raft_3A::one", &[Safety])]
     {
         let about = about(test, 1);
@@ -65,7 +66,7 @@ fn per_lab_problems_become_remarks() {
 
     grade.skip(&[1, 2, 3], &Problem::Uncompiled("error\n\nmore".to_owned()));
     grade.fall_back(&[0], &["rsm"], "no such method");
-    // A resumed grading run replaces the list of ignored files, which must not remove the remarks.
+    // Replace the list of ignored files, as a resumed grading run does. The remarks added above must survive this.
     grade.ignore([("notes.txt".to_owned(), "not a source".to_owned())].into());
     let remarks = grade.remarks();
     let remarks: Vec<_> = remarks.iter().map(|remark| (&*remark.title, &*remark.text)).collect();
@@ -81,7 +82,7 @@ fn the_note_on_hash_order_needs_no_review() {
     let work = files([("raft/src/lib.rs", "type Peers = std::collections::HashSet<u8>;")]);
     let mut grade = Grade::default();
     grade.note_hash_order(&scan::report(&work, &Labs::default()).hash_order);
-    // A resumed grading run replaces the list of ignored files, which must not remove the note.
+    // Replace the list of ignored files, as a resumed grading run does. The note on hash order must survive this.
     grade.ignore(BTreeMap::new());
 
     let notice = grade.notice();

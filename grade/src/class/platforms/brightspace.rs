@@ -1,8 +1,8 @@
-//! Parses Brightspace downloads, whose names look like `1815-77001 - Ada Lovelace - Nov 25, 2026 800 PM`. This is
-//! either a folder name, or is followed by ` - ` and a file name.
+//! Parses Brightspace downloads. Each upload has a label such as `1815-77001 - Ada Lovelace - Nov 25, 2026 800 PM`. The
+//! label is either a folder's whole name, or a prefix that is followed by ` - ` and the file's name.
 //!
-//! The numbers are the user or group id and the assignment id. The gradebook has neither, so students are matched by
-//! name.
+//! The first number is the user or group id, and the second is the assignment id. Brightspace's gradebook contains
+//! neither id, so students are matched by name.
 
 use anyhow::{Result, ensure};
 
@@ -106,8 +106,8 @@ pub(super) fn symbol_title(header: &str) -> Option<&str> {
     (!is_total).then(|| &header[..end])
 }
 
-/// Returns the grade import file. Brightspace matches students by `OrgDefinedId` or `Username`, and does not accept
-/// names.
+/// Returns the sheet for importing scores into Brightspace. It identifies students by `OrgDefinedId` or `Username`,
+/// because Brightspace cannot match them by name.
 pub(super) fn sheet(roster: &Students, named: Option<&str>) -> Result<Sheet> {
     let mut keys = vec!["OrgDefinedId", "Username"];
     keys.retain(|header| roster.table.position(header).is_some());

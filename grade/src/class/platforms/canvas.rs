@@ -14,8 +14,8 @@ use crate::class::item::Item;
 use crate::class::sheet::{Assignment, CANVAS, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
-/// The name that replaces the student's in a download with anonymous grading. The id that follows it cannot be used to
-/// import grades.
+/// With anonymous grading, file names contain this word in place of the student's name. The id that follows it cannot
+/// be used to import grades.
 const ANONYMOUS: &str = "anon";
 
 /// One possible parse of a file name.
@@ -62,8 +62,8 @@ impl Reading {
             return None;
         }
         if user.len() > 1 {
-            // A name with underscores is a less certain parse, so check that it is plausible. Canvas writes names in
-            // lower case without spaces. It also has more files than users, so a file id is unlikely to be short.
+            // If the user's name contains underscores, the parse is less certain, so check that it is plausible. Canvas
+            // writes names in lower case without spaces. File ids are rarely short, because files outnumber users.
             let is_small = |id: &str| id.len() < user_id.len().min(5);
             let is_odd = |c: char| c.is_uppercase() || c.is_whitespace();
             if name.contains(is_odd) || file_id.is_some_and(is_small) {
@@ -152,8 +152,8 @@ fn choose(items: &[Item], hints: &Hints) -> Result<Vec<Reading>> {
             reading.file_id.as_ref().is_none_or(|id| file_digits.contains(&id.len()));
         u8::from(user_digits.contains(&reading.user_id.len())) + u8::from(is_like_a_file)
     };
-    // If every name appears with several numbers, as in `team_1` and `team_2`, the numbers belong to group names. They
-    // could only be user ids if every student had the same name as another.
+    // The number in `team_1` could be a user id or part of a group name. If every name appears with several numbers, as
+    // in `team_1` and `team_2`, assume group names. Otherwise, every student would have to share a name with another.
     let are_numbered = user_digits.is_empty() && ids_by_name.values().all(|ids| ids.len() > 1);
 
     let mut chosen = Vec::new();
@@ -196,8 +196,8 @@ fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> 
             ));
         }
     }
-    // Plain names such as `lab_3_20260101_ada.zip` also parse as Canvas names, but the student comes after the numbers.
-    // The symptom is that many submissions appear to belong to few users.
+    // A name that is not from Canvas, such as `lab_3_20260101_ada.zip`, can parse as a Canvas name too. That parse
+    // mistakes `3` for a user id and ignores `ada`, so many submissions appear to belong to a few users.
     let works = items.iter().filter(|item| item.may_be_work()).count();
     let is_confirmed = readings.iter().any(Reading::is_typical)
         || users.keys().all(|user_id| hints.knows(user_id));
@@ -241,8 +241,8 @@ pub(super) fn sheet(
     let mut add = |student: &str, id: &str, section: &str| {
         sheet.rows.insert(student.to_owned(), [student, id, section].map(str::to_owned).into());
     };
-    // Submissions that were not matched to the roster are exported under their own user id. Skip the ids that the
-    // roster lists, so that such work cannot overwrite that student's grade, which could be "excused".
+    // A submission that was not matched to the roster is exported under the user id in its file name, unless the roster
+    // lists that id. Exporting it then could overwrite the listed student's grade, which might be "excused".
     let listed: BTreeSet<String> = export
         .iter()
         .flat_map(|roster| roster.rows().filter_map(|(_, row)| id(roster.table, row)))

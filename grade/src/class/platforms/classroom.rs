@@ -14,8 +14,8 @@ use crate::class::entry::Account;
 use crate::class::item::{self, Item};
 use crate::class::table::{Row, Table};
 
-/// Returns `true` if the items look like Classroom repositories, meaning that more names have the form
-/// `PREFIX-USERNAME`, with the same prefix, than are just a username from the roster.
+/// Returns `true` if the items look like Classroom repositories. That is the case if, for some prefix, the items named
+/// `PREFIX-USERNAME` outnumber those named just `USERNAME`. Only usernames on the roster count.
 pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
     let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
     prefixes(items, hints).values().any(|count| *count > plain)
@@ -29,8 +29,8 @@ pub(super) fn is_clone(folder: &Path, items: &[Item]) -> bool {
     })
 }
 
-/// Returns each candidate assignment prefix, including its final hyphen, with the number of items in which a name from
-/// the roster follows it.
+/// Counts the items named `PREFIX-USERNAME` for each prefix, where `USERNAME` is any name from the roster. The keys of
+/// the result include the hyphen, as in `lab3-`.
 fn prefixes<'a>(items: &'a [Item], hints: &Hints) -> BTreeMap<&'a str, usize> {
     let mut counts = BTreeMap::new();
     for Item { name, .. } in items {

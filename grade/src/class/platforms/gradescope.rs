@@ -16,7 +16,7 @@ use crate::files::text::key;
 pub(super) const EXPORT: &str = "from Gradescope, download this assignment's grades as CSV (under \
     Review Grades) and pass the file as both --roster and --times";
 
-/// The header suffixes that follow an assignment title in a course-wide export.
+/// In a course-wide export, a column header may consist of an assignment title and one of these three suffixes.
 const LATENESS: &str = " - Lateness (H:M:S)";
 const TIME: &str = " - Submission Time";
 const MAXIMUM: &str = " - Max Points";
@@ -65,8 +65,9 @@ fn titles(headers: &[String]) -> Vec<&str> {
 
 /// Returns a table's normalized headers.
 ///
-/// In a course-wide export, the time and lateness headers start with an assignment title. It is stripped for the
-/// `named` assignment, or for the only one, so that those two columns are recognized.
+/// In a course-wide export, the time and lateness headers start with an assignment title. This function removes the
+/// title from those two headers for one assignment, so that they are recognized. It uses the `named` assignment, or the
+/// export's only assignment if `named` is `None`.
 pub(super) fn keys(headers: &[String], named: Option<&str>) -> Vec<String> {
     let mut titles = titles(headers);
     if let Some(named) = named {
@@ -89,7 +90,7 @@ pub(super) fn is_about_scores(headers: &[String], header: &str) -> bool {
         || is_assignment(headers, header)
 }
 
-/// Returns `true` if `header` is an assignment title.
+/// Returns `true` if `header` is an assignment title, meaning that the table also has a `HEADER - Max Points` column.
 pub(super) fn is_assignment(headers: &[String], header: &str) -> bool {
     headers.iter().any(|other| other.strip_suffix(MAXIMUM) == Some(header))
 }

@@ -1,8 +1,8 @@
 //! Parses Moodle downloads, in which a folder name or file name prefix looks like
 //! `Ada Lovelace_1815_assignsubmission_file`.
 //!
-//! The number is a participant id that is specific to this assignment. Groups use the same format with a group name and
-//! id, so only the name reveals which kind of id it is.
+//! The number is a participant id that is specific to this assignment. A group's submission has the group's name and id
+//! in the same positions. Only the name shows whether the number is a participant id or a group id.
 
 use std::ops::Range;
 
@@ -17,14 +17,15 @@ use crate::class::item::Item;
 use crate::class::sheet::{Assignment, MOODLE, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
-/// Returns the owner's name and id, which come before `_assignsubmission_file` or `_assignsubmission_onlinetext`.
-/// Returns `None` if this is not a Moodle name.
+/// Returns the part of a file name that identifies its owner, such as `Ada Lovelace_1815`. That part comes before
+/// `_assignsubmission_file` or `_assignsubmission_onlinetext`. Returns `None` if the file name is not from Moodle.
 fn split(name: &str) -> Option<&str> {
     let (owner, _) = name.split_once("_assignsubmission_")?;
     canvas::readings(owner).is_empty().then_some(owner)
 }
 
-/// Returns the student's original file name, for downloads that do not use folders.
+/// Strips Moodle's prefix from a file name, leaving the name that the student gave the file. Files have this prefix in
+/// downloads that do not use folders.
 pub(in crate::class) fn own_name(name: &str) -> Option<&str> {
     Some(name.split_once("_assignsubmission_file_")?.1)
 }

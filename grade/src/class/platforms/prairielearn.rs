@@ -1,8 +1,8 @@
 //! Parses PrairieLearn downloads, whose files have names like `ada@example.edu_1_raft_1_2_90210_lab.zip`.
 //!
-//! The user's email address or group name is followed by the assessment instance, question, variant, submission number
-//! and submission id. In files for manual grading, it is followed by the user's UIN (student number), the question and
-//! the submission id instead.
+//! A file name starts with its *owner*: a user's email address or a group name. The next fields are the assessment
+//! instance, question, variant, submission number and submission id. In downloads for manual grading, the next fields
+//! are instead the user's UIN (student number), the question and the submission id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -24,15 +24,16 @@ use crate::files::text::{MAX_BYTES, excerpt};
 /// The earliest index at which the submission id can appear among the fields after the owner.
 const FIRST_ID: usize = 2;
 
-/// Splits a name into its user or group and the remaining fields. Domains and group names never contain underscores.
+/// Splits a file name into its owner (an email address or a group name) and the remaining fields. The owner ends at an
+/// underscore, which can never be part of an email domain or a group name.
 fn split(name: &str) -> Option<(&str, Vec<&str>)> {
     let domain = name.find('@').filter(|_| !is_of_group(name)).unwrap_or(0);
     let (owner, rest) = name.split_at(domain + name[domain..].find('_')?);
     Some((owner, rest[1..].split('_').collect()))
 }
 
-/// Returns `true` if `name` looks like a group's file. Such a name has no email address to mark it as PrairieLearn's,
-/// so all the numeric fields are required.
+/// Returns `true` if `name` looks like the name of a file that a group submitted. Such a name has no email address to
+/// show that it comes from PrairieLearn, so it is accepted only if it has every numeric field.
 fn is_of_group(name: &str) -> bool {
     let parts: Vec<&str> = name.split('_').collect();
     let [group, "1", question, rest @ ..] = &parts[..] else { return false };
@@ -134,8 +135,9 @@ fn out_of_folders(mut items: Vec<Item>) -> Result<Vec<Item>> {
 
 /// Returns the index of the field that holds the submission id.
 ///
-/// Other fields can be numeric too: a question id may end with a number, and a file name may start with one. But only
-/// the id field is numeric in every name, never shared between students, and larger than the counters before it.
+/// Other fields can be numeric too: a question id may end with a number, and a file name may start with one. Only the
+/// submission id passes three tests: it is a number in every name, no two students share a value, and it is larger than
+/// the variant and submission numbers before it.
 fn position_of_id(names: &[(&str, Vec<&str>)]) -> Option<usize> {
     let least_id = |position: usize| {
         let mut owners: BTreeMap<u64, &str> = BTreeMap::new();

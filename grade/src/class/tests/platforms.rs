@@ -1,4 +1,4 @@
-//! Tests for each platform's download format, and for names that only resemble one.
+//! Tests for each platform's download format, and for file names that look like a platform's but are not.
 
 use super::tables::{class, in_utc, sheet};
 use super::*;

@@ -14,10 +14,12 @@ const TIMES: &str =
 const CLEAN: &str =
     "omar +2 ruizomar_12 2026-12-01T09:00:00Z; zoë +0 brandtzoë_11 2026-11-25T20:00:00Z";
 
-/// Creates `files` and loads a class from them.
+/// Creates `files`, and loads a class from them as `grade run` would.
 ///
-/// Each file is given as `PATH` or `PATH=CONTENTS`. If a path contains `|`, only the part before it is passed to
-/// `grade run`. An empty `roster` or `times` means that the table is not passed.
+/// Each file is given as `PATH` or `PATH=CONTENTS`. A `|` in a path stands for `/`, and ends the part that is passed on
+/// the command line: `a|b.zip` creates `a/b.zip` and passes `a`.
+///
+/// `roster` and `times` are the contents of those two tables. An empty table is not passed.
 pub(super) fn class(
     files: &[&str],
     roster: impl AsRef<[u8]>,

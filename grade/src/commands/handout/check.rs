@@ -1,5 +1,5 @@
-//! Checks that a handout builds without warnings, and that each graded test fails with a report naming the part that
-//! students have yet to write.
+//! Checks that a handout builds without warnings, and that every graded test fails on the unmodified skeleton. Each
+//! failure report must name the lab part that students have yet to write.
 
 use std::fs;
 use std::path::Path;
@@ -64,8 +64,8 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
 
 /// Checks that the sample report in the introductory pages matches the first report that students will actually see.
 fn samples_are_current(folder: &Path, lab: &Lab, first: &RunRecord) -> Result<()> {
-    // If the report asks for a part of an earlier lab, skip the check: the samples for that part quote the earlier
-    // lab's tests, not this one's.
+    // The test may have stopped at a `todo!` from an earlier lab. Skip the check in that case, because the sample
+    // reports for that `todo!` come from the earlier lab's tests.
     let is_own = missing_part(first).is_some_and(|part| lab.parts.contains(part));
     let Some(report) = first.report.as_ref().filter(|_| is_own) else { return Ok(()) };
     let title = &report.title;

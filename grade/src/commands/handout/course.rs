@@ -19,8 +19,8 @@ use crate::print::print;
 pub(super) fn read(staff: &Files) -> Result<Course> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Course::default()) };
     let policy = text::decode(policy).text;
-    // Validate the whole policy. A misspelled or misplaced `supplied` would otherwise go unnoticed until the first
-    // grading run.
+    // Validate all of `grade.toml`, not just the assignments. Otherwise, a misspelled or misplaced `supplied` key would
+    // go unnoticed until the first grading run.
     Policy::parse(&policy).context("grade.toml")?;
     Course::parse(&policy, &super::labs(staff)?).context("grade.toml")
 }
@@ -31,7 +31,8 @@ pub(super) fn rubric(staff: &Files, labs: &Labs) -> Result<Rubric> {
     let Some(policy) = staff.get("grade.toml") else { return Ok(Rubric::default()) };
     let policy = text::decode(policy).text;
     let mut rubric = Policy::parse(&policy).context("grade.toml")?.rubric();
-    // Labs can be marked as ungraded only if the policy's `labs` setting says which ones the course grades.
+    // The `labs` setting in `grade.toml` lists the labs that the course grades. Without that setting, mark no lab as
+    // ungraded.
     if !Choice::parse(&policy)?.labs.is_empty() {
         let course = super::labs(staff)?;
         let mut ungraded = labs.used();
@@ -94,8 +95,10 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
     }
 }
 
-/// Tells the instructor which reference solutions the handout includes. Warns if publishing it could give away a
-/// graded lab, or if students would still have to write a crate from a lab that is not chosen.
+/// Tells the instructor which reference solutions the handout includes.
+///
+/// Warns if publishing the handout could give away the solution to a graded lab. Also warns if the handout's labs need
+/// a crate from another lab, and students would have to write that crate because it is not supplied.
 pub(super) fn announce(labs: &Labs, course: &Course) {
     let supplied = labs.supplied();
     for name in labs.needlessly_supplied() {

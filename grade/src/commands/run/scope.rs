@@ -23,8 +23,9 @@ impl Scope {
     pub(super) fn new(options: &Options, root: &Path, all: Labs) -> Result<Scope> {
         let (file, named) = (options.policy.as_deref(), options.tables.assignment.as_deref());
         let mut choice = Choice::find(file, root)?;
-        // When a platform grades a single submission, ignore the policy's assignments unless one is named. The platform
-        // has its own deadlines, and the autograder package omits the labs of other assignments.
+        // When a platform such as Gradescope grades a single submission, ignore the policy's assignments unless
+        // `--assignment` is given. The platform has its own deadlines, and the autograder package does not contain the
+        // labs of other assignments.
         let course = if options.is_single() && named.is_none() {
             Course::default()
         } else {
@@ -37,7 +38,8 @@ impl Scope {
         let has_flags = !options.labs.is_empty() || !options.tests.is_empty();
         let assignment = match named.filter(|_| !course.assignments.is_empty()) {
             None => None,
-            // When combined with --labs or --tests, --assignment only gives the assignment's title on the platform.
+            // With --labs or --tests, --assignment does not select tests. It is only the assignment's title on the
+            // course platform, so it must not name one of the policy's assignments.
             Some(name) if has_flags => {
                 ensure!(
                     course.assignment(name).is_err(),
@@ -58,7 +60,7 @@ impl Scope {
         Ok(Scope { course, assignment, choice, tests, all })
     }
 
-    /// Returns the labs that are read and built for `choice`.
+    /// Returns the labs to read and build: those in `choice`, and those that the test filters refer to.
     pub(super) fn labs(&self, choice: &Choice) -> Result<Labs> {
         Ok(self.all.clone().with(choice)?.and_named_by(&self.tests))
     }
@@ -85,7 +87,8 @@ impl Scope {
         let is_assigned = |part: &str| {
             self.course.assignments.iter().flat_map(|one| &one.parts).any(|other| other == part)
         };
-        // Keep the settings for unknown parts, so that a misspelling is still reported.
+        // Only the settings of known parts are removed. A misspelt part name must stay in the policy, so that it is
+        // still reported as an error.
         let is_part = |name: &str| {
             labs.of_part(name).is_some() || UNGRADED_PARTS.contains(&name) || is_assigned(name)
         };

@@ -1,8 +1,9 @@
 //! Reads and writes `grading.json`, which stores the settings that a grading run started with. They determine whether a
 //! later command can resume the run.
 //!
-//! Staff edit the workspace and the policy during the term, so a run can be resumed as long as no change affects the
-//! tests that it grades. A resumed run keeps its original settings, because each stored grade includes their hash.
+//! Staff edit the workspace and the policy during the term. A run can be resumed after such edits, unless they affect
+//! the tests that the run grades. A resumed run keeps its original settings, because each stored grade includes a hash
+//! of those settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -21,8 +22,8 @@ const FILE: &str = "grading.json";
 
 /// The format version of the fields that `Settings` adds to [`Grading`]. A file without these fields is version 0.
 ///
-/// Since version 2, the gradebook includes deadlines. An earlier release would ignore them, so it must refuse to use
-/// the folder.
+/// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore them, so the
+/// higher number makes that release refuse the output folder.
 const VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -128,8 +129,8 @@ impl Settings {
 
     /// Returns the lab selection from `scope`, but with the reference crates that this grading run used.
     ///
-    /// Staff may switch to a reference crate for a later lab, after the earlier labs were graded with the students' own
-    /// version. Resuming or regrading one of those earlier runs must not pick up that change.
+    /// For example, staff may grade Lab 3 with the students' own `raft` crate, then switch to the reference `raft` for
+    /// Lab 4. If they resume or regrade the Lab 3 run afterwards, it must still use the students' crate.
     pub(super) fn choice_for(&self, scope: &Scope) -> Result<Choice> {
         let mut choice = self.grading.choice.clone();
         choice.labs.clone_from(&scope.choice.labs);

@@ -8,8 +8,8 @@ use crate::class::unused::Kind;
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Entry {
-    /// The student's name in the grading run, under which the score is exported to the platform. `None` if the score
-    /// must not be exported, as with a zero for missing work.
+    /// The student's name in the grading run. The score is exported to the platform under this name. `None` if the
+    /// score must not be exported, such as the zero for a student who is missing from the run.
     pub(super) member: Option<String>,
     /// The name of the submission that the score is based on.
     pub(super) submission: Option<String>,
@@ -20,7 +20,7 @@ pub(super) struct Entry {
     pub(super) notes: BTreeSet<Note>,
 }
 
-/// A note on an entry. The notes that leave a score unresolved come first.
+/// A note on a student's `Entry`. The variants that leave a score unresolved are declared first, so they sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Note {
     NoScore,
@@ -72,7 +72,7 @@ pub(super) fn agreed(outcomes: &[Outcome]) -> Entry {
     entry
 }
 
-/// Returns the common value if all items are equal.
+/// Returns `Some(x)` if every item is `Some(x)`. Returns `None` otherwise, or if there are no items.
 pub(super) fn common<T: PartialEq>(mut values: impl Iterator<Item = Option<T>>) -> Option<T> {
     let first = values.next()?;
     if values.all(|value| value == first) { first } else { None }

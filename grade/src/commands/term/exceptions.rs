@@ -24,7 +24,8 @@ pub(super) struct Exception {
     pub(super) extra_slip_days: u64,
     pub(super) dropped: bool,
     pub(super) excused: BTreeSet<String>,
-    /// Deadline extensions, in days. Each overrides the `extra_days` in the roster of that assignment's grading run.
+    /// Deadline extensions, in days. Each overrides the `extra_days` column of the roster that was used to grade the
+    /// assignment.
     pub(super) extra_days: BTreeMap<String, u64>,
     /// Scores set by staff. Each replaces the points of the student's last submission; late penalties still apply.
     pub(super) score: BTreeMap<String, f64>,

@@ -20,8 +20,8 @@ pub(super) struct Graded {
     pub(super) book: Gradebook,
     pub(super) circumstances: Circumstances,
     pub(super) sheet: Option<Sheet>,
-    /// `true` if the run was not made for one of the policy's assignments. Its output then presents the scores as
-    /// final, instead of leaving late penalties to `grade term`.
+    /// `true` if the grading run was not made for one of the assignments in `grade.toml`. Such a run presents its
+    /// scores as final, whereas a run for an assignment leaves late penalties to `grade term`.
     pub(super) stands_alone: bool,
     /// Every student who is on the roster or has a submission, keyed by their name in this run.
     pub(super) members: BTreeMap<String, Member>,
@@ -99,7 +99,8 @@ fn split(argument: &Path) -> (Option<&str>, &Path) {
     }
 }
 
-/// Returns the assignment that a grading run was made for or, failing that, all assignments with the same parts.
+/// Returns the assignments that a grading run may belong to. If the run's settings name one of the course's
+/// assignments, returns only that one. Otherwise, returns every assignment that has the same lab parts as the run.
 fn candidates<'a>(
     settings: &Settings,
     book: &Gradebook,
@@ -142,8 +143,10 @@ fn only<'a>(
     }
 }
 
-/// Returns `true` if a grading run covers the same parts as an assignment. A run of whole labs may include extra parts,
-/// such as stress tests, and may omit parts that have no points or tests.
+/// Returns `true` if a grading run covers the same lab parts as an assignment.
+///
+/// The match need not be exact when whole labs are graded instead of selected tests. The run may then include extra
+/// parts, such as stress tests, and may omit parts that have no points or no tests.
 fn fits(assignment: &Assignment, settings: &Settings, book: &Gradebook, labs: &Labs) -> bool {
     let graded = parts(book);
     let is_assigned = |part: &&str| {

@@ -38,8 +38,8 @@ pub(super) fn apply(
     }
     for (assignment, members) in course.assignments.iter().zip(&by_assignment) {
         let name = &assignment.name;
-        // A group that submitted nothing may be missing from this assignment's grading run. In that case, use everyone
-        // who is in the group for any other assignment.
+        // If the group submitted nothing for this assignment, the grading run may list no members for it. In that case,
+        // use the group's members from all the other assignments.
         for at in if members.is_empty() { &all } else { members } {
             let own = &mut students[*at].exception;
             if let Some(days) = shared.extra_days.get(name) {

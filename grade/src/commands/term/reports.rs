@@ -1,5 +1,5 @@
-//! Writes a report for each student that shows their late penalties. A single grading run cannot do this, because the
-//! penalties depend on slip days.
+//! Writes a report for each student that shows their late penalties. A single grading run cannot compute these
+//! penalties, because they depend on how many slip days the student has spent on other assignments.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};

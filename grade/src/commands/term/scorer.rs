@@ -21,18 +21,18 @@ pub(super) struct Scorer<'a> {
     n: usize,
     assignment: &'a Assignment,
     grading: &'a Graded,
-    /// A scratch gradebook with the run's tests. It is filled with one student's submissions at a time, to determine
-    /// which of them counts.
+    /// A scratch gradebook with the same tests as the grading run. It is filled with one student's submissions at a
+    /// time, to determine which submission counts towards the grade.
     book: Gradebook,
     /// The deadline information from the grading run, adjusted to count late days by the assignment's rules.
     deadlines: Deadlines,
-    /// The scores that the grading run wrote to its `students.csv`, by student, so that a different term score can be
-    /// flagged. Empty unless the run presented its scores as final (`Graded::stands_alone`).
+    /// Each student's score in the grading run's `students.csv`. If `grade term` computes a different score, it adds a
+    /// note. The map is empty unless the run presented its scores as final (`Graded::stands_alone`).
     own_scores: BTreeMap<&'a str, f64>,
     /// `true` if there is work from a student who is not on the roster.
     has_strays: bool,
-    /// For each student with work in this run, the indices of all runs in which that student appears. Used to detect
-    /// that a student who seems to be missing may have submitted under another name.
+    /// For each student who submitted this assignment, the indices of all grading runs that list that student. A
+    /// student who seems to be missing may be one of these students under another name, if no run lists both names.
     presences: BTreeSet<Vec<usize>>,
 }
 
@@ -198,7 +198,8 @@ impl<'a> Scorer<'a> {
     /// Returns the outcome for a student without a submission.
     fn missing(&self, student: &Student, available: u64) -> Outcome {
         let is_member = student.members.contains_key(&self.n);
-        // Two students who never appear in the same grading run may be one person under two names.
+        // This student may have submitted under another name. Two names may belong to one person if no grading run
+        // lists both.
         let is_apart = |other: &Vec<usize>| other.iter().all(|n| !student.members.contains_key(n));
         let may_be_another = self.has_strays || (!is_member && self.presences.iter().any(is_apart));
         if may_be_another {
@@ -212,7 +213,7 @@ impl<'a> Scorer<'a> {
         Outcome::spending_nothing(Entry { score: Some(0.0), ..Entry::noted(Note::NothingHandedIn) })
     }
 
-    /// Adds the notes that do not depend on the slip day balance.
+    /// Adds to `entry` the notes that apply regardless of how many slip days the student has left.
     pub(super) fn remark(&self, student: &Student, entry: &mut Entry) {
         let Some(member) = student.members.get(&self.n) else { return };
         let is_named = student.exception.name.contains_key(&self.assignment.name);

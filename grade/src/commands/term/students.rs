@@ -42,7 +42,7 @@ enum Evidence {
 /// The members of a grading run that have not been matched yet.
 type Open<'a> = BTreeMap<&'a str, &'a Identity>;
 
-/// Returns the term's students, sorted by name, and the exceptions that match no student.
+/// Returns the term's students, sorted by name. Also returns the entries of the exceptions file that match no student.
 pub(super) fn identify(
     course: &Course,
     gradings: &[Option<Graded>],
@@ -50,7 +50,8 @@ pub(super) fn identify(
 ) -> Result<(Vec<Student>, Exceptions)> {
     let graded = || gradings.iter().enumerate().filter_map(|(n, one)| Some((n, one.as_ref()?)));
     let mut students = Vec::new();
-    // The members that staff have identified with `name` settings, keyed by the student's key in the exceptions file.
+    // In the exceptions file, staff can match a student to members by hand, with `name` settings. This maps the
+    // student's key in that file to those members, each as (assignment index, grading run, member name).
     let mut named: BTreeMap<String, Vec<(usize, &Graded, &str)>> = BTreeMap::new();
     for (n, grading) in graded() {
         let (assignment, folder) = (&course.assignments[n].name, grading.folder.display());
@@ -183,8 +184,10 @@ fn id_keys(ids: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     ids.iter().map(|(kind, id)| format!("{kind} {}", id.to_lowercase()))
 }
 
-/// Sets each student's display name to the most recent name under which they appeared. If several students share that
-/// name, each gets an id appended. Those who have no id use their exact name from the latest grading run instead.
+/// Sets each student's display name to the most recent name under which they appeared.
+///
+/// If several students share that name, appends each one's id. A student who shares a name but has no id is shown
+/// exactly as listed in their latest grading run.
 fn name(students: &mut [Student]) {
     let plain = |student: &Student| student.names.last().cloned().unwrap_or_default();
     let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
@@ -202,9 +205,10 @@ fn name(students: &mut [Student]) {
     }
 }
 
-/// Returns the index of the student named by `who`, a key in the exceptions file, and links `members` to that student.
+/// Returns the index of the student that `who` refers to. `who` is a key in the exceptions file.
 ///
-/// If no student matches, a new one is created for `members`. If `members` is empty too, returns `None`.
+/// Also links the student to `members`, the people in the grading runs whom staff have identified as `who`. If no
+/// student matches, creates one, or returns `None` if `members` is empty.
 fn find(
     students: &mut Vec<Student>,
     who: &str,
@@ -235,8 +239,8 @@ fn find(
         }
     };
     for (n, grading, member) in members {
-        // The student may already be matched to another member of this run, such as their roster row. Replace that
-        // match only if that member has no submissions.
+        // The student may already be matched to someone else in this grading run, such as an entry that comes only from
+        // the roster. Replace that match only if the other entry has no submissions.
         if let Some(other) = students[at].members.get(n) {
             let folder = grading.folder.display();
             let has_work = !grading.members[other].rows.is_empty();

@@ -86,8 +86,10 @@ fn try_term(policy: &str, gradings: [&str; 3], exceptions: &str) -> Result<Term>
     Term::new(course, gradings, exceptions, Policy::parse(policy)?.counts)
 }
 
-/// Computes the term, and formats each student as in `ada 100/2 80/1 ?/? 0`: the score and slip days spent for each
-/// assignment, followed by the slip days left. `?` stands for an empty cell.
+/// Computes the results for the whole term, and formats each student's row as in `ada 100/2 80/1 ?/? 0`.
+///
+/// After the name comes `SCORE/SLIP_DAYS_SPENT` for each assignment, and then the number of slip days left. `?` stands
+/// for an empty cell.
 fn results(policy: &str, gradings: [&str; 3], exceptions: &str) -> String {
     let shown = |cell: &String| if cell.is_empty() { "?".to_owned() } else { cell.clone() };
     let mut lines = Vec::new();

@@ -36,8 +36,8 @@ fn escape(bytes: &[u8], text: &mut String) {
 
 /// Converts an archive member's path to text, with a single `/` between components.
 ///
-/// Some Windows programs use `\` as the separator, so it is converted to `/`. It is left in the name where it appears
-/// to be the last byte of a multibyte character, which is possible in Shift JIS, GBK and Big5.
+/// Backslashes are converted to `/`, because some Windows programs use them as separators. The exception is a backslash
+/// that appears to be the last byte of a multibyte character, which is possible in Shift JIS, GBK and Big5.
 pub(crate) fn of_member(path: &[u8]) -> String {
     let (is_utf8, has_slashes) = (str::from_utf8(path).is_ok(), path.contains(&b'/'));
     let ends_a_character = |at: usize| {

@@ -177,8 +177,8 @@ pub(super) fn visit_and_verify(
     }
 }
 
-/// A reader that remembers its first error, so that the error is reported even if the visitor ignores it. A visitor
-/// could mistake a read error for damage to a nested archive, and carry on.
+/// A reader that remembers its first error, so that the error is reported even if the `Visit` callback ignores it. The
+/// callback might otherwise blame a read error on a damaged nested archive, and carry on.
 struct Watched<'a> {
     inner: &'a mut dyn Read,
     failure: Option<io::Error>,

@@ -33,9 +33,9 @@ pub(super) fn is_header(head: &[u8]) -> bool {
 
 /// Calls `visit` for every member except folders, and reads the stream to its end.
 pub(super) fn walk(stream: &mut dyn BufRead, budget: &Budget, visit: &mut Visit) -> Result<()> {
-    // Within the first tar, a repeated path replaces the earlier file: `tar --update` appends newer versions, and all
-    // tools unpack the last one. Files in later concatenated tars do not count as replacements, because some tools stop
-    // after the first tar.
+    // The stream may hold several concatenated tars. If a path is repeated within the first tar, the later file
+    // replaces the earlier one: `tar --update` appends newer versions, and all tools unpack the last. Files in the
+    // other tars never count as replacements, because some tools stop reading after the first tar.
     walk_one(stream, true, budget, visit)?;
     loop {
         budget.count_unpacked(skip_zeros(stream).context(DAMAGED)?)?;

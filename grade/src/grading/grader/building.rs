@@ -48,8 +48,10 @@ struct Builds<'a, 's> {
 }
 
 impl Grader<'_> {
-    /// Returns the binaries for the tests that can run. If a lab has a problem, such as a compile error, its tests are
-    /// skipped. If every lab has one, the problem is recorded for the whole submission instead.
+    /// Builds the submission, and returns the binaries for the tests that can run.
+    ///
+    /// If a lab has a problem, such as a compile error, that lab's tests are marked as skipped. If no lab can be built,
+    /// the problems are recorded in `grade.problem` instead, and apply to the whole submission.
     pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries<'_>> {
         for test in &mut grade.tests {
             let name = &test.terms.about.lab;
@@ -186,7 +188,8 @@ impl<'a> Builds<'a, '_> {
         Ok(compiled)
     }
 
-    /// Adds findings to the grade. Fails if the scan is certain about a finding that the policy rejects.
+    /// Adds the scan's findings to the grade. Returns an error if the grading policy rejects one of the findings, and
+    /// the scan is certain that this finding is correct.
     fn accept(&mut self, objections: Vec<Objection>) -> Result<(), Problem> {
         if self.grade.reviewed_sources().is_some() {
             self.grade.note_accepted(objections.iter().map(|objection| &objection.finding));
@@ -208,8 +211,8 @@ impl<'a> Builds<'a, '_> {
     }
 }
 
-/// Merges the problems of several labs into one. It starts with the earliest lab's problem, which is last in `failed`,
-/// and appends any different problems from the other labs.
+/// Merges the build problems of several labs into one, which lists them from the earliest lab to the latest and omits
+/// duplicates. `failed` is in the opposite order, and pairs each problem with the indices of the affected tests.
 fn combined(grade: &Grade, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
     let (_, mut first) = failed.pop()?;
     for (tests, other) in failed.iter().rev() {

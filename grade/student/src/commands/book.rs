@@ -31,8 +31,8 @@ pub fn run(root: &Path) -> Result<ExitCode> {
             .context("failed to run mdbook; install it with `cargo install mdbook --locked`")?;
         ensure!(status.success(), "`mdbook build` failed");
 
-        // The figures link to timeline pages, which can only be generated with the solution. Use a placeholder for
-        // each missing page.
+        // The book's figures link to timeline pages. Generating those pages requires the reference solution, so they
+        // may be missing. Put a placeholder in place of each missing page.
         for page in runs(&sources).map(|run| book.join(format!("runs/{run}.html"))) {
             if !page.exists() {
                 fs::copy(theme.join("no-run.html"), page).context("book/theme/no-run.html")?;

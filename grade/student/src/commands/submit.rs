@@ -1,8 +1,10 @@
 //! `grade submit`: checks a student's work the way the grader will, and packages it.
 //!
-//! The grader uses only the `src` folders of the labs' crates. If anything else has changed, this command copies those
-//! folders onto a pristine handout. It then runs every graded test once. Students thus find out before grading if their
-//! work depends on a change elsewhere, or on an addition to a crate that the grader replaces.
+//! The grader uses only the `src` folders of the labs' crates. If the student has changed anything else, this command
+//! copies those folders into a pristine handout and works there. In either case, it runs every graded test once.
+//!
+//! This shows students, before grading, whether their work depends on something that the grader will discard: a change
+//! outside those folders, or an addition to a crate that the grader replaces with the staff's version.
 
 pub(super) mod changes;
 mod rehearsal;

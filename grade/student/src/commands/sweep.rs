@@ -45,7 +45,8 @@ pub struct Options {
     /// Number of seeds for each test [default: 100, or no limit with --time].
     #[arg(long, short = 'n')]
     runs: Option<u64>,
-    /// Use new random seeds instead of the `cargo test` seeds. To reproduce a sweep, pass the WORD from its first line of output.
+    /// Use new random seeds instead of the `cargo test` seeds. The sweep prints a WORD on its first line; pass
+    /// --fresh=WORD to reuse its seeds.
     #[arg(long, value_name = "WORD", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     #[arg(overrides_with = "fresh")] // `cargo sweep` has it already
     fresh: Option<String>,

@@ -28,7 +28,8 @@ pub fn any_failure(n: u64, p: f64) -> f64 {
 
 /// Returns the probability of at most `k` failures in `n` runs that each fail with probability `p`.
 pub fn at_most(k: u64, n: u64, p: f64) -> f64 {
-    // Compute each term from the previous one, in log space because the first term can underflow.
+    // Sum the probabilities of exactly 0, 1, ..., `k` failures, computing each from the previous one. Work with
+    // logarithms, because the first probability can underflow.
     let mut log_term = n as f64 * (-p).ln_1p();
     let mut sum = log_term.exp();
     for i in 0..k {

@@ -95,8 +95,8 @@ impl Build {
         self.run_for(lab, cargo)
     }
 
-    /// Like [`run_with_progress`](Self::run_with_progress), but the progress message names the lab's parts unless the
-    /// lab uses the test binary of Labs 3 and 4.
+    /// Like [`run_with_progress`](Self::run_with_progress), but names the lab's parts in the progress message. The
+    /// parts are omitted for the test binary that Labs 3 and 4 share.
     fn run_for(&self, lab: &Lab, cargo: Command) -> Result<TestBinary> {
         if lab.shares_binary_with(&Labs::default().all()[0]) {
             return self.run_with_progress(cargo);
@@ -127,8 +127,8 @@ impl Build {
         self.command_for(&Labs::default().all()[0])
     }
 
-    /// Returns the cargo command that builds a lab's graded tests, with JSON output. It does not inherit the
-    /// environment variables that cargo or the user meant only for this process.
+    /// Returns the cargo command that builds a lab's graded tests, with JSON output. The command does not inherit the
+    /// `LAB_` variables, or the variables in which cargo describes the current package, such as `CARGO_PKG_NAME`.
     pub fn command_for(&self, lab: &Lab) -> Command {
         let mut cargo = self.command_with(&arguments(lab));
         cargo.arg(JSON);
@@ -176,7 +176,8 @@ impl Build {
             ensure!(is_in_sources, "the build failed:\n{}", text.trim_end());
             return Err(CompileError(text.trim_end().to_owned()).into());
         }
-        // Warnings also mention the test target, so look for the message that has an executable.
+        // Several of cargo's messages can be about the test target, because each compiler warning is a message. Find
+        // the one that gives the path of the executable.
         let tests = messages
             .iter()
             .find(|message| is_about_tests(message) && message["executable"].is_string());

@@ -60,7 +60,8 @@ pub fn depth_first<T: Send>(
     }
     let queue = Mutex::new(Queue { waiting: tasks.collect(), running: 0, failed: false });
     let changed = Condvar::new();
-    // Turn a panic into an error. Otherwise the task would count as running and the other threads would wait forever.
+    // Turn a panic into an error. Otherwise `running` would never be decremented for the task that panicked, and the
+    // other threads would wait for it forever.
     let work = |task| {
         catch_unwind(AssertUnwindSafe(|| work(task))).map_err(|_| anyhow!("a worker panicked"))?
     };

@@ -32,7 +32,8 @@ pub struct Plan {
     pub sources: String,
     /// The number of runs per test across all shards, or `None` if the sweep has only a time limit.
     pub runs: Option<u64>,
-    /// The word from which fresh seeds are derived, or `None` to use and extend the `cargo test` seed sequence.
+    /// The value of `--fresh`, a word from which the seeds are derived. If `None`, the sweep starts with the seeds that
+    /// `cargo test` uses, and continues that sequence.
     #[serde(default)]
     pub fresh: Option<String>,
 }

@@ -58,8 +58,10 @@ impl Trial<'_> {
         })
     }
 
-    /// Like `run_each`, but does not start another process once `record` has returned `false`. If `watch` rejects a
-    /// run's result, that seed is retried in a new process.
+    /// Like `run_each`, but does not start another process once `record` has returned `false`.
+    ///
+    /// `watch` may give runs a shorter step timeout, to detect infinite loops early. It can then reject the result of
+    /// a run that exceeded this timeout, in which case that seed is retried in a new process.
     pub fn run_while(
         &self,
         command: impl Fn() -> Result<Command>,
@@ -79,7 +81,8 @@ impl Trial<'_> {
             let mut command = command()?;
             watch.prepare(&mut command);
             let receive = |message| {
-                // Any message shows that the test has started: the tester describes the test before starting a server.
+                // Any message from the process shows that the test has started. The tester sends its first message, a
+                // description of the test, before it starts any server.
                 begun = true;
                 let Answer::Record(next) = message else { return Ok(()) };
                 if repeats {
@@ -144,8 +147,8 @@ impl Trial<'_> {
     }
 }
 
-/// Runs each test on its first `seeds` seeds, on all cores, and returns the records in the order of `tests`. `command`
-/// runs the test binary.
+/// Runs the tests in parallel on all cores, and returns the records in the order of `tests`. `seeds` is the number of
+/// seeds to run for each test. `command` returns the command that runs the test binary.
 #[doc(hidden)]
 pub fn run_each(
     tests: &[About],

@@ -25,7 +25,8 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
     // The folders are sorted, so the last one that contains a path is the innermost package.
     let package_of =
         |path: &str| packages.keys().rfind(|folder| Path::new(path).starts_with(folder));
-    // Always build the students' crates separately, because their debug information contains their source paths.
+    // `apart` lists the packages that must not reuse the original workspace's build. It always includes the student's
+    // crates, because their debug information contains their source paths.
     let mut apart = BTreeSet::from_iter(crates_of(labs.all()));
     for (path, contents) in files {
         if fs::read(root.join(path)).ok().as_ref() != Some(contents) {

@@ -24,8 +24,8 @@ pub fn has_extension(path: &str, extension: &str) -> bool {
 pub fn replace(file: &Path, contents: &[u8]) -> Result<()> {
     let name = [".".as_ref(), file.file_name().unwrap_or_default(), ".new".as_ref()];
     let new = file.with_file_name(OsString::from_iter(name));
-    // Remove whatever is at the temporary path rather than writing to it. With Classroom 50, this folder is the
-    // student's checkout, so the path could be a symbolic link.
+    // Remove anything at the temporary path first, so that the write cannot follow a symbolic link. A student could
+    // have put one there, because under Classroom 50 the grader writes its files into the student's checkout.
     let _ = fs::remove_file(&new);
     File::create_new(&new)
         .and_then(|mut new| new.write_all(contents))

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::files::lenient;
 
-/// A course's choice of labs, and of the crates for which it uses the staff's version.
+/// The labs that a course uses, and the crates for which it uses the staff's version instead of the student's.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

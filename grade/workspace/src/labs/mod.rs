@@ -35,9 +35,11 @@ pub struct Labs {
     /// All labs, in dependency order.
     all: Vec<Lab>,
     chosen: BTreeSet<String>,
-    /// The crates for which grading uses the staff's version, except in the labs that implement them.
+    /// The crates that grading replaces with the staff's version. A crate is not replaced when grading the lab in which
+    /// students write it.
     reference: Vec<String>,
-    /// The supplied crates. Grading uses the staff's version, as with `reference`, but students also receive it.
+    /// The crates for which students receive the staff's version. Grading uses that version too, as it does for the
+    /// crates in `reference`.
     supplied: BTreeSet<String>,
 }
 
@@ -107,7 +109,8 @@ impl Labs {
         Labs::read(root)?.with(&Choice::find(None, root)?)
     }
 
-    /// Applies an instructor's choice. If it names no labs, the current selection is kept.
+    /// Applies an instructor's choice of labs, reference crates and supplied crates. If `choice.labs` is empty, the
+    /// chosen labs do not change.
     pub fn with(mut self, choice: &Choice) -> Result<Labs> {
         for name in &choice.reference {
             let is_known = self.all.iter().any(|lab| lab.crates.contains(name));
@@ -132,7 +135,7 @@ impl Labs {
         Ok(self)
     }
 
-    /// Also chooses the labs that these test filters refer to.
+    /// Adds to the chosen labs any lab that one of the test filters refers to, as `2A` refers to Lab 2.
     #[must_use]
     pub fn and_named_by(mut self, filters: &[String]) -> Labs {
         for lab in &self.all {
@@ -143,7 +146,8 @@ impl Labs {
         self
     }
 
-    /// Like [`and_named_by`](Self::and_named_by), but if every filter refers to a lab, only those labs stay chosen.
+    /// Chooses exactly the labs that the test filters refer to. If there are no filters, or if one of them refers to no
+    /// lab, the current labs stay chosen too, as with [`and_named_by`](Self::and_named_by).
     #[must_use]
     pub fn narrowed_to(mut self, filters: &[String]) -> Labs {
         let names_a_lab = |filter: &String| self.all.iter().any(|lab| lab.is_named_by(filter));
@@ -243,8 +247,10 @@ impl Labs {
         self.all.iter().find(|lab| lab.parts.iter().any(|own| own == part))
     }
 
-    /// Returns the lab of a test in `host`'s test binary. Tests outside the labs' parts, such as stress tests and an
-    /// instructor's own tests, belong to the lab of the crate that they test.
+    /// Returns the lab that the test `about` belongs to. The test must be in the test binary of the lab `host`.
+    ///
+    /// Some tests are not in any part of a lab, such as stress tests and an instructor's own tests. Such a test belongs
+    /// to the lab whose crate it tests.
     pub fn of_test(&self, about: &About, host: &Lab) -> Result<&Lab> {
         let uses_it = |lab: &&Lab| crates_of(self.used_by([*lab])).contains(&&*about.lab);
         host.lab_of(about, &self.all).filter(uses_it).with_context(|| {
@@ -257,8 +263,9 @@ impl Labs {
 
     /// Returns the skeleton: the `src` folders that students start from.
     ///
-    /// It combines the skeletons of the chosen labs and their prerequisites. Every other crate gets the skeleton of the
-    /// first lab that provides one. A handout has no separate skeleton folders, because they have become its sources.
+    /// The result combines the skeletons of the chosen labs and their prerequisites. A crate that those labs do not
+    /// cover gets its skeleton from the first lab that has one for it. A handout has no separate skeleton folders,
+    /// because they were turned into its `src` folders.
     pub fn skeleton(&self, workspace: &Files) -> Result<Files> {
         let mut skeleton = Files::new();
         let mut missing = None;

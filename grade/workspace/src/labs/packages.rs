@@ -15,7 +15,7 @@ pub struct Packages(pub BTreeMap<String, Package>);
 
 pub struct Package {
     pub name: String,
-    /// The names of its normal and build dependencies.
+    /// The names of the packages in `[dependencies]` and `[build-dependencies]`.
     dependencies: Vec<String>,
     dev_dependencies: Vec<String>,
 }
@@ -95,8 +95,10 @@ fn names(manifest: &DocumentMut, tables: &[&str]) -> Vec<String> {
 }
 
 impl Labs {
-    /// Checks that the lab manifests list every crate under test. An unlisted crate would be graded on the staff
-    /// version, and the scan would allow all of its items.
+    /// Checks that the lab manifests list every crate under test.
+    ///
+    /// If a crate were missing, the grader would test the staff's version of it instead of the student's. The source
+    /// scan would also let solutions use all of that crate's items.
     pub fn check(&self, workspace: &Files) -> Result<()> {
         let packages = Packages::of(workspace)?;
         let students = crates_of(self.all());

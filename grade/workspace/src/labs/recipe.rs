@@ -18,11 +18,11 @@ pub struct Recipe<'a> {
 }
 
 impl Labs {
-    /// Returns the recipes of the chosen labs. Each lab comes before its prerequisites, so that they can reuse its
-    /// build.
+    /// Returns the recipes of the chosen labs. A lab comes before its prerequisite labs, so that their tests can reuse
+    /// its build.
     ///
-    /// A lab has several recipes if one of its own crates is supplied, because its other crates are then tested against
-    /// the supplied version.
+    /// A lab has several recipes if one of its crates is supplied to students. That crate's tests use the student's
+    /// version of it, whereas the tests of the lab's other crates use the supplied version.
     pub fn recipes(&self) -> Vec<Recipe<'_>> {
         let mut recipes = Vec::new();
         for lab in self.chosen().into_iter().rev() {
@@ -36,7 +36,7 @@ impl Labs {
         recipes
     }
 
-    /// Returns the recipe of the build in which `test`, one of the tests of `lab`, is run.
+    /// Returns the recipe with which to build `test`, which must be one of the tests of `lab`.
     pub fn recipe_for<'a>(&'a self, lab: &'a Lab, test: &About) -> Recipe<'a> {
         self.recipe(lab, &test.lab)
     }
@@ -53,8 +53,8 @@ impl Labs {
 }
 
 impl<'a> Recipe<'a> {
-    /// Returns the name shown to students: `Lab 5`, or `kvrsm in Lab 4CD` if the lab's other crate comes from the
-    /// staff.
+    /// Returns the name under which students see this build, such as `Lab 5`. If only some of the lab's crates come
+    /// from the student, the name lists them, as in `kvrsm in Lab 4CD`.
     pub fn title(&self) -> String {
         let Lab { name, crates, .. } = self.lab;
         let own: Vec<&str> =
@@ -66,7 +66,8 @@ impl<'a> Recipe<'a> {
         }
     }
 
-    /// Returns `true` if this recipe's test binary can also run the tests of `other`, built from the same sources.
+    /// Returns `true` if the test binary built from this recipe can be reused for `other`. The two labs must share a
+    /// binary, and this recipe must take each of the crates in `other` from the same source, student or staff.
     pub fn serves(&self, other: &Recipe) -> bool {
         self.lab.shares_binary_with(other.lab)
             && other.students.iter().all(|name| self.students.contains(name))
@@ -84,9 +85,9 @@ impl<'a> Recipe<'a> {
 
     /// Returns the fallback recipes to try if this one does not compile.
     ///
-    /// The build can fail if the student's code relies on items that they added to a crate that the staff's version
-    /// replaces. The fallbacks use the student's version of one such crate at a time, and finally of all of them.
-    /// `has_own` returns `true` for the crates that the student submitted.
+    /// A student may have added items to a crate that this recipe takes from the staff. Code that uses those items then
+    /// fails to compile. Each fallback takes one such crate from the student instead, and the last takes all of them.
+    /// `has_own` says whether the student submitted their own version of a crate.
     pub fn alternatives(&self, has_own: impl Fn(&str) -> bool) -> Vec<Recipe<'a>> {
         let own: Vec<&str> = self.staffs.iter().copied().filter(|name| has_own(name)).collect();
         let mut recipes: Vec<_> = own.iter().rev().map(|name| self.with_own(&[name])).collect();
@@ -96,7 +97,7 @@ impl<'a> Recipe<'a> {
         recipes
     }
 
-    /// Returns the crates that are the staff's in this recipe, but the student's in `other`.
+    /// Returns the crates that this recipe takes from the staff, but that `other` takes from the student.
     pub fn given_up_by(&self, other: &Recipe) -> Vec<&'a str> {
         self.staffs.iter().copied().filter(|name| !other.staffs.contains(name)).collect()
     }

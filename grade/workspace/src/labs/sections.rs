@@ -34,7 +34,7 @@ fn cut(label: &str, keeps_lines: bool, path: &str, contents: &[u8]) -> Result<Ve
     let Ok(text) = str::from_utf8(contents) else { return Ok(contents.to_vec()) };
     let begin = format!("{label}: from here");
     let end = format!("{label}: to here");
-    // Fast path: few files have any sections, and this runs on every file once per label.
+    // Return early if there are no markers. Most files have none, and this function is called for every file and label.
     if !text.contains(&begin) && !text.contains(&end) {
         return Ok(contents.to_vec());
     }

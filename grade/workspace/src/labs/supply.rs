@@ -47,7 +47,7 @@ impl Labs {
         crates
     }
 
-    /// Returns the crates that the course wants to supply, but that no chosen lab builds on.
+    /// Returns the crates that the course is configured to supply, although none of the chosen labs builds on them.
     pub fn needlessly_supplied(&self) -> Vec<&str> {
         let supplied = self.supplied();
         self.supplied.iter().map(String::as_str).filter(|name| !supplied.contains(name)).collect()
@@ -93,7 +93,7 @@ impl Labs {
         }
     }
 
-    /// Returns the crates whose staff version is at `place`.
+    /// Returns the crates for which the staff's version is kept at `place`, such as in `src` or only in the grader.
     pub fn placed(&self, place: Place) -> Vec<&str> {
         let mut crates = self.crates();
         crates.retain(|name| self.place_of(name) == Some(place));
@@ -108,7 +108,8 @@ impl Labs {
         crates
     }
 
-    /// Like [`and_needed`](Self::and_needed), but does not add prerequisites that implement a supplied crate.
+    /// Also chooses the prerequisites of the chosen labs, as [`and_needed`](Self::and_needed) does. However, a
+    /// prerequisite lab is skipped if the course supplies one of its crates.
     #[must_use]
     pub fn and_needed_unless_supplied(&self) -> Labs {
         let supplied = self.supplied();
@@ -121,7 +122,8 @@ impl Labs {
         labs
     }
 
-    /// Returns a handout's labs as the grader sees them, with the `reference` crates that its manifests declare.
+    /// Returns a handout's labs as the grader sees them. The handout's manifests name the crates for which only the
+    /// grader has the staff's version, and this adds those crates to `reference`.
     #[must_use]
     pub fn as_announced(&self) -> Labs {
         let mut labs = self.clone();
@@ -129,8 +131,10 @@ impl Labs {
         labs
     }
 
-    /// Returns the staff's version of these crates, with paths in each crate's `src` folder. If `workspace` is a
-    /// handout, it lacks the crates that only the grader has, so their skeletons are returned instead.
+    /// Returns the source files of the staff's version of `crates`, with paths under each crate's `src` folder.
+    ///
+    /// If `workspace` is a handout and only the grader has the staff's version of a crate, returns that crate's
+    /// skeleton instead.
     pub fn staffs_sources(&self, workspace: &Files, crates: &[&str]) -> Result<Files> {
         let mut sources = Files::new();
         for name in crates {
@@ -163,7 +167,8 @@ impl Labs {
         Ok(sources)
     }
 
-    /// Returns a source file without the marked sections that belong to the labs that extend its crate.
+    /// Returns a source file without the code that later labs add to its crate. That code is in sections that are
+    /// marked `lab NAME`.
     pub fn without_additions(&self, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
         let name = path.split('/').next().unwrap_or(path);
         let mut contents = contents.to_vec();

@@ -1,3 +1,8 @@
+//! Server IDs and persistent storage, for servers of any protocol.
+//!
+//! - [`ServerId`] identifies a server among its peers.
+//! - [`Persister`] is a simulated disk that saves atomically and survives crashes.
+//! - [`harness`] lets the harness observe saves and pass a disk on to a restarted server.
 //!
 //! Files, directories and torn writes are out of scope. `labfs` simulates them.
 

@@ -87,8 +87,8 @@ impl Persister {
 
     /// Atomically replaces the Raft state and, if a new one is given, the snapshot.
     ///
-    /// This never fails. It may block for a few milliseconds, like a real disk; once it returns, the data is
-    /// saved. On a sealed persister it does nothing.
+    /// This never fails. It may block for a few milliseconds, like a real disk. Once it returns, the data is saved.
+    /// The exception is a crashed server's disk, which is *sealed* and ignores saves.
     #[track_caller]
     pub fn save(&self, raft_state: Vec<u8>, snapshot: SnapshotWrite) {
         let snapshot = match snapshot {
@@ -221,7 +221,7 @@ impl Persister {
     pub fn raft_state_size(&self) -> usize {
         let saved = self.saved.lock();
         let size = saved.raft_state.len();
-        // Report at least one byte for a non-empty state, however large the allowance is.
+        // Never report a non-empty state as empty, even if `allowance` exceeds its size.
         size.saturating_sub(saved.allowance).max(size.min(1))
     }
 

@@ -35,8 +35,8 @@ pub fn anomaly<'a, W: Copy>(
     executed: impl IntoIterator<Item = (W, &'a KvOp)>,
 ) -> Option<Anomaly<W>> {
     let mut pieces: Vec<(W, &str)> = Vec::new();
-    // The key's value that best matches `answer` so far. The tuple holds the writes that make up the value, how many of
-    // them match the start of `answer`, and the rest of `answer` after those.
+    // Describes the value that has matched the longest prefix of `answer` so far, among those that the key has held:
+    // (the writes that make up that value, how many of those writes match, the unmatched rest of `answer`).
     let mut nearest = (Vec::new(), 0, answer);
     for (write, op) in executed {
         match op {

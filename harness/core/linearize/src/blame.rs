@@ -26,9 +26,9 @@ const MIN_STEPS: u64 = 100_000;
 const MIN_STEPS_EACH: u64 = 64;
 /// The maximum step budget for an explanation.
 const MAX_STEPS: u64 = 200_000;
-/// The minimum number of comparisons (`Budget::work`) that an explanation is allowed for each step in its budget.
+/// An explanation's minimum budget of comparisons (`Budget::work`), as a multiple of its step budget.
 const WORK_EACH: u64 = 256;
-/// The number of operations that can be prepared for a check at the cost of one step.
+/// Converts the work of preparing a history for a check into budget steps: this many operations cost one step.
 const PREPARED: u64 = 16;
 /// The number of operations above which a history counts as long. Checking each weakened variant of such a history
 /// takes noticeable time.
@@ -48,7 +48,8 @@ pub(crate) struct Refuted<'a> {
     pub from: Furthest,
 }
 
-/// Explains a violation. `spent` is the cost of finding it, and `others` holds the other keys' linearizations.
+/// Explains why the history in `refuted` is not linearizable. `spent` is the budget that was used to detect the
+/// violation. `others` holds the linearizations of the other keys, which are included in the result.
 pub(crate) fn find(
     refuted: Refuted<'_>,
     others: Orders,
@@ -80,15 +81,18 @@ pub(crate) fn find(
     }))
 }
 
-/// Confirms that the weakened history is not linearizable, using the general search, which is independent of `cutter`
-/// and `blocks`. Panics if the search finds an order. Skips the check if the gets' answers are too many or too long.
+/// Double-checks that `items`, the reduced history, is not linearizable. Panics if a valid order is found.
+///
+/// This uses the general search, which is independent of the fast path in the `cutter` and `blocks` modules. The check
+/// is skipped if the values that the gets returned are too many or too long.
 fn confirm(items: &[Item<'_>]) {
     let gets = items.iter().filter(|item| !item.is_open() && item.is_get());
     let answers: String = gets.map(Item::text).collect();
     if answers.len().saturating_mul(items.len()) > 1 << 30 {
         return;
     }
-    // A pending write that appears in no answer cannot help to linearize the history.
+    // Omit the pending operations that cannot help to linearize the history: gets, and writes whose value appears in no
+    // get's result.
     let matters =
         |item: &&Item<'_>| !item.is_open() || (!item.is_get() && answers.contains(item.text()));
     let limit = Budget { work: MIN_STEPS * WORK_EACH, ..Budget::of_steps(MIN_STEPS) };
@@ -110,8 +114,9 @@ struct Blamer {
     /// The remaining budget. The memory limit applies to each search separately.
     left: Budget,
     cuts: Option<Cuts>,
-    /// The item indexes of the earliest-ending conflict found so far. It is cleared if the general search finds a
-    /// shorter non-linearizable prefix, because that search does not report which items conflict.
+    /// A conflict: the indexes of items that have no valid order. Of the conflicts found so far, this one ends
+    /// earliest. It is cleared if the general search finds a shorter non-linearizable prefix, because that search does
+    /// not report which items conflict.
     conflict: Vec<usize>,
 }
 
@@ -147,7 +152,8 @@ impl Blamer {
             returns.max().expect("a history without returns is legal")
         };
         let mut shorter = items.to_vec();
-        // Fast path: the history is usually linearizable until just before the conflict's last return.
+        // Fast path: the last return among the operations in `self.conflict` is usually the first illegal return. To
+        // confirm that, check that the history is linearizable until just before it.
         for _ in 0..SHORTCUTS {
             let last = end(&self.conflict);
             cut(&mut shorter, last - 1);
@@ -162,8 +168,8 @@ impl Blamer {
         let mut returns: Vec<u64> = items.iter().filter_map(|item| item.returned).collect();
         returns.sort_unstable();
         let number = |place| returns.partition_point(|&other| other < place);
-        // Binary search over `returns`. Initially, `from` linearizes everything before `returns[low]`, and the history
-        // up to and including `returns[high]` is not linearizable.
+        // Binary search for the first illegal return. Initially, the history before `returns[low]` is linearizable, as
+        // `from.order` shows. The history up to and including `returns[high]` is not.
         let mut low = number(from.place);
         let mut high = number(end(&self.conflict));
         let mut prefix = from.order;
@@ -186,7 +192,7 @@ impl Blamer {
                     high = number(end(&conflict));
                     self.conflict = conflict;
                 }
-                // Only a proven violation may be reported, so look for a later return.
+                // The check was inconclusive. Only a proven violation may be reported, so continue with later returns.
                 Found::Undecided => low = middle + 1,
             }
         }
@@ -196,8 +202,8 @@ impl Blamer {
     /// Weakens every completed operation to a pending one, except for `culprit` and the operations that are needed to
     /// keep the history non-linearizable. Returns the IDs of the needed operations.
     fn needed(&mut self, items: &mut [Item<'_>], culprit: usize) -> Vec<OpId> {
-        // In a long history, settle for a small conflict that is already known. Finding the operations closest to the
-        // culprit would take dozens of checks.
+        // If the history is long and a small conflict is already known, take a shortcut: weaken every operation outside
+        // that conflict. Finding the operations closest to the culprit instead would take dozens of checks.
         if items.len() > LONG && (1..=MAX_CONFLICT).contains(&self.conflict.len()) {
             for i in (0..items.len()).filter(|i| !self.conflict.contains(i)) {
                 items[i] = items[i].open();
@@ -217,8 +223,9 @@ impl Blamer {
         needed
     }
 
-    /// Weakens as many of `others` as possible, starting at index `from`, while keeping the history non-linearizable.
-    /// Earlier operations are weakened first, so that the remaining ones are close to the culprit.
+    /// Weakens (treats as pending) as many consecutive operations in `others` as possible, starting at index `from`.
+    /// The history must stay non-linearizable. Earlier operations go first, so that those left are close in time to the
+    /// culprit.
     ///
     /// Returns the index of the first operation that cannot be weakened. It and all later ones are left unchanged.
     fn first_needed<'a>(
@@ -232,12 +239,13 @@ impl Blamer {
                 items[i] = if n < first { item.open() } else { item };
             }
         };
-        // Invariant: the history is not linearizable if `others[from..low]` are weakened. If `others[from..high]` are
-        // weakened, it is linearizable or the check is inconclusive.
+        // Binary search for how many operations can be weakened (treated as pending). Invariant: weakening
+        // `others[from..low]` leaves the history non-linearizable. Weakening `others[from..high]` makes it
+        // linearizable, or makes the check inconclusive.
         let mut low = from;
         let mut high = others.len() + 1;
-        // Probe near the end first: usually only a few operations are needed, and a search with few constraints is
-        // cheap.
+        // First try values of `middle` close to `high`, which weaken almost every operation. Usually only a few
+        // operations are needed for the violation, and a history with few completed operations is cheap to check.
         let mut near = 1;
         while high - low > 1 {
             let middle = low.midpoint(high).max(high.saturating_sub(near));

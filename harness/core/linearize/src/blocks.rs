@@ -27,19 +27,20 @@ pub(crate) const MAX_CONFLICT: usize = 6;
 /// How to interpret an ambiguous answer, which several sequences of writes could have produced.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reading {
-    /// Assume one of the sequences, choosing the latest among identical writes. An order found this way is valid, but a
-    /// conflict proves nothing.
+    /// Guess which sequence of writes produced the get's answer, choosing the latest among identical writes. An order
+    /// found this way is valid, but a conflict may only mean that the guess was wrong.
     Guess,
-    /// Use only the unique writes in the answer's unambiguous suffix. A conflict found this way is real, but an order
-    /// proves nothing.
+    /// Use only the unambiguous suffix of the get's answer, and skip any write that is identical to another. A conflict
+    /// found this way is real, but an order found this way may be invalid.
     End,
-    /// Use only the put that the answer definitely starts with, and ignore appends. A conflict found this way is real,
-    /// but an order proves nothing.
+    /// Use only the put that the get's answer definitely starts with, and ignore appends. A conflict found this way is
+    /// real, but an order found this way may be invalid.
     Base,
 }
 
 impl Reading {
-    /// Returns `true` if answers carry no information about `op` under this interpretation.
+    /// Returns `true` if `op` is left out of the blocks, because this `Reading` of the gets' answers says nothing
+    /// about it.
     fn ignores(self, op: &KvOp) -> bool {
         let KvOp::Append(_, piece) = op else { return false };
         match self {
@@ -65,26 +66,31 @@ pub(crate) fn decide(items: &[Item<'_>], cuts: Option<&Cuts>) -> Found {
     Found::Undecided
 }
 
-/// How an operation is connected to others, according to the gets' answers. Each index is [`NONE`] if it is absent.
+/// How an operation is connected to others, according to the values that gets returned. Each `usize` field is an index,
+/// or [`NONE`] if it has nothing to point to.
 #[derive(Clone, Copy)]
 struct Link {
     /// The value that this write produced, as an index into `Cuts::values`.
     value: usize,
-    /// The first get whose answer contains this write.
+    /// For a write, the index of the first get whose answer includes the written text.
     seen_by: usize,
-    /// The append that directly follows this write.
+    /// For a write, the index of the append that directly follows it in a get's answer.
     append: usize,
-    /// A linked list of the gets that returned the same value. For a write, this is the last get that returned the
-    /// value it produced. For a get, this is the previous get in the list.
+    /// The index of a get. Gets that returned the same value form a linked list through this field. The write that
+    /// produced the value points to the last of those gets, and each get points to the one before it.
     get: usize,
-    /// `true` if this is an append that directly follows another write, whose `append` field points to it.
+    /// `true` if this operation is an append that directly follows another write in a get's answer. That write's
+    /// `append` field then holds this operation's index.
     follows: bool,
 }
 
 /// Builds a `Link` for each item, plus a final one for the key's initial value.
 ///
-/// Returns the indexes of the conflicting gets if an answer is impossible, if one write is directly followed by two
-/// different appends, or if a write would have had to execute twice.
+/// Fails with the indexes of the conflicting gets in three cases:
+///
+/// - A get returned an impossible value.
+/// - Two gets show different appends directly after the same write.
+/// - The gets' answers would require a write to have executed twice.
 fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, Vec<usize>> {
     let unseen = Link { value: NONE, seen_by: NONE, append: NONE, get: NONE, follows: false };
     let mut links = vec![unseen; items.len() + 1];
@@ -115,7 +121,8 @@ fn link(items: &[Item<'_>], cuts: &Cuts, reading: Reading) -> Result<Vec<Link>, 
                 links[get].get = known.get;
                 links[write].get = get;
             } else if after == NONE {
-                // The next write is one of several identical ones, so the block ends here.
+                // The write that follows `write` is one of several identical writes. It cannot be identified, so the
+                // block ends at `write`.
             } else if known.append == NONE {
                 links[write].append = after;
                 links[after].follows = true;
@@ -186,7 +193,8 @@ fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<O
     let returned = |i: usize| items[i].returned.unwrap_or(u64::MAX);
     let called_after =
         |n, other| block(n).iter().copied().find(|&i| items[i].call > returned(other));
-    // The operation whose return proves that `i` belongs to its block.
+    // Returns the operation whose result proves that `i` belongs to its block: the first get that saw `i`, or `i`
+    // itself if no get saw it.
     let witness = |i: usize| if links[i].seen_by == NONE { i } else { links[i].seen_by };
 
     let mut order = Vec::with_capacity(members.len());
@@ -198,8 +206,8 @@ fn arrange(items: &[Item<'_>], links: &[Link], reading: Reading) -> Result<Vec<O
                 let (a, late) = late.expect("`last_call` is the call of a member");
                 let mut conflict = vec![early, witness(early), witness(late)];
                 if a != b && a != 0 {
-                    // The three operations so far show that block `b` must precede block `a`. Add three more that show
-                    // that `a` must precede `b`.
+                    // The three operations in `conflict` show that block `b` must precede block `a`. Complete the
+                    // contradiction with three more, which show that `a` must precede `b`.
                     let first =
                         block(a).iter().copied().min_by_key(|&i| returned(i)).unwrap_or(late);
                     let last = called_after(b, first).expect("`a` is sorted by its first return");

@@ -10,9 +10,11 @@ pub struct Budget {
     /// The maximum number of search steps, across all keys. A step tries one operation in one
     /// state, and takes about 100 ns to 1 µs.
     pub steps: u64,
-    /// The maximum number of comparisons of values and of cached search positions, across all keys.
-    /// Comparing two sets of operations counts once per 64 bits. A single step may need many
-    /// comparisons, each of which takes a few nanoseconds.
+    /// The maximum number of comparisons, across all keys. A single step may need many comparisons, each of which takes
+    /// a few nanoseconds.
+    ///
+    /// The search compares values, and also compares its current position with cached ones. A position includes a bit
+    /// set of operations, and comparing two such sets counts as one comparison per 64 bits.
     pub work: u64,
     /// The maximum size of the cache of search positions, in bytes, across all keys.
     pub bytes: u64,

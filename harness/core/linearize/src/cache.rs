@@ -1,9 +1,10 @@
 //! Caches the positions that the search has visited, so that none is explored twice (Lowe, "Testing for
 //! linearizability", 2017).
 //!
-//! A position consists of the set of operations that have taken effect, and the resulting state. Pending operations are
-//! tracked separately: if an otherwise identical position that used only a *subset* of them has been visited, it has
-//! already covered everything reachable from this one.
+//! A position consists of the set of operations that have taken effect, and the resulting state. Pending operations
+//! (those that have not returned) are tracked separately. Suppose that two positions differ only in their pending
+//! operations, and that the first uses a *subset* of those in the second. Visiting the first then covers everything
+//! reachable from the second, so the second is skipped.
 
 use std::hash::{BuildHasherDefault, DefaultHasher};
 
@@ -26,7 +27,7 @@ pub(crate) struct Placed {
     open: Vec<u64>,
     /// A hash of `returned`. It is updated incrementally, with one XOR whenever a bit changes.
     hash: u64,
-    /// The number of completed operations that are not in the set.
+    /// The number of completed operations that have not taken effect yet: the unset bits of `returned`.
     missing: usize,
 }
 

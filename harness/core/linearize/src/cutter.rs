@@ -9,29 +9,33 @@ use crate::survey::WORK;
 
 /// A sentinel for a missing index in large tables, where an `Option` would double the size.
 pub(crate) const NONE: usize = usize::MAX;
-/// The maximum number of earlier pieces that `Cuts::count` examines when it looks for an identical piece in a value.
+/// How far back `Cuts::count` searches a value for an earlier append of the same text, measured in appends.
 const LOOK_BACK: usize = 1024;
 
-/// A prefix of an answer that the writes can produce, along with one way to produce it.
+/// A prefix of a get's answer that can be split into writes: a *base* (a put or the initial value), followed by any
+/// number of appends. If several splits are possible, `writes` and `before` describe one of them.
 pub(crate) struct Value {
-    /// The identical writes that could have produced the last part of this value, as a range in [`Cuts::writes`].
+    /// The candidates for this value's last write, as a range in [`Cuts::writes`]. They all wrote the same text.
     pub writes: Range<usize>,
-    /// The index in `Cuts::values` of this value without its last piece, or [`NONE`] if this value is a base.
+    /// The value before the last append, as an index in `Cuts::values`. [`NONE`] if this value contains no appends.
     pub before: usize,
-    /// The index in `Cuts::values` of the base that this value starts with, or [`NONE`] if the possible splits start
-    /// with different bases.
+    /// The put or initial value that this value starts with, as an index in `Cuts::values`. [`NONE`] if this value can
+    /// be split into writes in several ways, and they start differently.
     pub base: usize,
-    /// The earliest position in the history at which the key could have held this value, over all splits.
+    /// The earliest position in the history at which the key could have held this value. If the value can be split into
+    /// writes in several ways, this is the minimum over all of them.
     pub since: u64,
-    /// A lower bound on the number of times that the last piece also occurs in `before`. It is computed only if several
-    /// writes have that text, and is zero otherwise.
+    /// A lower bound on how many earlier appends in this value have the same text as the last one. It is left at zero
+    /// if only one of the key's writes has that text.
     repeats: u32,
-    /// `true` if every possible split of this value ends with the same part.
+    /// `true` if the text of the last write is unambiguous: it is the same in every way of splitting this value into
+    /// writes.
     pub is_only: bool,
 }
 
-/// The answers of one key's gets, split into writes. The splits stay valid if operations are later treated as pending,
-/// or if the history is truncated.
+/// The answers to the gets of one key, each split into the writes that could have produced it.
+///
+/// The splits need not be recomputed if the caller later treats some operations as pending, or truncates the history.
 #[derive(Default)]
 pub(crate) struct Cuts {
     /// The key's writes, including the initial value. Identical writes are adjacent, in call order.
@@ -66,7 +70,7 @@ impl<'a> Sortable<'a> {
     }
 }
 
-/// The text that an item wrote or read.
+/// The text that an operation wrote or read, and the operation's index among the `Item`s.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct TextOf<'a> {
     text: Sortable<'a>,
@@ -76,7 +80,8 @@ struct TextOf<'a> {
 /// A distinct text that was put or appended. Puts and appends have separate lists of words.
 struct Word<'a> {
     text: Sortable<'a>,
-    /// The index of the longest other word that is a prefix of this one, or [`NONE`].
+    /// The longest `Word` whose text is a proper prefix of `text`, as an index in the same list. [`NONE`] if there is
+    /// no such word.
     shorter: usize,
     /// The writes that have this text, as a range in [`Cuts::writes`].
     writes: Range<usize>,
@@ -113,8 +118,8 @@ impl Cuts {
         let bases = cuts.add_writes(puts, items);
         let pieces = cuts.add_writes(appends, items);
 
-        // `previous` is the last answer that was split. `spots[n]` is the index of the value that consists of its first
-        // `n` bytes, or `NONE` if the writes cannot produce that prefix.
+        // `previous` is the answer that was split most recently. `spots[n]` is the index in `cuts.values` of the first
+        // `n` bytes of `previous`, or `NONE` if those bytes cannot be split into writes.
         let mut spots = Vec::new();
         let mut previous: &[u8] = b"";
         for get in gets {
@@ -165,8 +170,12 @@ impl Cuts {
         words
     }
 
-    /// Extends the value `before` by each word that is a prefix of `rest` and has at least `least` bytes. Stores each
-    /// result in `spots`, indexed by the word's length. Returns the number of comparisons.
+    /// Finds the writes that could come next in an answer, and records the longer `Value` that each one produces.
+    /// Returns the number of comparisons made.
+    ///
+    /// `before` is the index of the value matched so far, or `NONE` at the start of the answer. `rest` is the unmatched
+    /// remainder. If one of `words` is a prefix of `rest` and has length `n >= least`, the index of the resulting value
+    /// is stored in `spots[n]`.
     fn extend(
         &mut self,
         before: usize,
@@ -208,7 +217,8 @@ impl Cuts {
         work
     }
 
-    /// Returns a lower bound on the number of times that the text of `writes` occurs in the value at index `value`.
+    /// Returns a lower bound on how many of the writes that make up `self.values[value]` are in the range `writes`. All
+    /// writes in that range have the same text.
     fn count(&self, writes: &Range<usize>, value: usize) -> u32 {
         let parts = std::iter::successors(self.values.get(value), |v| self.values.get(v.before));
         let mut certain = parts.take(LOOK_BACK).take_while(|part| part.is_only);

@@ -10,8 +10,8 @@ use crate::verdict::Violation;
 /// The maximum number of characters in an answer or value that is shown in full.
 const SHOWN: usize = 72;
 
-/// The maximum number of contradicted operations that an explanation lists. A conflict can involve hundreds of
-/// operations, in which case none are listed.
+/// The maximum number of contradicted operations that an explanation lists. If there are more (there can be hundreds),
+/// it lists none of them.
 const LISTED: usize = 8;
 
 impl Violation {

@@ -7,17 +7,18 @@ use crate::text::{Chain, Text};
 
 /// Maximum number of gets that [`prune`] compares a state with.
 const GETS_AHEAD: usize = 32;
-/// The maximum number of appended pieces to split off an answer. The rest of the answer is assumed to be possible.
+/// The maximum number of appends to match against a get's answer. Any text left over is assumed to be valid.
 const PIECES_AHEAD: usize = 16;
 
-/// Simplifies `state`, given the remaining operations. Returns `None` only if it certainly contradicts them.
+/// Simplifies `state`, the key's current value, by looking at the remaining operations. Returns `None` only if `state`
+/// certainly contradicts them.
 ///
-/// Each upcoming get must return either the current value or the value of an upcoming put, followed by appended pieces.
-/// All those writes must be called before the get returns. If no get observes the current value before a put replaces
-/// it, the value does not matter, and the result is `Some(None)`.
+/// The answer of each upcoming get must start with the current value or with the value of an upcoming put. The rest of
+/// the answer must consist of upcoming appends. The put and the appends must be called before the get returns. If no
+/// get observes the current value before a put replaces it, the value does not matter, and the result is `Some(None)`.
 ///
-/// `coming` yields the calls and returns of all operations that have not taken effect, in chronological order. Its flag
-/// is `true` for a return. The number of events and comparisons is added to `work`.
+/// `coming` yields the calls and returns of all operations that have not taken effect, in chronological order. The
+/// `bool` is `true` for a return. The number of events and comparisons is added to `work`.
 pub(crate) fn prune<'a>(
     mut state: State,
     coming: impl Iterator<Item = (&'a Item<'a>, bool)>,
@@ -38,8 +39,8 @@ pub(crate) fn prune<'a>(
                 if !forecast.may_be(value, state.as_ref(), work) {
                     return None;
                 }
-                // This get has returned, and no answer so far starts with the current value. A put must therefore have
-                // replaced the value before any get observed it.
+                // If this get has returned and no answer so far starts with the current value, a put must have replaced
+                // that value before any get observed it. The value then no longer matters.
                 if !is_seen {
                     state = None;
                     is_seen = true;
@@ -58,19 +59,20 @@ pub(crate) fn prune<'a>(
     Some(state)
 }
 
-/// The upcoming puts and appends, and the text that follows the current value in the answers seen so far.
+/// The upcoming puts and appends that `prune` has seen so far. The answers of upcoming gets are checked against them.
 #[derive(Default)]
 struct Forecast<'a> {
     puts: Vec<&'a str>,
     /// The texts of the upcoming appends, excluding empty ones.
     appends: Vec<&'a str>,
-    /// The text that follows the current value in the answers so far, split into appends. Most answers extend the
-    /// previous one, so the next split can resume where this one ended.
+    /// The text that comes after the key's current value in the gets' answers so far, split into individual appends.
+    /// Most answers extend the previous answer, so splitting can usually resume from here.
     cut: Cut<'a>,
 }
 
 impl<'a> Forecast<'a> {
-    /// Returns `false` if `answer` certainly does not consist of `state` or a put value, followed by appends.
+    /// Returns `true` if `answer` may consist of a starting value followed by upcoming appends. The starting value is
+    /// either `state` or the value of an upcoming put. Only a result of `false` is certain.
     fn may_be(&mut self, answer: &'a Text, state: Option<&Chain>, work: &mut u64) -> bool {
         let text = answer.as_str();
         let state = state.filter(|state| state.may_begin(answer));
@@ -112,7 +114,8 @@ struct Cut<'a> {
 }
 
 impl<'a> Cut<'a> {
-    /// Continues splitting `text`, which must start with `done`, up to a total of [`PIECES_AHEAD`] pieces.
+    /// Continues splitting `text` into `pieces`, the texts of the upcoming appends. `text` must start with `self.done`.
+    /// Stops once [`PIECES_AHEAD`] pieces have been used in total.
     ///
     /// Returns `false` if `text` certainly cannot be built from `pieces`, using each at most once. Adds the number of
     /// pieces examined to `work`.
@@ -123,7 +126,7 @@ impl<'a> Cut<'a> {
                 *work += 1;
                 rest.starts_with(pieces[*i]) && !self.used.contains(i)
             };
-            // Pieces usually appear in call order, so try the next one first.
+            // Appends usually take effect in the order of their calls, so start just after the piece that matched last.
             let likely = self.used.last().map_or(0, |last| last + 1);
             let Some(i) = (likely..pieces.len()).chain(0..likely).find(&mut is_next) else {
                 *work += (self.used.len() * pieces.len()) as u64;

@@ -78,8 +78,8 @@ const FIRST_HEADER: &str = "invoke|ok|fail|info";
 struct Reader {
     calls: Vec<Call>,
     events: Vec<Event>,
-    /// The call that each process is executing, if any. The `Vec` holds at most one ID. It is used instead of an
-    /// `Option` so that the map has the same type as [`Orders`](crate::Orders), and is not compiled a second time.
+    /// The call that each process is executing, if any. Each `Vec` holds at most one ID. An `Option` would do, but a
+    /// `Vec` gives the map the same type as [`Orders`](crate::Orders), which saves compiling another `BTreeMap`.
     running: BTreeMap<Arc<str>, Vec<OpId>>,
     /// `true` if an unquoted `?` means that the result is unknown.
     has_unknown_answers: bool,
@@ -208,8 +208,8 @@ impl Word {
     }
 }
 
-/// The maximum number of words and commas in a line. A spreadsheet may add an empty field for each of its 16,384
-/// columns.
+/// The maximum number of words and commas in a line. It is this high because a file saved from a spreadsheet may have
+/// an empty field for each of 16,384 columns.
 const MAX_WORDS: usize = 20_000;
 
 /// Splits a line into comma-separated fields, and each field into words.

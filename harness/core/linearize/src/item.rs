@@ -10,12 +10,14 @@ pub(crate) struct Item<'a> {
     pub op: &'a KvOp,
     /// The position of the operation's call in the history. The operation cannot take effect before it.
     pub call: u64,
-    /// The position of the operation's return in the history. The operation took effect before it. `None` if the
-    /// operation is pending, and so may take effect at any time after its call, or never.
+    /// The position in the history at which the operation returned. The operation took effect before this position.
+    ///
+    /// `None` if the operation is pending. It may then take effect at any time after its call, or never.
     pub returned: Option<u64>,
     /// The result that the operation returned, or `None` if any result is acceptable.
     pub output: Option<&'a KvOutput>,
-    /// A search hint: among calls with no return between them, lower ranks are tried first.
+    /// A hint for the order in which the search tries operations. When several calls are consecutive in the history,
+    /// the one with the lowest rank is tried first.
     pub rank: u64,
 }
 
@@ -50,7 +52,8 @@ pub(crate) enum Found {
     Order(Vec<OpId>),
     /// No linearization exists.
     Nothing,
-    /// No linearization exists, even if all items except those with these indexes are treated as pending.
+    /// No linearization exists, and the items at these indexes are enough to show it. There would still be none if
+    /// every other item were treated as pending.
     Conflict(Vec<usize>),
     /// The budget ran out before the search reached a conclusion.
     Undecided,

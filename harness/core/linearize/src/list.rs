@@ -1,4 +1,5 @@
-//! The search's work list: the calls and returns of the operations that have not taken effect, in chronological order.
+//! The work list of the search for a linearization. It holds the call and return events of the operations that have not
+//! been linearized yet, in chronological order.
 
 use crate::item::Item;
 
@@ -9,8 +10,8 @@ pub(crate) struct List {
     /// The forward links. `next[0]` is the first event, and `next[e + 1]` is the event after event `e`. The value
     /// `events.len()` marks the end of the list.
     next: Vec<usize>,
-    /// The backward links. `prev[e + 1]` is the index in `next` of the link that points to event `e`: zero for the
-    /// first event, and otherwise the previous event plus one.
+    /// The backward links, stored as indexes into `next`. `prev[e + 1]` is `p + 1` if event `p` comes just before event
+    /// `e`, and zero if `e` is the first event.
     prev: Vec<usize>,
     /// The index of each operation's call event.
     pub call_of: Vec<usize>,
@@ -43,7 +44,8 @@ pub(crate) fn in_order(places: impl Iterator<Item = (u64, Option<u64>)>) -> Vec<
 }
 
 impl List {
-    /// Creates the event list for `items`. Consecutive calls are sorted by rank, so that lower ranks are tried first.
+    /// Creates the event list for `items`. Consecutive calls are sorted by `Item::rank`, so that the search tries the
+    /// operation with the lowest rank first.
     pub(crate) fn ranked(items: &[Item<'_>]) -> Self {
         let mut events = events(items);
         // Calls with no return between them can be reordered without changing which linearizations are valid.
@@ -87,7 +89,8 @@ impl List {
         })
     }
 
-    /// Returns the operations that may take effect next: those called before the first return.
+    /// Returns the operations that may take effect next. These are the remaining operations that were called before any
+    /// remaining operation returned.
     pub(crate) fn callable(&self) -> impl Iterator<Item = usize> {
         self.remaining().take_while(|event| !event.is_return).map(|event| event.item)
     }

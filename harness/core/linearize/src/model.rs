@@ -83,7 +83,8 @@ pub trait Model {
         output: Option<&Self::Output>,
     ) -> Option<Self::State>;
 
-    /// Returns the key of the independent part of the object that `op` accesses.
+    /// Returns the key that `op` accesses. A key names an independent part of the object, such as
+    /// one entry of a key/value store.
     ///
     /// Each key has a separate state and is checked separately. By default, all operations share
     /// one key.
@@ -218,8 +219,8 @@ pub struct Counterexample<State> {
     /// The key whose operations have no valid order.
     pub key: Arc<str>,
     /// The first operation, in return order, that cannot be linearized together with those that
-    /// returned before it. Overlapping operations are checked against the results that they
-    /// eventually returned.
+    /// returned before it. If other operations were still pending when it returned, the check uses
+    /// the results that they eventually returned.
     pub operation: OpId,
     /// A linearization of all operations that returned before `operation`.
     pub prefix: Vec<OpId>,

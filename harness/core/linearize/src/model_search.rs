@@ -56,7 +56,7 @@ enum Outcome<State> {
     Exhausted(&'static str),
 }
 
-/// A position from which the search found no way to place `operation` before its return.
+/// An incomplete ordering of the operations (`prefix`) that the search could not extend to include `operation`.
 struct DeadEnd<State> {
     operation: OpId,
     /// The position in the history at which `operation` returned.
@@ -83,9 +83,9 @@ struct Search<'a, M: Model> {
     history: &'a History<M::Op, M::Output>,
     ids: Vec<OpId>,
     initial: M::State,
-    /// The calls and returns of the items that are not on the path.
+    /// The calls and returns of the operations that are not in `path` yet.
     list: List,
-    /// The items that are on the path.
+    /// The set of operations that are in `path`, the order built so far.
     placed: Placed,
     path: Vec<Choice<M::State>>,
     cache: Cache<M::State>,
@@ -148,21 +148,24 @@ impl<'a, M: Model> Search<'a, M> {
                 continue;
             };
             match operation.output() {
-                // A read-only operation has no effect wherever it is placed, so postponing it cannot help.
+                // A read-only operation never changes the state, so placing it later cannot help. Make it the only
+                // move.
                 Some(output) if self.model.is_read_only(&before, &operation.op, output) => {
                     return vec![Move { item, state }];
                 }
-                // A pending operation can be omitted, so there is no point in placing one that changes nothing.
+                // An operation that never returned may be left out of the order, so skip it if it changes nothing.
                 None if state == before => {}
                 _ => moves.push(Move { item, state }),
             }
         }
-        // Try moves in return order, with pending operations last. That order works for most histories.
+        // Try operations in the order in which they returned, and then those that never returned. That order works for
+        // most histories. The sort is reversed because moves are popped from the end.
         moves.sort_by_key(|next| std::cmp::Reverse(self.return_place(next.item)));
         moves
     }
 
-    /// Takes the last of `moves` that leads to a new position. Returns `false` if none does.
+    /// Pops `moves` until one leads to a position that the search has not visited, and adds that move to the path.
+    /// Returns `false` if there is no such move.
     fn take_one_of(&mut self, mut moves: Vec<Move<M::State>>) -> bool {
         while let Some(next) = moves.pop() {
             self.placed.flip(next.item);
@@ -177,7 +180,7 @@ impl<'a, M: Model> Search<'a, M> {
         false
     }
 
-    /// Records the current position as a dead end, if it gets further into the history than any earlier dead end.
+    /// Records that the search is at a dead end. Only the dead end that got furthest into the history is kept.
     fn note_dead_end(&mut self) {
         let event = self.list.first_return().expect("an operation that returned is missing");
         if self.furthest.as_ref().is_none_or(|furthest| furthest.place < event.place) {

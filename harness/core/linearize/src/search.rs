@@ -18,9 +18,10 @@ use crate::text::{Chain, Piece};
 /// The longest prefix of the history that the search has linearized.
 #[derive(Default)]
 pub(crate) struct Furthest {
-    /// A linearization that includes every operation that returned before `place`.
+    /// A linearization that includes every operation that returned before position `place` in the history.
     pub order: Vec<OpId>,
-    /// The position in the history of the first return whose operation is missing from `order`.
+    /// Where the search got stuck: the position in the history at which an operation missing from `order` first
+    /// returns.
     pub place: u64,
 }
 
@@ -30,7 +31,7 @@ pub(crate) struct Search<'a> {
     /// For each item, the text that it writes. The text is empty for a get.
     pieces: Vec<Piece>,
     list: List,
-    /// For each item, an identical item that must be placed before it, if any.
+    /// For each item, the index of an identical write that must come before it in the linearization, if there is one.
     twins: Vec<Option<usize>>,
     /// The items that took effect.
     placed: Placed,
@@ -42,16 +43,16 @@ pub(crate) struct Search<'a> {
     cursor: usize,
     cache: Cache<State>,
     furthest: Furthest,
-    /// The budget used so far, excluding the comparisons and memory that `cache` tracks.
+    /// The budget used so far, excluding the cache's comparisons and memory, which `cache` counts separately.
     used: Budget,
 }
 
-/// The number of events and comparisons in [`prune`] that are included in the cost of a step. Any beyond that count
-/// against the `work` budget.
+/// How much work (events examined and comparisons made) [`prune`] may do for free in each search step. Only the excess
+/// is charged to the `work` budget.
 const AHEAD_FREE: u64 = 256;
 
-/// The kind of operation that the search is currently trying. At each position, the search makes three passes over the
-/// operations that may take effect next, in the order of these variants.
+/// The kind of operation that the search is currently trying. To choose the next operation of the linearization, the
+/// search makes up to three passes over the candidates, in the order of these variants.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     /// Gets that returned.
@@ -155,8 +156,8 @@ impl<'a> Search<'a> {
         self.twins[item].is_some_and(|twin| !self.placed.contains(twin))
     }
 
-    /// Places the item if it is valid in the current state and leads to a new position. Returns `true` if it was
-    /// placed.
+    /// Tries to append `item` to the linearization, and returns `true` on success. This fails if the item is invalid in
+    /// the current state, or if the resulting search state is a known dead end or has been visited before.
     fn try_item(&mut self, item: usize) -> bool {
         let Item { op, output, .. } = self.items[item];
         let Some(next) = step(&self.state, op, &self.pieces[item], output) else { return false };
@@ -182,7 +183,8 @@ impl<'a> Search<'a> {
         self.cursor = self.list.first();
     }
 
-    /// Backtracks to the last choice point, also undoing any gets placed since. Returns `false` if there is none.
+    /// Backtracks by removing the most recent write from the linearization, along with the gets that follow it. Returns
+    /// `false` if there is no write to remove.
     fn take_back(&mut self) -> bool {
         while let Some((item, before)) = self.stack.pop() {
             self.state = before;
@@ -227,18 +229,18 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Finds each write's *twin*: an identical write that was both called earlier and returned earlier. If both writes are
-/// pending, the twin only has to be called earlier.
+/// Finds each write's *twin*: an identical write that was called earlier and also returned earlier. If neither write
+/// ever returned, the twin only has to be called earlier.
 ///
-/// The search can skip any order that places a write before its twin, or without it, because swapping the two gives an
-/// equivalent order.
+/// The search considers a write only once its twin is in the linearization. This misses nothing, because swapping the
+/// two writes turns any skipped order into an equivalent one.
 fn twins(items: &[Item<'_>]) -> Vec<Option<usize>> {
     let mut twins = vec![None; items.len()];
     let effect = |index: usize| {
         let item = &items[index];
         (matches!(item.op, KvOp::Put(..)), item.is_open(), item.text())
     };
-    // A get needs no twin: it is placed as soon as it fits.
+    // Gets need no twins, because the search adds a get to the linearization as soon as its result matches the state.
     let mut writes: Vec<usize> = (0..items.len()).filter(|&i| !items[i].is_get()).collect();
     writes.sort_unstable_by_key(|&index| (effect(index), index));
     for &[earlier, later] in writes.array_windows() {

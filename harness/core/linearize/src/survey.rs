@@ -1,11 +1,12 @@
-//! Detects impossible answers from their lengths alone, which works even if the answers do not identify the writes.
+//! Detects gets that returned a value of an impossible length. This works even if a value does not show which writes
+//! produced it.
 
 use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
 use crate::list::{Event, events};
 
-/// The limit on comparisons when summing the lengths of appends. `cutter` uses the same limit for splitting answers,
-/// plus an allowance for each byte of text.
+/// The maximum number of comparisons that `impossible_length` may make. The `cutter` module uses the same limit when it
+/// splits the gets' answers into writes, but adds an allowance for each byte of text.
 pub(crate) const WORK: usize = 1 << 24;
 
 /// Looks for an impossible answer among the operations on one key. If it finds one, returns the indexes of that get and
@@ -17,17 +18,18 @@ pub(crate) fn survey(items: &[Item<'_>], work: &mut u64) -> Option<Vec<usize>> {
     Some(returns.map(|event| event.item).collect())
 }
 
-/// The length of a put's value, and the position of its call.
+/// A put, reduced to the length of its value and the position of its call in the history.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Base {
     len: usize,
     call: u64,
 }
 
-/// Looks for an answer with an impossible length, and returns the position of its return.
+/// Looks for a get whose answer has an impossible length. Returns the position in the history at which the get
+/// returned.
 ///
-/// An answer must be as long as one put (or the empty initial value) plus some subset of the appends, counting only
-/// writes that were called before the get returned.
+/// An answer's length must equal the length of one put's value (or 0, for the initial value) plus the lengths of some
+/// subset of the appends. Only writes that were called before the get returned count.
 fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Option<u64> {
     let mut puts = Vec::new();
     let mut appends = 0;
@@ -43,7 +45,7 @@ fn impossible_length(items: &[Item<'_>], events: &[Event], work: &mut u64) -> Op
             }
         }
     }
-    // For each length, keep the put that was called first.
+    // If several puts have values of the same length, keep only the put that was called first.
     puts.sort_unstable();
     puts.dedup_by_key(|put| put.len);
 
@@ -87,11 +89,13 @@ fn add_all(sums: &mut [u64], length: usize) {
     }
 }
 
-/// Looks for an impossible answer in the part of the history before any put is called, during which the value can only
-/// grow. Returns the position of that answer's return.
+/// Looks for a get with an impossible answer, and returns the position in the history at which that get returned. Only
+/// events before the first put is called are examined, because until then the value can only grow.
 ///
-/// An answer is impossible if it is shorter than the text that had been appended or read before its get was called, or
-/// if it diverges from an earlier answer, so that neither is a prefix of the other.
+/// An answer is impossible in two cases:
+///
+/// - It is shorter than the text that had already been appended or read when the get was called.
+/// - It diverges from an earlier answer, so that neither is a prefix of the other.
 fn shrinks(items: &[Item<'_>], events: &[Event]) -> Option<u64> {
     let mut longest = "";
     let mut appended = 0;

@@ -119,10 +119,10 @@ impl Chain {
         self.len() == text.as_str().len() && versions.all(|chain| chain.may_begin(text))
     }
 
-    /// Returns `false` if `text` certainly does not begin with this string.
+    /// Returns `true` if this chain may be a prefix of `text`, and `false` if it certainly is not.
     ///
-    /// To keep this cheap, only the last piece is compared. A caller that checks after every append will have compared
-    /// all the pieces.
+    /// To keep this cheap, only the chain's last piece is compared. A caller that checks after every append will have
+    /// compared all the pieces.
     pub(crate) fn may_begin(&self, text: &Text) -> bool {
         let Some(link) = &self.0 else { return true };
         text.as_str()
@@ -138,7 +138,8 @@ impl PartialEq for Chain {
             return false;
         }
         let (mut left, mut right) = (self, other);
-        // The remaining parts of the two pieces being compared, whose boundaries may differ.
+        // The two chains may be split into pieces at different places. `x` and `y` hold the bytes of each chain's
+        // current piece that have not been compared yet.
         let (mut x, mut y): (&[u8], &[u8]) = (&[], &[]);
         loop {
             let [link, other] = [left, right].map(|chain| chain.0.as_ref().map(Arc::as_ptr));

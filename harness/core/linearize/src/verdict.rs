@@ -60,9 +60,10 @@ pub struct Violation {
     pub others: Orders,
     /// The number of search steps taken to find the violation.
     pub steps: u64,
-    /// The number of steps spent on explaining the violation. The explanation may take as many
-    /// steps as the search did, or 100,000 plus 64 per operation if that is more, but never more
-    /// than 200,000.
+    /// The number of steps spent on explaining the violation.
+    ///
+    /// The explanation may take as many steps as the search did. That limit is raised to at least 100,000 plus 64 per
+    /// operation, and then capped at 200,000.
     pub blame_steps: u64,
 }
 

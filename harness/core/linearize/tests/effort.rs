@@ -34,8 +34,8 @@ fn history(open: impl IntoIterator<Item = KvOp>, done: impl IntoIterator<Item = 
     history
 }
 
-/// Thirty pending operations can be ordered in too many ways to try them all. In each history, the last get is
-/// impossible in every order.
+/// Each history has so many pending operations (often thirty) that trying every order is infeasible. No order can
+/// explain the result of the last get.
 #[test]
 fn impossible_answers_are_refuted_without_a_search() {
     let letters: Vec<KvOp> = (0..30).map(|n| KvOp::append("x", "a".repeat(2 * n + 2))).collect();
@@ -65,7 +65,7 @@ fn impossible_answers_are_refuted_without_a_search() {
         let mut history = history(open.iter().cloned(), done.iter().cloned());
         let culprit = OpId(history.len() - 1);
         if name == "a value that was never put" {
-            // Put the value after all, but only after the get has returned, which is too late to explain it.
+            // Add a put of the value that the get returned. The put starts too late to explain that result.
             history.call("L", Duration::ZERO, KvOp::put("x", "v30;"));
         }
         match check(&history, Budget::of_steps(0)) {
@@ -94,9 +94,11 @@ fn equal_open_operations_are_one_and_the_same() {
     }
 }
 
-/// Adds operations on `key` that are too hard to check within a budget: 30 pending appends of 1 to 30 letters, and
-/// three gets that each follow an empty put. The appends are enough for two of the answers but not for all three, and
-/// the checker can only discover that by searching the subsets of the appends.
+/// Adds operations on `key` that are too hard to check within a budget.
+///
+/// There are 30 pending appends of 1 to 30 letters, 465 letters in total. Three gets each read 156 letters after an
+/// empty put. The appends can supply two of the gets but not all three, and the checker can only discover that by
+/// searching the subsets of the appends.
 fn add_hard(history: &mut History, key: &str) {
     for n in 1..=30 {
         history.call(format!("{key}{n}"), Duration::ZERO, KvOp::append(key, "a".repeat(n)));
@@ -214,8 +216,8 @@ fn fifty_thousand_operations_of_fifty_clients_need_no_search() {
     assert_eq!(violation.contradicts, [OpId(25_002)], "the first get that saw more");
 }
 
-/// Both patterns occur in the graded tests: some keys start with an empty put, and others are repeatedly set to the
-/// same values.
+/// Covers two patterns from the graded tests: a key that starts with an empty put, and a key that is repeatedly set to
+/// the same values.
 #[test]
 fn equal_puts_one_after_the_other_need_no_search() {
     let rounds = [&[put("0"), get("0"), put("1"), get("1")][..]; 3].concat();

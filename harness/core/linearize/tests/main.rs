@@ -1,5 +1,7 @@
-//! Integration tests of the checker. Unlike the tests in `staff/libraries`, they are worth compiling with
-//! optimizations, because most of them search by brute force.
+//! Integration tests of the linearizability checker.
+//!
+//! Most of them search by brute force, so they are worth compiling with optimizations. That is why they are in this
+//! crate, and not in `staff/libraries` with the other libraries' tests.
 
 #![expect(clippy::unwrap_used, reason = "a helper that fails fails its test")]
 

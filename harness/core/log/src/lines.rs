@@ -22,7 +22,8 @@ pub fn forward_log() {
 pub struct Forwarding(LevelFilter);
 
 impl Forwarding {
-    /// Starts forwarding. Returns `None` if the program has installed its own logger, which is then left undisturbed.
+    /// Starts forwarding `log` records to `tracing`. If the program has installed its own logger, does nothing and
+    /// returns `None`.
     pub fn begin() -> Option<Forwarding> {
         static IS_OURS: LazyLock<bool> =
             LazyLock::new(|| LogTracer::init_with_filter(LevelFilter::Off).is_ok());

@@ -37,8 +37,8 @@ pub(crate) struct Supervisor<'a> {
 enum Audience {
     /// The output is shown to the user, subject to the output capture options.
     User,
-    /// The output is captured and used only in the report. Reruns use this, because the user has already seen the
-    /// original run.
+    /// The output is captured and used only in the report. This variant is for reruns, because the user has already
+    /// seen the original run's output.
     Report,
 }
 
@@ -70,8 +70,8 @@ impl Supervisor<'_> {
         if second.failed.is_none()
             && let Some(Failed { record, .. }) = lost
         {
-            // Running seeds in parallel needs more memory, which may be why the OS killed the first worker or refused
-            // an allocation.
+            // The first worker died, but the rerun passed. If the OS killed that worker or refused it an allocation,
+            // the cause may be the extra memory that parallel seeds need. In that case, only print a warning.
             let is_out_of_memory =
                 record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
             if !first.lacks_verdict && !is_out_of_memory {
@@ -86,8 +86,8 @@ impl Supervisor<'_> {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
             terminal::err(&terminal::fit(&note));
         }
-        // Tell `watch` whether the suspected infinite loop was confirmed, so that other tests that get stuck in the
-        // same place can skip their second attempt.
+        // If the first attempt seemed to be in an infinite loop, the second attempt confirms or refutes that. Pass its
+        // record to `watch`, so that other tests that get stuck in the same place can skip their second attempt.
         if let Some(record) =
             second.failed.as_ref().map(|failed| &failed.record).or(second.about.as_ref())
         {
@@ -96,8 +96,11 @@ impl Supervisor<'_> {
         Ok(Some(second))
     }
 
-    /// Shrinks and records a failed run in a new worker, unless that has already been done. The verdict never changes,
-    /// even if the analysis fails. `printed` is replaced by the output of the run that the report describes.
+    /// Analyses a failed run by shrinking and recording it in a new worker. Does nothing if the run has already been
+    /// analysed.
+    ///
+    /// The verdict never changes, even if the analysis fails. If output is being captured, `printed` is replaced by the
+    /// output of the run that the new report describes.
     pub(crate) fn explain(&self, test: &str, failed: &mut Failed, printed: &mut String) {
         let Some(Pending::Explanation(warning)) = failed.pending.take() else { return };
         let seed = Some(failed.record.seed);
@@ -154,8 +157,8 @@ impl Supervisor<'_> {
         Ok(Some(outcome))
     }
 
-    /// Runs the test in a new worker. Returns the test's outcome, how the process ended, and a description of that for
-    /// messages. Returns `None` if the worker was interrupted before it reported a failure.
+    /// Runs the test in a new worker. Returns the test's outcome, the way the worker ended, and a description of that
+    /// ending for use in messages. Returns `None` if the worker was interrupted before it reported a failure.
     fn run_worker(
         &self,
         test: &str,
@@ -219,7 +222,8 @@ impl Supervisor<'_> {
             outcome.failed = Some(death);
             abort::remove_message(&mut outcome.printed);
         } else if has_code(PASSED) {
-            // The test function passed, so it must have expected any scenario failure that was reported.
+            // A test function can pass although its scenario reported a failure, if it expected that failure. Discard
+            // any such report.
             outcome.failed = None;
             if outcome.status == Status::Failed {
                 outcome.status = Status::Passed;

@@ -42,8 +42,8 @@ pub(crate) fn check(arguments: &Arguments) -> Result<()> {
             "`{name}` cannot run: its attribute needs libtest, which a lab's test binary does not use. Call it \
              from a plain #[test] function, use #[rstest], or move it to a separate [[test]] target"
         );
-        // The grader uses `--list` to find the tests. A dropped graded test must make the listing fail, but any other
-        // dropped test does not affect grading, and only causes a warning.
+        // The grader finds the tests with `--list`, so the listing must fail if the compiler dropped a graded test. An
+        // ungraded test does not affect grading, so the listing only warns about it.
         if !arguments.has("list") || is_in_a_part(&name, &root) {
             return Err(message.into());
         }
@@ -79,8 +79,8 @@ fn items_in(file: &Path) -> Vec<Item> {
     parsed.filter(|file| !is_conditional(&file.attrs)).map(|file| file.items).unwrap_or_default()
 }
 
-/// Returns the paths of all functions marked with a test macro. `folder` contains the files of this module's
-/// submodules.
+/// Returns the full names of the functions in `items` that are marked with a test macro, including those in submodules.
+/// `module` is the path prefix of the items' module, and `folder` contains the files of its submodules.
 fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
     let mut tests = Vec::new();
     for item in items {
@@ -118,7 +118,7 @@ fn generated_tests(items: &[Item], folder: &Path, module: &str) -> Vec<String> {
     tests
 }
 
-/// Returns `true` if a `cfg` may have removed the item on purpose.
+/// Returns `true` if these attributes include a `cfg` that may exclude their item from this build.
 fn is_conditional(attributes: &[Attribute]) -> bool {
     let mut conditions = attributes.iter().filter(|attribute| attribute.path().is_ident("cfg"));
     conditions.any(|cfg| {

@@ -95,8 +95,8 @@ impl Scoring {
         self.mark(outcome).is_some_and(|mark| mark.is_optional())
     }
 
-    /// Returns the score lines that end the output. If `is_alone` is set, only one test was selected, so the counts of
-    /// passed tests are omitted.
+    /// Returns the score summary that is printed after the tests. `is_alone` means that only one test was selected, in
+    /// which case the summary does not say how many tests passed.
     pub(crate) fn lines(&self, outcomes: &[Outcome], is_alone: bool) -> String {
         let mut marks: Vec<Mark> =
             outcomes.iter().filter_map(|outcome| self.mark(outcome)).collect();
@@ -131,7 +131,7 @@ pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
     format!("{text}Your graded score may differ from the points above: see `{MAKE} points`.\n")
 }
 
-/// Returns a lab whose tests are in this binary.
+/// Returns the lab whose tests are in the running binary. If several labs share the binary, returns one of them.
 fn host(course: &Course) -> Option<&Lab> {
     let test = functions::all().pop()?;
     let labs = course.labs.iter().filter(|lab| lab.binary.replace('-', "_") == test.binary());

@@ -26,11 +26,11 @@ use crate::{dispatch, formats, history, statics, summary};
 /// How often the progress line is updated.
 const TICK: Duration = Duration::from_millis(250);
 
-/// How long to wait for a verdict before printing progress when there is no live progress line, as in a pipe.
+/// When the output has no live progress line, as in a pipe, progress is printed after this long without a verdict.
 const SILENCE: Duration = Duration::from_secs(30);
 
-/// The total time that hung tests may take before the session stops starting new ones. It applies only if no test has
-/// passed and at least three have hung or exceeded their budgets.
+/// No more tests are started once the tests that hung or exceeded their budgets have taken this long in total. This
+/// applies only if there are at least three such tests, and no test has passed.
 const HOPELESS: Duration = Duration::from_secs(30);
 
 /// Returns `true` if the tests run in this process instead of in workers. Debugging requires this, because a debugger
@@ -52,8 +52,8 @@ pub(crate) fn run(
     let began = Instant::now();
     let is_in_process = binary.is_none();
     let program = binary.map_or_else(env::current_exe, |binary| Ok(binary.path().to_owned()));
-    // The binary's path is unavailable in the grader's sandbox. That is harmless: the sandbox hides the course too, and
-    // without a course, scoring does not use the path.
+    // The binary's path is unavailable in the grader's sandbox, but an empty path is harmless there. Scoring uses the
+    // path only if it finds the course's files, and the sandbox hides those too.
     let program = program.unwrap_or_default();
     let scoring = Arc::new(match Scoring::prepare(tests, &program) {
         // Scoring may have to start a worker, which can be impossible under an emulator.
@@ -74,8 +74,8 @@ pub(crate) fn run(
     }
     dispatch::stop_with_the_first_program(&stop);
     let cores_per_test = arguments.threads.div_ceil(tests.len().max(1));
-    // Decide whether a test may use spare cores to run its seeds in parallel. It may not with `LAB_RECORDS`: if the
-    // parallel seeds kill the worker, the test is rerun, and its records would be written twice.
+    // Decide whether a test may use spare cores to run its seeds in parallel. This is not allowed when `LAB_RECORDS` is
+    // set: a test is rerun if its parallel seeds kill the worker, and the rerun would write its records a second time.
     let may_share = cores_per_test > 1
         && arguments.hides_output()
         && settings.records.is_none()

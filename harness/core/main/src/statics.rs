@@ -1,8 +1,8 @@
-//! Checks whether the tests or the solution declare any statics. Seeds that run in parallel would share them, so a
-//! test's verdict could depend on the number of cores.
+//! Checks whether the tests or the solution declare any statics. Seeds that run in parallel would share a static, so a
+//! test's verdict could depend on the number of cores. If there may be a static, the seeds run one at a time.
 //!
-//! The source scan is not enough for this: it does not read the tests, and a course may allow the statics that it
-//! finds. A false positive here only makes the seeds run one at a time, so a text search is sufficient.
+//! This check is a plain text search, because a false positive only costs time. The grader's source scan cannot replace
+//! it: that scan does not read the tests, and a course may configure it to allow statics.
 
 use std::collections::BTreeSet;
 use std::fs;

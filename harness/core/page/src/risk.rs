@@ -24,7 +24,7 @@ const INTERVALS: u64 = 15;
 pub fn sample(end: Micros, mut measure: impl FnMut(Micros) -> Option<Sample>) -> Vec<Sample> {
     let Some(first) = measure(0) else { return Vec::new() };
     let mut samples = vec![first, Sample { at: end, runs: 1, failures: 1 }];
-    // If every continuation from the start fails, the failure does not depend on any random choice, so stop there.
+    // If the run always fails when continued from time 0, no random choice matters, so take no more samples.
     while first.failures < first.runs
         && let Some(next) = next_instant(&samples, end).and_then(&mut measure)
     {
@@ -43,10 +43,11 @@ fn next_instant(samples: &[Sample], end: Micros) -> Option<Micros> {
     intervals.max().map(|(_, _, middle)| middle)
 }
 
-/// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
+/// Finds the largest jumps in the failure rate between consecutive samples. Returns `None` if `samples` is empty.
 pub fn of(run: &Run, samples: Vec<Sample>) -> Option<Risk> {
     let mut pairs: Vec<[Sample; 2]> = samples.array_windows().copied().collect();
-    // Ignore a jump at time 0. A run starts with many random choices at once, so no single event can be blamed.
+    // Ignore a jump in the failure rate that starts at time 0. A run makes many random choices at that instant, so
+    // the jump cannot be attributed to a single event.
     pairs.retain(|&[from, to]| from.at > 0 && from.jump_to(to).is_some());
     pairs.sort_by_key(|&[from, to]| Reverse((from.jump_to(to), to.at)));
     let jump = |[from, to]: [Sample; 2]| Jump {

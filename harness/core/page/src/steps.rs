@@ -31,16 +31,16 @@ pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
         let name = peer.map(|peer| &run.peers[peer]);
         let wrong =
             call.is_none() && culprit.is_some_and(|op| (op.from, Some(&op.client)) == (at, name));
-        // The page can refer to a call by index only if the run has no server groups. A step inside a group has no
-        // `peer`, so this drops its call.
+        // Keep `call` only if the step has a `peer`. Steps inside a server group have none, and the page can look up a
+        // call by index only in a run without groups.
         let call = peer.and(call);
         Step { at, server: peer.unwrap_or(run.peers.len()), event: None, call, text, wrong }
     };
     happened::of(run, protocol).into_iter().map(step).collect()
 }
 
-/// Returns the steps that a report quotes when the protocol is unknown. They include the operation that cannot be
-/// linearized, and the one that it contradicts.
+/// Returns the steps that a report quotes, without using any knowledge of the protocol. For a linearizability failure,
+/// they include the operation that cannot be linearized, and the operation that it contradicts.
 pub fn steps_of_contradiction(run: &Run) -> Vec<Step> {
     quoted_steps(run, &())
 }

@@ -14,7 +14,7 @@ use serde_json::{Error, Result, Value};
 
 use crate::sanity;
 
-/// Maximum number of values in a run's JSON. The longest runs have about a fifth as many.
+/// Maximum number of values in a run's JSON. This is about five times what the longest runs need.
 const MAX_VALUES: usize = 40_000_000;
 
 /// The approximate memory needed per JSON value, in bytes. It covers the [`Run`] and everything derived from it.
@@ -25,7 +25,7 @@ const MEMORY_PER_VALUE: usize = 80;
 /// # Errors
 ///
 /// If the file is neither, has an unknown version, exceeds a limit, or is inconsistent.
-#[inline] // so that only its callers compile the deserializer, and tests of labs do not
+#[inline] // so that only callers compile the deserializer, which lab tests do not need
 pub fn run_of_file(text: &str) -> Result<Run> {
     Stored::open(text)?.run()
 }
@@ -36,7 +36,7 @@ pub fn run_of_file(text: &str) -> Result<Run> {
 /// # Errors
 ///
 /// If the file is neither a page nor JSON, has a version that this program does not know, or is too large.
-#[inline] // as above
+#[inline] // for the same reason as `run_of_file`
 pub fn json_of_file(text: &str) -> Result<Value> {
     let stored = Stored::open(text)?;
     stored.check_version()?;
@@ -74,7 +74,7 @@ impl Stored<'_> {
         Ok(Stored { json, is_page, memory })
     }
 
-    #[inline] // as above
+    #[inline] // for the same reason as `run_of_file`
     pub fn run(&self) -> Result<Run> {
         let run = self.parse::<Run>();
         if !run.as_ref().is_ok_and(|run| (1..=Run::VERSION).contains(&run.version)) {
@@ -97,7 +97,7 @@ impl Stored<'_> {
         parsed.map_err(|error| if error.is_data() { shorten(error) } else { error })
     }
 
-    #[inline] // as above
+    #[inline] // for the same reason as `run_of_file`
     fn check_version(&self) -> Result<()> {
         match self.parse::<Version>()?.version {
             None => Err(Error::custom("it has no version")),

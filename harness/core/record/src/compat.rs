@@ -17,13 +17,13 @@ pub enum Message {
 }
 
 impl Message {
-    /// Like `Answer::to_line`.
+    /// Serializes this message as one line, prefixed with `token` to authenticate it.
     #[must_use]
     pub fn to_line(&self, token: &str) -> String {
         to_line(self, token)
     }
 
-    /// Like `Answer::from_line`.
+    /// Parses a line. Returns `None` if it does not start with `token`, or if the rest is not a valid message.
     #[must_use]
     pub fn from_line(line: &str, token: &str) -> Option<Message> {
         from_line(line, token)
@@ -39,8 +39,10 @@ impl Record {
 }
 
 impl RunRecord {
-    /// Returns the `happened` field. This shadows `Record::happened`, which would find nothing, because a `RunRecord`
-    /// does not keep the events among its warnings.
+    /// Returns the events relevant to the failure, from the `happened` field.
+    ///
+    /// Without this method, calls would reach `Record::happened` through `Deref`. That method looks for the events
+    /// among the warnings, where a `RunRecord` does not store them.
     #[doc(hidden)]
     pub fn happened(&self) -> Option<&str> {
         self.happened.as_deref()

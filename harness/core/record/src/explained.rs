@@ -82,8 +82,8 @@ impl RunRecord {
         }
         lines.extend(self.environment.iter().map(|setup| labelled_line("setup", setup)));
         if let Some((shrunk, report)) = self.shrunk.as_ref().zip(self.report.as_ref()) {
-            // The report normally has the shrunk run's observation. It keeps the original one if shrinking was
-            // interrupted.
+            // The report normally describes the shrunk run, so their `observed` texts are equal. If shrinking was
+            // interrupted, the report still has the original run's text.
             let scope = if shrunk.observed == report.observed {
                 "This report describes the shrunk run (`replay`), not the original one (`rerun`)"
             } else {
@@ -116,17 +116,17 @@ impl RunRecord {
         let mut warnings = Vec::new();
         for warning in &self.warnings {
             match warning.strip_prefix(SHOWN_BY_VIEW) {
-                // Omit this warning if the report has an `earlier` line. The analysis saw the same `view()` results,
-                // and has already picked the violation that explains the failure.
+                // Omit a warning about `view()` if the report already names an earlier violation. The timeline analysis
+                // chose that violation from the same `view()` results, as the one that explains the failure.
                 Some(_) if self.earlier.is_some() => {}
-                // The usual prefix says that the violation costs no points. Replace it, because here the violation may
-                // be the reason that the test failed.
+                // Replace the `SHOWN_BY_VIEW` prefix, which says that the violation costs no points. This run failed,
+                // and the violation may be the reason.
                 Some(what) => warnings.push(format!("view() shows: {what}")),
                 None => warnings.push(warning.clone()),
             }
         }
-        // Omit the CPU warning if the run was shrunk, because the CPU time was measured on the original run. Also omit
-        // it if the run ended abnormally, because the CPU time then says nothing about the servers.
+        // Warn about high CPU use, except in two cases. If the run was shrunk, the CPU time belongs to the original
+        // run, not the shrunk one. If the run ended abnormally, the CPU time says nothing about the servers.
         let early = [Verdict::Panic, Verdict::Deadlock, Verdict::Stuck, Verdict::Tester];
         if self.shrunk.is_none() && !early.contains(&self.verdict) {
             warnings.extend(effort_line(self.cpu));
@@ -163,8 +163,8 @@ impl Conclusion {
         }
         if let Some(earlier) = &record.earlier {
             conclusion.earlier = Some(labelled_line("earlier", &earlier.to_string()));
-            // A stored hint quotes the earlier violation so that it can be read on its own. Remove the quotation,
-            // because the `earlier` line shows the same text.
+            // The hint in the record quotes the earlier violation, so that the hint makes sense without the rest of the
+            // report. Remove the quotation here, because the report's `earlier` line shows the same text.
             let quotation = format!("; the run shows: {}", earlier.text);
             conclusion.report.hint = report.hint.replace(&quotation, "");
         }
@@ -180,7 +180,8 @@ impl Conclusion {
         lines.push(wrap(title, 0));
         lines.extend(field("expected", expected));
         lines.extend(field("observed", observed));
-        // Editors expect a panic's location immediately after its message.
+        // Keep `hint` directly after `observed`. For a panic, `observed` has the message and `hint` has the source
+        // location, and the problem matcher in `.vscode/tasks.json` expects them on adjacent lines.
         lines.extend(field("hint", hint));
         lines.extend(self.earlier.clone());
         lines.extend(self.advice.clone());

@@ -1,5 +1,5 @@
-//! Lists the tests that come from the 2024 MIT 6.5840 labs, under their raftlab names. Other labs list theirs in the
-//! `mit` key of their manifests.
+//! Lists the tests of Labs 3 and 4 that come from the 2024 MIT 6.5840 labs, under their raftlab names. Each of the
+//! other labs lists its MIT tests in the `mit` key of its manifest.
 
 /// The names of MIT's tests in Labs 3 and 4. They are listed here, rather than in the labs' manifests, because the
 /// first releases had no manifests.

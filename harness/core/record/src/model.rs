@@ -60,11 +60,10 @@ pub struct Run {
     /// The server tasks that were waiting when the run ended.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<Waiting>,
-    /// The last lock that blocked a task for a long time because its holder was itself waiting.
+    /// The most recent case in which a task waited a long time for a lock while the lock's holder was also waiting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocking_lock: Option<BlockingLock>,
-    /// The leadership claims of servers that do not implement `view`. Each records when `get_state` first reported the
-    /// server as the leader of a term.
+    /// When `get_state` first reported each term's leader. Only servers that do not implement `view` are included.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub elected: Vec<Elected>,
     /// The states with which servers restarted, where known. Only servers that do not implement `view` are included.
@@ -73,8 +72,8 @@ pub struct Run {
     /// How the probability of the failure changed during the run, if that was measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk: Option<Risk>,
-    /// The server groups, if there is more than one. In that case the top-level run has no servers, and holds only what
-    /// the groups share: the test's messages, faults and checks, and the client operations.
+    /// The server groups, if there is more than one. In that case this `Run` has no servers. It holds only what the
+    /// groups share: the client operations, and the test's log messages, faults and checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,
     /// Custom timeline rows added by the lab. See [`Run::track`].
@@ -138,15 +137,16 @@ impl Run {
     }
 }
 
-/// Builds a [`Risk`], using an analysis's findings to describe its jumps. Implemented by the crate that defines
-/// `Finding`.
+/// Builds a [`Risk`], and uses the findings of a failure analysis to explain each sharp rise in the probability of
+/// failure. Implemented by the crate that defines `Finding`.
 pub trait FromFindings<Finding> {
     /// See [`Risk::of`].
     fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
 }
 
 impl Risk {
-    /// Finds the jumps in the samples of a run. Returns `None` if there are no samples.
+    /// Finds the intervals in which the run's probability of failure rose sharply. `samples` are estimates of that
+    /// probability over time. Returns `None` if there are no samples.
     pub fn of<Finding>(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>
     where
         Risk: FromFindings<Finding>,
@@ -169,7 +169,8 @@ pub struct Group {
 pub struct BlockingLock {
     /// When the wait ended, or when the run failed if the task was still blocked.
     pub until: Micros,
-    /// A description of where the lock was acquired, and where the holder and the blocked task each waited.
+    /// A description that names three source lines: where the lock was acquired, where its holder was waiting, and
+    /// where the blocked task tried to acquire it.
     pub text: String,
 }
 
@@ -231,7 +232,7 @@ pub struct FailureReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Subject {
-    /// The servers involved, ending with the most recently observed one.
+    /// The servers involved in the failure. The last one is the server that the tester observed most recently.
     pub servers: Vec<usize>,
     /// The term involved, if any.
     pub term: Option<u64>,
@@ -252,9 +253,9 @@ pub enum Resource {
     Bytes,
     /// Snapshots sent to a follower.
     Snapshots,
-    /// Terms, as a measure of the number of elections.
+    /// The number of Raft terms used, which is a measure of how many elections were held.
     Terms,
-    /// The time taken for commands to be applied.
+    /// Elapsed time, such as how long commands take to be applied.
     Time,
 }
 
@@ -266,7 +267,7 @@ pub struct Event {
     /// The server involved; `None` if the event is not specific to one server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<usize>,
-    /// The task in which it happened, if the task has a name.
+    /// The name of the task in which the event happened, if that task has a name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
     /// What happened.
@@ -477,11 +478,11 @@ pub struct Operation {
 pub enum Mark {
     /// The operation that cannot be placed in any valid order.
     Culprit,
-    /// An operation that the culprit contradicts.
+    /// An operation that is contradicted by the one marked `Culprit`.
     Against,
-    /// An operation whose effect appears twice in the culprit's result.
+    /// An operation whose effect appears twice in the result of the one marked `Culprit`.
     Twice,
-    /// An operation that had already returned, but whose effect is missing from the culprit's result.
+    /// An operation that had already returned, but whose effect is missing from the result of the one marked `Culprit`.
     Missing,
 }
 

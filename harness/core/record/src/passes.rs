@@ -12,8 +12,8 @@ const ONE_LINE: usize = 100;
 /// The totals for one test's passing runs.
 #[derive(Debug, Default)]
 pub struct Passes {
-    /// The first run's record, with its times and its RPC, byte and command counts replaced by their sums over all
-    /// runs. `None` until a run is added.
+    /// The totals, stored in the first run's record. Each later run adds its times and its RPC, byte and command
+    /// counts. `None` until a run is added.
     sums: Option<Record>,
     count: u64,
     cpu: (u64, u64),

@@ -21,10 +21,10 @@ pub const SHOWN_BY_VIEW: &str = "view() shows a violation, which costs no points
 /// The warning prefix for a check that could not be performed.
 pub const NOT_CHECKED: &str = "not checked: ";
 
-/// The warning prefix for a violated requirement, which only fails the tests dedicated to it.
+/// The warning prefix for a violated requirement: a rule that costs points only in the tests dedicated to that rule.
 pub const GRADED_ELSEWHERE: &str = "a flaw that costs points only in other tests: ";
 
-/// A violation that `view` revealed in a passing run.
+/// A rule violation in a run that passed. It was visible only through the optional `Raft::view` method.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ViewViolation {
     /// The title that the violation would have if it were reported as a failure.
@@ -34,7 +34,7 @@ pub struct ViewViolation {
 }
 
 impl ViewViolation {
-    /// Extracts the first such violation from a record's warnings, if there is one.
+    /// Returns the first violation in a record's warnings that was found through `Raft::view`, if there is one.
     pub fn of(Record { test, seed, warnings, .. }: &Record) -> Option<ViewViolation> {
         let text = warnings.iter().find_map(|warning| warning.strip_prefix(SHOWN_BY_VIEW))?;
         Some(ViewViolation {
@@ -102,8 +102,8 @@ pub struct Record {
     pub warnings: Vec<String>,
     /// The paths of the files written for this run, keyed by kind.
     pub artefacts: BTreeMap<String, String>,
-    /// The run's CPU time and an estimate of the reference solution's, both in microseconds; `None` if either is
-    /// unknown. The estimate is for the same number of messages on the same machine. Both values vary between runs of
+    /// CPU times in microseconds, or `None` if either is unknown. The first is this run's. The second estimates what
+    /// the reference solution would need for the same number of messages on the same machine. Both vary between runs of
     /// the same seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu: Option<(u64, u64)>,
@@ -116,7 +116,7 @@ pub struct Record {
     /// The test's coverage counters: how often each tracked situation occurred, including those that never did.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub coverage: BTreeMap<String, u64>,
-    /// The first violation in the timeline of the run, if it came before the failure.
+    /// The first rule violation found in the run's recording, if it happened before the test failed.
     #[serde(default, skip_serializing_if = "Option::is_none", alias = "broken_before")]
     pub earlier: Option<EarlierViolation>,
     /// A description of the first step of a failed run that violates the formal Raft specification.

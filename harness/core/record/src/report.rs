@@ -1,4 +1,5 @@
-//! Verdicts, the core of a failure report, and the failure titles and hints that several crates share.
+//! Test verdicts and the main fields of a failure report. Also defines the failure titles and hints that several crates
+//! share.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,8 +12,8 @@ pub const ENDLESS_OPERATION: &str = "an operation does not end";
 /// The failure title for a test that reached its virtual time limit.
 pub const TOO_LONG: &str = "the test took too long";
 
-/// The failure title for a test that reached its time limit because a task held a lock while waiting, which blocked
-/// other tasks.
+/// The failure title for a test that reached its time limit because one task blocked others by waiting with a lock
+/// held.
 pub const LOCKED_WAIT: &str = "a lock is held during a wait";
 
 /// The hint for a lock that blocked other tasks. It is printed after the word "check".

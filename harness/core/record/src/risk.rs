@@ -16,25 +16,25 @@ const JUMP: u32 = 25;
 /// with different random choices. A sharp rise, called a [`Jump`], points to the events that made the failure likely.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Risk {
-    /// The samples in time order. The last one is the failure itself.
+    /// Estimates of the failure probability, in time order. The last one is at the time of the failure, and is 100 %.
     pub samples: Vec<Sample>,
-    /// At most three jumps, the largest first.
+    /// The sharpest rises in the failure probability, largest first. There are at most three.
     pub jumps: Vec<Jump>,
 }
 
 /// The result of continuing a run from one point in time with different random choices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// The time at which the continuations branch off.
+    /// The time up to which the original run was replayed. After this time, each rerun made different random choices.
     pub at: Micros,
-    /// The number of continuations.
+    /// The number of reruns that continued from time `at`.
     pub runs: u32,
-    /// The number of continuations that ended with the same failure as the original run.
+    /// The number of reruns that ended with the same failure as the original run.
     pub failures: u32,
 }
 
 impl Sample {
-    /// Returns the percentage of continuations that failed.
+    /// Returns the percentage of reruns that ended with the original failure.
     pub fn percent(self) -> u32 {
         100 * self.failures / self.runs.max(1)
     }
@@ -57,11 +57,11 @@ pub struct Jump {
     pub before: u32,
     /// The failure probability at the end of the interval, in percent.
     pub after: u32,
-    /// A description of the event in the interval that is most likely to have caused the jump.
+    /// A description of the event, between `from` and `to`, that most likely caused the rise in failure probability.
     pub what: String,
 }
 
-/// Formats the report line labelled `lost`, which says when the failure became likely.
+/// Says when the failure became likely. A failure report prints this text under the label `lost`.
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(Jump { from, to, before, after, what }) = self.jumps.first() {

@@ -1,4 +1,5 @@
-//! The successor of [`Record`], with a field for everything that a report or the grader needs.
+//! Defines `RunRecord`, which extends the older [`Record`] with a field for everything that a report or the grader
+//! needs.
 
 mod stored;
 
@@ -41,8 +42,8 @@ use crate::stop::Stop;
 #[serde(try_from = "Stored", into = "Stored")]
 #[non_exhaustive]
 pub struct RunRecord {
-    /// The verdict, report and measurements. Unlike in a stored `Record`, its `warnings` do not contain copies of the
-    /// fields below.
+    /// The verdict, report and measurements. In a file, a `Record` encodes some of the fields below as extra
+    /// `warnings`. Those extra warnings are not included here.
     pub base: Record,
     /// The test's line number in its source file; `None` in records from earlier releases.
     pub line: Option<u32>,
@@ -54,7 +55,7 @@ pub struct RunRecord {
     pub happened: Option<String>,
     /// A suggested point at which to stop in a debugger. It refers to the shrunk run, if there is one.
     pub stop: Option<Stop>,
-    /// Set if rerunning the same seed produced a different run.
+    /// A warning that the failure is not reproducible. `None` unless rerunning the same seed produced a different run.
     pub does_not_repeat: Option<DoesNotRepeat>,
     /// Instructions that the grader adds to help students reproduce the failure locally. Each line is preceded by a
     /// newline.
@@ -101,8 +102,10 @@ impl DoesNotRepeat {
 }
 
 impl RunRecord {
-    /// Wraps `base`, leaving all other fields empty. If the `Record` may have been read from a file, use [`From`]
-    /// instead.
+    /// Wraps `base`, leaving all other fields empty.
+    ///
+    /// If `base` may have been read from a file, use [`From`] instead. A stored `Record` encodes some of the other
+    /// fields as warnings, which `From` decodes and this function does not.
     #[must_use]
     pub fn new(base: Record) -> RunRecord {
         RunRecord {

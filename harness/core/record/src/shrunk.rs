@@ -17,7 +17,8 @@ pub struct EarlierViolation {
     pub text: String,
 }
 
-/// The stored form of an [`EarlierViolation`]. The first release stored a title and a sentence instead of the text.
+/// The form in which an [`EarlierViolation`] is read from a file. Files from the first release have a separate `title`,
+/// which is prepended to `text` on conversion.
 #[derive(Deserialize)]
 struct StoredViolation {
     virtual_seconds: f64,
@@ -38,7 +39,8 @@ impl fmt::Display for EarlierViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();
         let when = format!("at {}", seconds(micros(at)));
-        // The text for two contradictory events already includes the time of each, so do not repeat it.
+        // Do not repeat the time if the text already has it. This happens if the violation is a pair of contradictory
+        // events, because the text then gives the time of each.
         if self.text.contains(&when) {
             return f.write_str(&self.text);
         }
@@ -81,7 +83,8 @@ pub struct Shrunk {
     pub replay: String,
 }
 
-/// Formats the result as `412 faults to 3, 1034 lost, late or repeated messages to 0 (183 runs)`.
+/// Formats the counts before and after shrinking, as in
+/// `412 faults to 3, 1034 lost, late or repeated messages to 0 (183 runs)`.
 impl fmt::Display for Shrunk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kinds = [

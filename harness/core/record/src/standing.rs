@@ -102,9 +102,11 @@ pub fn position(record: &RunRecord) -> (&str, &str, Option<u32>, &str) {
 
 /// Returns the failures, starting with the one to fix first. `records` has one record for each test that ran.
 ///
-/// Earlier parts come first, because later parts build on them. Within a part, the first test in the source comes
-/// first. If that test and most others pass, the bug probably violates just one rule. The additional tests then come
-/// before MIT's, because each of them is named after the rule that it checks.
+/// Earlier lab parts come first, because later parts build on them. Within a part, the test that is defined first has
+/// the highest priority.
+///
+/// If that test and most others pass, the bug probably violates just one rule. In that case, the additional tests come
+/// before MIT's tests, because each additional test is named after the rule that it checks.
 pub fn failures_in_order<'a>(
     records: &[&'a RunRecord],
     is_mits: &dyn Fn(&str) -> bool,
@@ -118,10 +120,12 @@ pub fn failures_in_order<'a>(
         let bugs = of_part().filter(has_failed).filter(|other| !other.is_unwritten()).count();
         let lacks_basics = record.is_unwritten() || 2 * bugs > of_part().count();
         let is_apt = is_mits(&record.test) == lacks_basics;
-        // Bugs in existing code come before `todo!`s, and actual violations before unmet coverage conditions.
+        // Two kinds of failure are less informative, so they sort later: reaching a `todo!`, and not meeting a coverage
+        // condition. A `todo!` is the less informative of the two.
         let says_little = (record.is_unwritten(), record.cause == Some(Cause::UnmetPremise));
         let is_cost = record.verdict == Verdict::Budget;
-        // A safety violation matters more than an exceeded budget, even if only a generated run reveals it.
+        // An exceeded budget sorts after any safety violation in the same part. This takes precedence over the rule
+        // that generated runs sort after other tests.
         let can_wait = is_cost && of_part().any(|other| other.verdict == Verdict::Safety);
         (
             &record.part,

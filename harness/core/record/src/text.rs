@@ -76,7 +76,9 @@ pub fn ensure_memory(bytes: usize) -> io::Result<()> {
 }
 
 /// Makes text from a file safe to quote in a message. Long text is shortened to its start and end, and control
-/// characters other than tabs are replaced with `?`. It also works on error messages that already quote such text.
+/// characters other than tabs are replaced with `?`.
+///
+/// `text` may also be a whole error message that contains a quotation from a file.
 pub fn excerpt(text: &str) -> String {
     let shown = if text.chars().nth(2 * EXCERPT).is_some() {
         let start = &text[..text.floor_char_boundary(EXCERPT)];
@@ -89,8 +91,8 @@ pub fn excerpt(text: &str) -> String {
 }
 
 fn decode(bytes: Vec<u8>) -> io::Result<String> {
-    // These files start with an ASCII character, which has a zero byte in UTF-16. That identifies the encoding even
-    // without a byte order mark.
+    // Recognize UTF-16 by its byte order mark or, failing that, by a zero in the first two bytes. The files that we
+    // read start with an ASCII character, and UTF-16 encodes such a character with one zero byte.
     let unit = match bytes[..] {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => u16::from_be_bytes,

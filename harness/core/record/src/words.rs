@@ -2,7 +2,8 @@
 
 pub use crate::time::seconds;
 
-/// The log topic for events that name the client or track involved in a failure.
+/// The log topic that `Failure::about` uses to say what a failure concerns. The text of each such event is the name of
+/// a client or of a timeline track.
 pub const SUBJECT: &str = "subject";
 
 /// Returns `true` if this is the name of a client, such as `C3`.

@@ -60,18 +60,20 @@ impl Kit for () {}
 
 /// A kit's analysis of one recorded run, returned by [`Kit::analyse`].
 pub trait Analysis {
-    /// Extends the analysis of a partial recording by looking for the failure's cause at the start of the run. Calling
-    /// `record` produces a recording of the start.
+    /// Looks for the failure's cause at the start of the run, which a partial recording omits, and adds the result to
+    /// this analysis. The `record` callback produces a recording of the start.
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
-    /// Discards the findings that rest on something that a server failed to do, because the run shows another reason
-    /// for that, such as an exited task.
+    /// Discards the findings that blame a server for failing to do something. The runner calls this when it has found
+    /// another explanation for such omissions, such as a task that exited.
     #[doc(hidden)]
     fn discard_omissions(&mut self) {}
 
-    /// Adds the findings to the run's record, and returns the suspected cause. Implementations must preserve the failed
-    /// check's observation, but may replace its hint if the recording shows a different cause.
+    /// Adds this analysis's findings to the run's record, and returns the suspected cause.
+    ///
+    /// Implementations must preserve the report's account of what the failed check observed. They may replace the
+    /// report's hint if the recording shows a different cause.
     fn explain(&mut self, _record: &mut Record) -> Blame {
         Blame::default()
     }
@@ -82,7 +84,9 @@ pub trait Analysis {
         None
     }
 
-    /// Renders the run's timeline page, and sets [`Record::lost`] from the failure probabilities in `samples`.
+    /// Renders the run's timeline page, and sets [`Record::lost`] to a description of when the failure became likely.
+    /// Each of the `samples` says how often the failure recurred when the run was continued from one point in time with
+    /// different random choices.
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String;
 }
 

@@ -24,7 +24,7 @@ pub enum Guide {
     Both,
     /// Coverage guidance: runs continue from the rare states in the corpus.
     Coverage,
-    /// No guidance. It behaves the same as [`Guide::None`].
+    /// An alias for [`Guide::None`]: the hunt is unguided.
     Lineage,
     /// No guidance: every run has a new seed and random choices.
     None,
@@ -33,7 +33,7 @@ pub enum Guide {
 /// Where a hunt looks for bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HuntTarget {
-    /// The protocol between the servers. Some runs are checked against its specification.
+    /// The protocol that the servers run, such as Raft. Some runs are checked against the protocol's specification.
     Servers,
     /// A service built on top of the servers' protocol.
     Service,

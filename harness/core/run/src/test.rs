@@ -9,7 +9,8 @@ use labworld::{Failure, Measures, Premise};
 use crate::kit::Kit;
 use crate::method::{HuntTarget, Limits, Method};
 
-/// A function that estimates the CPU time that a good solution needs on this machine for a run of the given length.
+/// A function that estimates how much CPU time a good solution would need for a run on this machine. Its arguments are
+/// the run's length in virtual time and the run's measurements.
 pub type Estimate = fn(Duration, &Arc<Measures>) -> Option<Duration>;
 
 /// A builder that configures and runs a simulated test.
@@ -107,9 +108,10 @@ impl Test {
         Test { runs_per_seed: runs, ..self }
     }
 
-    /// Adds `cases` more runs to [each seed's batch](Self::runs_per_seed), one for each case that the scenario
-    /// enumerates. The case number is encoded in the run's seed, so each run still depends only on its seed. The
-    /// scenario reads it with [`Seed::case`](labrecord::Seed::case).
+    /// Adds one run to [each seed's batch](Self::runs_per_seed) for each of the scenario's `cases` numbered cases.
+    ///
+    /// Every run in a batch has its own derived seed. The case number is encoded in that derived seed, which therefore
+    /// fully determines the run. The scenario reads the number with [`Seed::case`](labrecord::Seed::case).
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Test {
         Test { cases, ..self }
@@ -134,8 +136,9 @@ impl Test {
         Test { seeds_std_hashers: true, ..self }
     }
 
-    /// Makes the report's `rerun` command pass `--ignored`. Calling this is optional: without it, the command for a
-    /// test marked `#[ignore]` passes `--include-ignored`.
+    /// Adds `--ignored` to the `rerun` command that a failure report prints.
+    ///
+    /// A test marked `#[ignore]` does not have to call this. By default, its `rerun` command has `--include-ignored`.
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }
@@ -165,8 +168,8 @@ impl Test {
     /// Fails a simulated run if the [`solution`](Self::solution) calls a function reserved for the harness, such as
     /// `Node::new` or `Disk::on_save`.
     ///
-    /// Solution code is identified by its source paths, so it must be a workspace member in a separate directory. Root
-    /// packages and dependencies outside the workspace are not guarded.
+    /// Solution code is recognized by its source paths, so each solution crate must be a workspace member in a separate
+    /// directory. The check does not cover the workspace's root package, or dependencies outside the workspace.
     pub const fn guarded(self) -> Test {
         Test { is_guarded: true, ..self }
     }

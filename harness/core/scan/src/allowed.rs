@@ -43,9 +43,9 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
 /// Returns the list of allowed items for each library crate, combining the built-in lists with those of `labs`. A list
 /// that starts with `*` allows glob imports from the crate.
 ///
-/// A list may also forbid names, as in `-Volume`, and methods without arguments, as in `-.exists`. Other labs may use
-/// the same names for something else. So if `file` is given, a list that forbids anything is included only if `file`
-/// belongs to the lab that defines the list.
+/// A lab's list may also forbid a name (`-Volume`) or a method without arguments (`-.exists`). Other labs may use the
+/// same name for something else, so such a list applies only to its own lab. It is left out if `file` is given and is
+/// not in one of that lab's crates.
 pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
     let lists = labs.iter().flat_map(|lab| {
@@ -60,7 +60,7 @@ pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a st
     allowed
 }
 
-/// Returns the names that a list forbids.
+/// Returns the names that an allowlist forbids, which are its items that start with `-`.
 pub(crate) fn forbidden(list: &str) -> impl Iterator<Item = &str> {
     list.split_whitespace().filter_map(|item| item.strip_prefix('-'))
 }

@@ -16,7 +16,7 @@ pub struct Assessment {
     pub unreadable: Vec<String>,
     /// The dependencies that the student has added, which are unavailable in grading.
     pub added: Vec<Added>,
-    /// The name of the first dependency in `added` that the code cannot compile without, if there is one.
+    /// The name of the first dependency in `added` that the student's code needs in order to compile, if any.
     pub missing: Option<String>,
     pub rejected: Vec<Objection>,
     pub flagged: Vec<Objection>,
@@ -24,7 +24,7 @@ pub struct Assessment {
 }
 
 impl Assessment {
-    /// Assesses the crates of one build. `work` may include other crates.
+    /// Assesses the student's `crates`, which are built together. Any other crates in `work` are ignored.
     pub fn of(course: &Course, work: &Work, crates: &[&str]) -> Assessment {
         Assessment::with_outlines(course, work, crates, Outlines::default())
     }

@@ -1,4 +1,5 @@
-//! Combines a workspace's labs and rubric, so that `cargo test` and the student commands can tell how it is graded.
+//! Combines a workspace's labs and rubric, so that `cargo test` and the student commands can tell how a student's work
+//! will be graded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -27,8 +28,8 @@ pub struct Course {
 }
 
 impl Course {
-    /// Returns the points of each graded test in `suite`. The tests must come from the test binary of the lab `host`,
-    /// and `suite` must contain every test of each part that it covers.
+    /// Returns the points of each graded test in `suite`. `host` is the lab whose test binary contains these tests.
+    /// If `suite` includes any test of a part, such as 3A, it must include all of that part's tests.
     pub fn points(&self, host: &Lab, suite: &[About]) -> BTreeMap<String, f64> {
         let is_graded = |lab: &Lab| !self.rubric.ungraded_labs.contains(&lab.name);
         let mut suite = suite.to_vec();
@@ -62,8 +63,8 @@ impl Course {
         crates
     }
 
-    /// Returns the location of the staff's version of a crate, or `None` if the handout does not say that the course
-    /// uses one.
+    /// Returns the location of the staff's version of the crate `name`. Returns `None` unless the handout says that
+    /// the course uses the staff's version of this crate.
     pub(crate) fn place_of(&self, name: &str) -> Option<Place> {
         self.labs.iter().find_map(|lab| lab.staffs.get(name)).copied()
     }

@@ -7,8 +7,8 @@ use std::{fmt, fs};
 use serde::Deserialize;
 use toml::Value;
 
-/// The key in `package.metadata` under which a handout lists the dependencies that a student's crate has in grading.
-/// The list is in the format that [`declared`] returns.
+/// A key in the `package.metadata` table of a handout's `Cargo.toml`. Its value lists the dependencies that the crate
+/// has in grading, in the format that [`declared`] returns.
 pub const GRADED: &str = "graded-dependencies";
 
 /// Advice on replacing popular crates. Each entry has space-separated crate names, and says what to use instead.
@@ -97,7 +97,7 @@ pub fn added(root: &Path, crates: &[&str]) -> Vec<Added> {
     added
 }
 
-/// Returns `true` if cargo builds the supplied version of a crate in place of its `src`.
+/// Returns `true` if the crate's manifest builds the finished solution in `supplied/` instead of the student's `src/`.
 pub(crate) fn builds_supplied(root: &Path, name: &str) -> bool {
     let library = Manifest::read(root, name).lib;
     library

@@ -32,8 +32,8 @@ pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
     ("std::net", "TcpListener TcpStream ToSocketAddrs UdpSocket"),
 ];
 
-/// Pairs of a forbidden module and a method that one of its traits adds to allowed types. Calling such a method counts
-/// as using the module's import, even though the call does not name the trait.
+/// Trait methods that come from a forbidden module but can be called on allowed types, as `(module, method)`. A call to
+/// such a method does not name the trait, but counts as using the import from that module.
 pub(crate) const TRAIT_METHODS: [(&str, &str); 3] =
     [("std::net", "to_socket_addrs"), ("std::os", "as_fd"), ("std::os", "as_raw_fd")];
 

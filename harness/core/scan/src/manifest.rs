@@ -66,11 +66,12 @@ pub struct Lab {
     /// `CRATE/skeleton`.
     #[serde(default)]
     pub skeleton: BTreeMap<String, String>,
-    /// The items that the scan allows from each workspace library that the lab's crates depend on, keyed by library.
+    /// The library items that the source scan allows in solutions. Maps each workspace library that the lab's crates
+    /// depend on to a space-separated list of its allowed items.
     #[serde(default)]
     pub allowed: BTreeMap<String, String>,
-    /// The folder of stand-in modules for each earlier lab's crate that this lab extends, keyed by crate name. When
-    /// such a crate is supplied to students, the stand-ins replace the modules that would give away this lab.
+    /// If this lab extends an earlier lab's crate, maps that crate's name to a folder of stand-in modules. When the
+    /// crate is supplied to students, the stand-ins replace the modules that would reveal this lab's solution.
     #[serde(default)]
     pub without: BTreeMap<String, String>,
     /// The crates for which the course uses the staff's version, each with the location of that version. This is set
@@ -139,7 +140,7 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Returns the lab's tests that MIT's lab also has.
+    /// Returns the names of this lab's tests that also exist in MIT's version of the lab.
     #[doc(hidden)]
     pub fn mits_tests(&self) -> Vec<&str> {
         let is_own = |test: &&str| self.is_named_by(test);
@@ -160,11 +161,11 @@ impl Lab {
         by_part.or_else(|| hosted().find(|lab| lab.crates.contains(&test.lab)))
     }
 
-    /// Returns `true` if grading uses the staff's version of the crate `name` when it runs this lab's tests for the
-    /// crate `subject`.
+    /// Returns `true` if grading replaces the student's crate `name` with the staff's version. The answer applies to
+    /// this lab's tests for the crate `subject`.
     ///
-    /// The course must have a staff's version of `name`. `is_supplied` is `true` if that version is supplied to
-    /// students, and `false` if `grade.toml` lists it under `reference`.
+    /// Call this only if the course has a staff version of `name`. Pass `true` for `is_supplied` if students receive
+    /// that version, and `false` if only the grader has it (`reference` in `grade.toml`).
     #[doc(hidden)]
     pub fn replaces(&self, name: &str, subject: &str, is_supplied: bool) -> bool {
         let subject = self.crates.iter().find(|own| *own == subject).unwrap_or(&self.crates[0]);

@@ -1,6 +1,7 @@
-//! Finds the files that the compiler reads, by following `mod` from each `lib.rs`.
+//! Finds the files that the compiler reads, by following the `mod` declarations from each `lib.rs`.
 //!
-//! Only these files are scanned, and only these are built, so a bug here cannot let unscanned code into the build.
+//! A file that this module misses is left out of the build as well as the scan. A bug here therefore cannot let
+//! unscanned code into the build.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +17,10 @@ pub(crate) struct Load {
     pub(crate) gate: Gate,
 }
 
-/// Returns the files that the compiler reads for these crates, as a map from the path that it expects to the path that
-/// was submitted. The two can differ in letter case if the student's file system is case-insensitive.
+/// Returns the files that the compiler reads for `crates`.
+///
+/// The result maps each path that the compiler looks for to the path of the submitted file. The two can differ in
+/// letter case if the student's file system is case-insensitive.
 pub(crate) fn needed(
     sources: &Sources,
     crates: &[&str],
@@ -61,7 +64,7 @@ pub(crate) fn needed(
     needed
 }
 
-/// Returns the code in a file that loads other files.
+/// Finds the places in `file` that make the compiler read another file, such as `mod name;` and `include!`.
 pub(crate) fn loads(file: &str, text: &[u8], outlines: &mut Outlines) -> Vec<Load> {
     // Skip parsing if the file mentions neither `mod` nor `include`, which is true of most unit test files.
     if !["mod", "include"].iter().any(|word| has_word(text, word)) {

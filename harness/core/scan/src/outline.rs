@@ -55,9 +55,9 @@ pub(crate) enum Code {
     },
     /// A `cfg` condition, which may be either true or false in the grading build.
     Conditional,
-    /// Syntax that, if it appears inside a macro, shows what that macro could do with its arguments.
+    /// Syntax that reveals something that an enclosing macro could do with its arguments, such as assembling a path.
     Ability(Ability),
-    /// Code that the scan could not fully parse. The string describes it for the finding.
+    /// Code that the scan could not fully parse. The string is a description of that code, for the scan's report.
     Unparsed(String),
     Refused(Refusal),
 }
@@ -67,7 +67,7 @@ pub(crate) enum Item {
     Module {
         is_inline: bool,
     },
-    /// A type or a trait, with the types that its values contain.
+    /// A type or a trait. Holds the names of the types that a value of it contains, such as a struct's field types.
     Type(TypeNames),
     /// A function, constant or static.
     Value,
@@ -87,7 +87,7 @@ pub(crate) enum Ability {
     BuildPaths,
     /// The macro can call any macro whose name it is given, as in `$name!(..)`.
     CallAnyMacro,
-    /// The macro is given or contains `path = ".."`, which it could turn into a module's `#[path]` attribute.
+    /// The macro could give a module a `#[path]` attribute, because `path = ".."` appears in its body or arguments.
     NameFiles,
     DefineTypes,
     /// The macro can import an item under another name, as in `use $item as name` or `use item as $name`.
@@ -116,10 +116,10 @@ pub(crate) struct Scope {
 pub(crate) enum Gate {
     #[default]
     None,
-    /// The code is never compiled in grading, usually because it is for unit tests.
+    /// The grading build never includes the code, usually because the code is for unit tests.
     Test,
-    /// The code is marked as test-only, but the attribute is inside macro calls, any of which might remove it. The
-    /// number says how many of [`Scope::macros`] enclose the attribute.
+    /// The code has an attribute such as `#[cfg(test)]`, but an enclosing macro call might remove that attribute. The
+    /// number says how many of the calls in [`Scope::macros`] enclose the attribute.
     TestInMacros(usize),
     /// The code is probably not compiled in grading, but only the compiler can tell.
     Unclear,
@@ -183,8 +183,8 @@ struct Collector {
     string_line: Option<usize>,
     /// The available type information for the variables bound by the pattern that is being visited.
     origin: Arc<Origin>,
-    /// The variable or field that the previous token refers to. When scanning a macro's tokens, this identifies the
-    /// receiver of a method call.
+    /// While a macro's tokens are being scanned, the variable or field that the previous token names. If a method call
+    /// follows, this is its receiver.
     previous: Place,
 }
 

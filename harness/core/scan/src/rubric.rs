@@ -37,8 +37,8 @@ pub struct Rubric {
 pub enum Graded {
     #[default]
     All,
-    /// Grade only MIT's tests and any tests that the policy assigns points to. MIT's tests share all the points of
-    /// their part.
+    /// Grade only the tests that MIT's labs also have, plus any tests that the policy assigns points to. The points of
+    /// a part's ungraded tests are divided among that part's MIT tests.
     Mit,
 }
 
@@ -54,7 +54,7 @@ pub struct Entry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
-    /// Do not build the labs that use the crate, and give them no points.
+    /// Reject the crate that contains the finding. The labs that use it are not built, and earn no points.
     Reject,
     /// Keep the points, but flag the submission for manual review.
     Flag,
@@ -113,8 +113,11 @@ impl Rubric {
         self.tests.get(test)?.points
     }
 
-    /// Returns the total points of each part whose total is fixed. A total is fixed if the policy sets it, or if only
-    /// MIT's tests are graded, in which case they inherit all of the part's points.
+    /// Returns the total points of each part that has a fixed total. A total is fixed in two cases:
+    ///
+    /// - The policy sets it.
+    /// - Only MIT's tests are graded, and the part has some. The total is then the sum over all of the part's tests,
+    ///   including the ungraded ones.
     pub fn totals<'a>(&self, suite: &'a [About], labs: &[&Lab]) -> BTreeMap<&'a str, f64> {
         let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
         let mut totals = BTreeMap::new();
@@ -148,7 +151,7 @@ impl Rubric {
                 |tests: &[&About]| tests.iter().map(|test| self.base_points(test)).sum::<f64>();
             let rest = (total - sum(&fixed)).max(0.0);
             let written = sum(&sharing);
-            // Stress tests have no points in their source, so they share the remainder evenly.
+            // If none of these tests declares any points, as with stress tests, divide `rest` evenly among them.
             #[expect(clippy::cast_precision_loss, reason = "a part has few tests")]
             let evenly = 1.0 / sharing.len() as f64;
             for about in sharing {
@@ -166,7 +169,8 @@ impl Rubric {
         let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
         let is_mit = |about: &&About| mit.contains(&&*about.test);
         let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|test| &test.part).collect();
-        // A lab that MIT does not have is graded in full, and so is an extra part that the policy assigns points to.
+        // A part without MIT tests is graded in full in two cases: the policy assigns points to the part, or its whole
+        // lab has no MIT counterpart.
         let is_graded_whole = |part: &String| {
             let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mits_tests().is_empty();
             !mit_parts.contains(&part)

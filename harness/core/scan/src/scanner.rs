@@ -3,10 +3,13 @@
 //! A submission runs in the same process as the tester. Some ways to cheat there cannot be prevented by the operating
 //! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
 //!
-//! The scan takes each file's facts (`outline.rs`), resolves each path through the imports to a library item (`names`),
-//! and looks up the rule for that item (`rules`). An item is either allowed (`allowed.rs`, and `allowed` in each
-//! `lab.toml`), flagged or forbidden (`forbidden.rs`), or unknown. The scan is [sure](Certainty) only about forbidden
-//! items. It reports flagged and unknown items for manual review, so it also finds tricks that we have not thought of.
+//! The scan works in three steps. It reduces each file to *facts*: what the file declares, imports and refers to
+//! (`outline.rs`). It resolves each path through the imports to a library item (`names`). It then looks up the rule for
+//! that item (`rules`).
+//!
+//! An item is either allowed (`allowed.rs`, and `allowed` in each `lab.toml`), flagged or forbidden (`forbidden.rs`),
+//! or unknown. The scan is [sure](Certainty) only about forbidden items. It reports flagged and unknown items for
+//! manual review, so it also finds tricks that we have not thought of.
 //!
 //! Some verdicts depend on other files: whether a `static` can change (`statics`), whether an import is used
 //! (`imports`), and whether a method is one of std's timed waits (`waits`).
@@ -77,8 +80,8 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
     for source in &mut sources {
         source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
     }
-    // A macro that is never expanded is probably dead code. A library's macro could still call it, so mark its body as
-    // probably not compiled instead of skipping it.
+    // A macro that the submission defines but never invokes is probably dead code. It cannot be skipped, because a
+    // library's macro could invoke it. Mark its body as `Gate::Unclear`, which means "probably not compiled".
     for Fact { scope, .. } in sources.iter_mut().flat_map(|source| &mut source.facts) {
         if scope.definition.as_deref().is_some_and(|name| macros.expansions(name).next().is_none())
         {
@@ -155,8 +158,8 @@ pub fn needs(files: &Files, library: &str) -> bool {
     let mut is_named = false;
     for fact in facts(&sources) {
         match &fact.code {
-            // The result is not definite if `cfg` may disable the code that uses the crate, or if the name could refer
-            // to one of the submission's own modules.
+            // Return `false` whenever there is doubt: `cfg` may disable the code that uses `library`, or that name may
+            // refer to one of the submission's own modules.
             Code::Conditional => return false,
             Code::Definition(name, _) if *name == library => return false,
             Code::Path(path, usage) => {

@@ -94,7 +94,8 @@ fn violation(marks: &[&Mark]) -> Option<String> {
     if marks.iter().all(|mark| mark.has_passed) {
         return Some(format!("{}\n{}\n", wrap(&warning, 2), command_line("rerun", rerun)));
     }
-    // Another test has failed, and its report and `rerun` line need the last screen of output. Keep this warning short.
+    // Another test has failed. Keep this warning short, so that it does not push that test's report and `rerun` line
+    // off the screen.
     Some(wrap(&format!("{warning}. For a report, run {test} with LAB_VIEW=strict."), 2) + "\n")
 }
 
@@ -127,7 +128,8 @@ fn limits(marks: &[&Mark], limits: Limits) -> Vec<String> {
             about.test
         ));
     }
-    // The default limit needs no warning, because it is above the heap budget that every run checks.
+    // Warn only if the course has lowered the memory limit. The default limit is above the heap budget, which every
+    // run already enforces.
     if limits.memory_mib < Limits::default().memory_mib && passed().next().is_some() {
         notes.push(format!(
             "Grading limits a test to {} MiB of address space, which is not checked here.",

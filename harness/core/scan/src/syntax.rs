@@ -18,8 +18,8 @@ const MAX_BRACKETS: usize = 128;
 /// The limit on [`Depth`], summed over all enclosing brackets.
 const MAX_DEPTH: usize = 4096;
 
-/// The limit on a file's weighted token count. Each token counts once per enclosing bracket, because a token in a macro
-/// may be parsed that many times.
+/// The limit on a file's weighted token count. A token's weight is the number of bracket pairs around it, because a
+/// token inside nested macros may be parsed once for each pair.
 const MAX_WEIGHT: usize = 4_000_000;
 
 /// The maximum length of an identifier or a module path, in bytes. The limit is needed because a name is copied into
@@ -84,7 +84,8 @@ pub fn tokenize(source: &[u8]) -> Result<TokenStream, Refusal> {
     Ok(tokens)
 }
 
-/// Rejects a module path that is too long, because it is copied into the path of every item in the module.
+/// Rejects a module path longer than `MAX_NAME_BYTES`. The limit is needed because the module's path is copied into the
+/// path of every item in the module.
 pub(crate) fn check_module(path: &str, at: Span) -> Result<(), Refusal> {
     if path.len() > MAX_NAME_BYTES { Err(Refusal::at(at, TOO_DEEP)) } else { Ok(()) }
 }
@@ -148,8 +149,8 @@ fn check_limits(
 #[derive(Default)]
 struct Depth {
     current: usize,
-    /// The depth at the last `<` or `|`. Either may open a list of generic arguments or closure parameters, so a comma
-    /// resets the depth only to this value, not to zero.
+    /// The depth at the last `<` or `|`. These tokens may open a list of generic arguments or closure parameters. A
+    /// comma may be inside such a list, so it resets the depth to this value rather than to zero.
     list_start: usize,
 }
 

@@ -1,6 +1,7 @@
 //! Classifies tests by their names, which encode the crate, the lab part and the kind of test.
 
-/// The name that tests with real processes use for both their module and their lab part.
+/// The module name of the tests that run servers as real processes. It also serves as their lab part, in place of a
+/// name such as `3A`.
 pub const REAL: &str = "real";
 
 pub fn is_real(name: &str) -> bool {

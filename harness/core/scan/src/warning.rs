@@ -28,15 +28,16 @@ pub const UNSURE: &str = "keeps its points, but is flagged for manual review";
 pub struct Warning {
     /// The lines to print.
     pub text: String,
-    /// The uses of std's randomly ordered hash tables. They are not part of `text`, because they need neither a fix nor
-    /// a review.
+    /// The places where the student's code uses std's randomly ordered hash tables. These are left out of `text`,
+    /// because such code is allowed and needs no review.
     pub hash_order: HashOrder,
-    /// The first finding that certainly escapes the simulation, formatted for display. `None` if there is none.
+    /// A description of the first definite use of an item that escapes the simulation, such as `std::fs`. `None` if the
+    /// scan found no such use.
     pub forbidden: Option<String>,
     /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
     pub forfeits: BTreeMap<String, String>,
-    /// One line of text for each crate whose graded version, the student's or the staff's, is not the one that the
-    /// tests just ran on.
+    /// One line of text for each crate whose tested version differs from the one that grading uses. For example, the
+    /// tests may have just run on the student's version, while grading uses the staff's.
     pub caveats: BTreeSet<String>,
 }
 
@@ -99,7 +100,8 @@ fn caveat(lab: &Lab, name: &str, is_replaced: bool) -> String {
     }
 }
 
-/// Reads and assesses these crates together. Returns `None` if they are clean.
+/// Scans the sources of `crates` together. Returns the sources and the scan's results, or `None` if there is nothing to
+/// report.
 fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(Work, Assessment)> {
     // The compiler has just read these files, so an error is unlikely. If one occurs, skip the scan and run the tests.
     let (sources, _) =

@@ -170,9 +170,10 @@ fn is_rust(path: &str) -> bool {
     Path::new(path).extension().is_some_and(|found| found == "rs")
 }
 
-/// Returns `true` if `path` names a Rust file, is valid on every system, and cannot collide with another path.
+/// Returns `true` if `path` names a Rust file and is valid on every system. So that it cannot collide with another
+/// path, it must not contain `..`, or a folder name that is empty or has a dot.
 ///
-/// Hidden files are rejected, because `tar` on macOS adds a `._lib.rs`, which is not Rust.
+/// Hidden files are rejected, because `tar` on macOS adds metadata files such as `._lib.rs`, which are not Rust.
 pub fn is_gradable(path: &str) -> bool {
     let is_folder = |name: &str| !name.is_empty() && !name.contains('.');
     is_rust(path)

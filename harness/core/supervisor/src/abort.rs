@@ -6,8 +6,8 @@ use labrecord::{RunRecord, TOO_MUCH_MEMORY, words};
 /// because std prints a few more lines after it.
 const LAST_LINES: usize = 4;
 
-/// The maximum number of output lines copied into a report's hint. Any real call stack is shorter, but a solution can
-/// print anything.
+/// The maximum number of call stack lines to copy from the worker's output into a report's hint. Genuine call stacks
+/// are shorter than this, but a solution could print any amount of text that looks like one.
 const HINT_LINES: usize = 50;
 
 struct Abort {
@@ -74,7 +74,8 @@ pub fn remove_message(printed: &mut String) {
 }
 
 fn find(printed: &str) -> Option<(&'static Abort, &str)> {
-    // Indented lines do not count towards `LAST_LINES`, because a long backtrace may follow the message.
+    // A long backtrace may follow the abort message. Its lines are indented, so skip indented lines before taking the
+    // last few.
     let lines = printed.lines().rev().filter(|line| !line.is_empty() && !line.starts_with(' '));
     lines
         .take(LAST_LINES)

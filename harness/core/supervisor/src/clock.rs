@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 
 pub use crate::system::cpu_time;
 
-/// The wall-time limit for one seed, except when grading. It is a last resort: a worker detects a stuck task within
-/// seconds.
+/// The wall-time limit for running one seed. Grading does not use this limit. It is a last resort, because a worker
+/// normally detects a stuck task within seconds.
 pub const LONGEST_SEED: Duration = Duration::from_mins(5);
 
-/// The most time that is counted between two readings of the clock. A supervisor reads the clock many times per second,
-/// so a longer interval means that the process was suspended.
+/// An interval between two readings of the clock counts as at most this long. A supervisor reads the clock many times
+/// per second, so a longer interval means that the process was suspended.
 const LONGEST_GAP: Duration = Duration::from_secs(1);
 
 struct Clock {

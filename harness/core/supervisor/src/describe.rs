@@ -19,7 +19,8 @@ use crate::terminal;
 /// How long to wait for the next description, which normally takes microseconds.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// Returns the descriptions of those `tests` that have a scenario. `command` creates a command that runs their binary.
+/// Returns a description of each test in `tests` that has a scenario. `command` must return a new `Command` that runs
+/// the test binary.
 pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<Vec<About>> {
     // A worker that is given no test names would run all tests.
     if tests.is_empty() {
@@ -32,8 +33,8 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     let mut rest: Vec<&String> = tests.iter().filter(|test| **test > last).collect();
     rest.retain(|test| abouts.iter().all(|about| about.test != **test));
     rest.sort();
-    // The first remaining test has already been called and gave no description. Call it again only if the worker was
-    // killed from outside or timed out.
+    // The worker has already called the first test in `rest`, which gave no description. The loop below skips that
+    // test, unless the worker timed out or was killed by another program.
     let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
     if let Some(test) = rest.first().filter(|_| end == End::OutOfTime) {
         terminal::err(&terminal::fit(&format!(

@@ -19,8 +19,8 @@ pub struct Job {
 impl Job {
     /// Creates a job with a new secret token.
     ///
-    /// With a `session`, an empty `seeds` asks the worker to run the test and report its verdict, while a single seed
-    /// asks it to explain the failure on that seed.
+    /// If `session` is given, `seeds` selects the kind of job. If `seeds` is empty, the worker runs the test and
+    /// reports the verdict. If it holds one seed, the worker explains the failure on that seed.
     pub fn new(seeds: Vec<Seed>, session: Option<Session>) -> io::Result<Job> {
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(io::Error::other)?;
@@ -92,7 +92,8 @@ pub struct Running {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Failed {
-    /// The record of the failure. Its seed is the seed of the run that actually failed.
+    /// The record of the failure. If the requested seed expanded into a batch of runs, the record has the seed of the
+    /// run that failed, not the requested seed.
     pub record: RunRecord,
     /// The environment variable setting that reproduces the run, such as `LAB_SEED=0x5eed`.
     pub which: String,
@@ -106,8 +107,8 @@ pub struct Failed {
 /// Follow-up work on a failure, which is left to another worker.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Pending {
-    /// A task appeared to be stuck, and a rerun must confirm it. Either the short step timeout was in use, or the task
-    /// may only have been blocked while printing to a slow reader.
+    /// A task appeared to be stuck, and a rerun must confirm this. It may be a false alarm: the first attempt may have
+    /// used a shortened timeout for each step, or the task may have been blocked while printing to a slow reader.
     Confirmation,
     /// The failure has yet to be explained. Contains the warning to show if rerunning the seed produces a different
     /// run.
@@ -118,7 +119,7 @@ pub enum Pending {
 /// highest cost is printed.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Remark {
-    /// The pattern's cost, as a percentage of the warning threshold.
+    /// The cost of the slow coding pattern, as a percentage of the cost that triggers a warning.
     pub percent: u64,
     pub line: String,
 }

@@ -13,11 +13,12 @@ use std::process::Command;
 use labrecord::{Order, RunRecord, TOO_MUCH_MEMORY, Verdict};
 use parking_lot::Mutex;
 
-/// The short step timeout, in milliseconds. This is ample for a correct server, whose steps take microseconds.
+/// The short timeout for one step of a task, in milliseconds. Each run is first tried with this timeout instead of the
+/// usual one. It is ample for a correct server, whose steps take microseconds.
 const SHORT_MS: u64 = 250;
 
-/// The code locations at which a submission has exceeded the short timeout. A location is identified by the failure
-/// signature of the run that got stuck there.
+/// The places in a submission's code where a task's step has exceeded the short timeout. Each place is identified by
+/// the `signature` in the record of the run that got stuck there.
 #[derive(Debug, Default)]
 pub struct Loops {
     endless: Mutex<BTreeSet<Option<String>>>,
@@ -27,7 +28,7 @@ pub struct Loops {
 
 /// Decides which of a test's runs to retry with the usual timeout.
 pub struct Watch<'a> {
-    /// The submission's known loops. If `None`, every run gets the usual timeout.
+    /// The infinite loops found so far in the submission. If `None`, the short timeout is never used.
     loops: Option<&'a Loops>,
     /// `true` if the most recently prepared worker process uses the short timeout.
     is_short: bool,
@@ -74,8 +75,10 @@ impl<'a> Watch<'a> {
         is_known
     }
 
-    /// Records the suspected location as an infinite loop. Call this if the retry ran out of memory, since a loop that
-    /// allocates can exhaust memory before the usual timeout expires.
+    /// Records an infinite loop at the location where the last run exceeded the short timeout.
+    ///
+    /// Call this if the retry of that run ran out of memory. A loop that allocates can exhaust memory before the usual
+    /// timeout expires.
     pub fn confirm(&mut self) {
         if let Some((loops, suspect)) = self.loops.zip(self.suspect.take()) {
             loops.endless.lock().insert(suspect.base.signature);
@@ -95,8 +98,8 @@ mod tests {
         RunRecord::new(Record { verdict, signature: Some(place.to_owned()), ..record })
     }
 
-    /// Simulates a test that exceeds the short timeout at `place`, and gets the verdict `finally` with the usual
-    /// timeout. Returns the accepted verdict and the number of processes used.
+    /// Simulates a test that gets stuck at `place` when it runs with the short timeout. With the usual timeout, its
+    /// verdict is the argument `finally`. Returns the verdict that was accepted, and the number of processes used.
     fn test(loops: &Loops, place: &str, finally: Verdict) -> (Verdict, u32) {
         let mut watch = Watch::new(Some(loops));
         let process = |count| {

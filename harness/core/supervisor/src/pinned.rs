@@ -21,7 +21,8 @@ impl Pinned {
     pub fn new(binary: &Path) -> io::Result<Pinned> {
         use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
         match Pinned::link(binary) {
-            // A read-only directory needs no link, because the user cannot rebuild the binary there either.
+            // If the directory is read-only, use the original binary. That is safe, because cargo cannot rebuild a
+            // binary in a read-only directory.
             Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
                 Ok(Pinned { path: binary.to_owned(), lock: None })
             }

@@ -34,16 +34,18 @@ const LONGEST_LINE: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy)]
 pub struct Limits<'a> {
     pub wall: Duration,
-    /// The number of bytes to keep from the end of the output. If 0, the output is not captured. It is then relayed to
-    /// the user if the job has a session, and otherwise goes wherever the `Command` directs it.
+    /// The number of bytes to keep from the end of the process's output.
+    ///
+    /// If this is 0, the output is not captured. A worker whose `Job` has a `session` then has its output relayed to
+    /// the user. Any other process writes wherever its `Command` directs.
     pub print: u64,
     pub stop: &'a AtomicBool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum End {
-    /// The process exited without the supervisor killing it. The status is only displayed, and does not affect the
-    /// grade.
+    /// The process exited without being killed by the supervisor. The exit status appears in messages, but does not
+    /// affect the grade.
     Ended(ExitStatus),
     OutOfTime,
     /// Unused: a process is never killed for printing too much.
@@ -91,8 +93,8 @@ pub struct Worker<'a> {
     /// The stream on which the job was sent. It is kept open because the worker exits when it closes.
     _orders: Box<dyn io::Write>,
     token: String,
-    /// The worker's answers, one line each. The channel disconnects once both the answers and the output have been read
-    /// to the end.
+    /// The worker's messages to the supervisor, one line each. The channel disconnects once both the message stream and
+    /// the worker's printed output have been read to the end.
     lines: mpsc::Receiver<Vec<u8>>,
     output: Output,
     time_left: Duration,

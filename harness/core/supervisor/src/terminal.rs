@@ -17,7 +17,7 @@ static COLUMNS: OnceLock<Option<usize>> = OnceLock::new();
 /// `true` while the progress line is on screen. The lock also keeps output from different threads from interleaving.
 static SHOWS_PROGRESS: Mutex<bool> = Mutex::new(false);
 
-/// The keys of the remarks printed so far.
+/// The deduplication keys of the messages that `remark` has printed so far.
 static KEYS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// The first write error other than a broken pipe.
@@ -55,7 +55,7 @@ pub fn columns() -> Option<usize> {
     COLUMNS.get().copied().flatten()
 }
 
-/// Returns `true` if remarks and logs may have colours.
+/// Returns `true` if text on standard error, such as log lines, may be coloured.
 pub fn has_colours() -> bool {
     console::colors_enabled_stderr()
 }
@@ -137,6 +137,6 @@ pub fn progress(line: &str) {
     *shows_progress = true;
     let line = labrecord::words::clip(line, columns.saturating_sub(4));
     let terminal = Term::stdout();
-    // Leave the cursor at the start of the line, so that libtest's next line overwrites it.
+    // End with `\r`, so that the next line that libtest prints overwrites the progress line.
     let _ = terminal.clear_line().and_then(|()| terminal.write_str(&format!("{line}\r")));
 }

@@ -1,8 +1,8 @@
 //! The worker's end of the connection to its supervisor.
 //!
-//! The servers under test run in the same process, and must not be able to forge the tester's answers. So before the
-//! first server starts, the worker reads the order and detaches the connection from the standard streams. Child
-//! processes do not inherit the connection, and every answer includes the order's secret token.
+//! The servers under test run in the worker's process, and must not be able to forge its messages to the supervisor. So
+//! before the first server starts, the worker reads its job and detaches the connection from the standard streams.
+//! Child processes do not inherit the connection, and every message includes a secret token from the job.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -29,8 +29,8 @@ pub fn claim_process() {
     IS_EXCLUSIVE.store(true, Relaxed);
 }
 
-/// Returns `true` if no other test is running in this process, so this test may redirect the streams and change the
-/// logger.
+/// Returns `true` if this process runs only one test at a time. The test may then redirect standard output and standard
+/// error, and change the logger.
 pub fn is_exclusive() -> bool {
     IS_EXCLUSIVE.load(Relaxed) || session().is_some()
 }
@@ -107,7 +107,7 @@ impl Link {
         Ok(Link { job, answers: Mutex::new(answers) })
     }
 
-    /// Sends an answer, or exits the process if the supervisor is gone.
+    /// Sends a message to the supervisor. Exits the process if the supervisor is gone.
     pub fn send(&self, answer: &impl Serialize) {
         let send = || {
             let line = format!("{} {}\n", self.job.order.token, serde_json::to_string(answer)?);
@@ -177,8 +177,8 @@ pub fn separate_output() {
     }
 }
 
-/// Discards this worker's output until the returned guard is dropped. This is used while explaining a failure, which
-/// reruns it hundreds of times.
+/// Discards this worker's output until the returned guard is dropped. The runner uses this while it explains a failure,
+/// because that takes hundreds of reruns.
 pub fn mute() -> Option<impl Drop> {
     struct Originals {
         stdout: File,

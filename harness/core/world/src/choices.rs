@@ -9,8 +9,8 @@
 //! their numbers. For example, it still restarts a server whose crash was omitted, and the restart
 //! does nothing. Actions that end a fault are never omitted.
 //!
-//! Omitting a fault can make a correct solution fail. For example, a client that cannot reach the
-//! leader waits forever without the partition that would have deposed that leader. Such a run ends
+//! Omitting a fault can make a correct solution fail. For example, a scenario may rely on a partition to depose a
+//! leader that a client cannot reach. If that partition is omitted, the client waits forever. Such a run ends
 //! [without a verdict](crate::World::rely_on_all_faults).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,8 +32,8 @@ use crate::forced::{Choice, Forced, Point, Position};
 use crate::report::{Failure, Verdict};
 use crate::world::World;
 
-/// The failure title for a run that ends without a verdict because a fault was omitted. A run that includes all its
-/// faults never fails this way, so shrinking discards any candidate that does.
+/// The failure title for a run that ends without a verdict because shrinking omitted a fault. The original run had all
+/// its faults, so this is never the failure being shrunk, and shrinking discards any rerun that ends with it.
 #[doc(hidden)]
 pub const FAULT_IS_MISSING: &str = "the story needs a fault that was left out";
 
@@ -164,13 +164,13 @@ impl ScenarioFault {
     #[doc(hidden)]
     pub const TORN_SIZE: ScenarioFault = ScenarioFault::of_a_disk("torn-size");
 
-    /// One of the scenario's long waits is cut to a tenth of its length. Unlike the other kinds, this never happens by
-    /// default: its step must be explicitly listed in `Subset::faults`.
+    /// One of the scenario's long waits is cut to a tenth of its length. Unlike other scenario faults, this one is off
+    /// by default. It happens only to the waits whose steps are listed in `Subset::faults`.
     #[doc(hidden)]
     pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
 
-    /// A wildcard for [`Subset::faults`] that keeps every fault that the scenario injects itself. It does not shorten
-    /// any waits, and never occurs as a real step.
+    /// A wildcard step. Listing it in [`Subset::faults`] keeps every `ScenarioFault` except `SHORT_WAIT`. The wildcard
+    /// itself never occurs in a run.
     #[doc(hidden)]
     pub const ALL: Step = Step { verb: Verb::Crash, n: 0 };
 
@@ -178,7 +178,8 @@ impl ScenarioFault {
     /// so the reserved numbers cannot collide with those of ordinary steps.
     const BASE: u64 = 1 << 62;
 
-    /// How many step numbers are reserved for each kind. The first kind's range starts at [`BASE`](Self::BASE).
+    /// The size of the range of step numbers that is reserved for each kind of scenario fault. The ranges are
+    /// consecutive, starting at [`BASE`](Self::BASE).
     const SPAN: u64 = 1 << 48;
 
     // Add new kinds at the end: the position in this list determines the numbers of a kind's steps.
@@ -255,7 +256,7 @@ impl FromStr for Step {
 pub struct Subset {
     /// The faults to inject.
     pub faults: Option<BTreeSet<Step>>,
-    /// The commands and client operations to submit.
+    /// The commands and client operations that the run submits, or `None` to submit all of them.
     pub commands: Option<BTreeSet<Step>>,
     /// The messages that random network faults may affect.
     pub messages: Option<BTreeSet<MessageId>>,
@@ -305,7 +306,8 @@ struct Progress {
 }
 
 impl Choices {
-    /// Creates the choices for a run that includes only `kept`. `record` enables recording.
+    /// Creates the state for a run that includes only the faults and commands in `kept`. If `record` is `true`, those
+    /// that occur are recorded.
     pub fn new(kept: Subset, record: bool) -> Choices {
         Choices { kept, record, progress: Mutex::default() }
     }
@@ -355,7 +357,8 @@ impl Choices {
         progress.long_waits += 1;
         let step = ScenarioFault::SHORT_WAIT.step(progress.long_waits);
         if listed.contains(&step) {
-            // A shorter wait can end a fault before it has had the effect that the scenario expects.
+            // Treat this like an omitted fault, because a shorter wait can end a fault before it has had the effect
+            // that the scenario expects.
             progress.altered = true;
             return length / 10;
         }
@@ -363,8 +366,8 @@ impl Choices {
         length
     }
 
-    /// Returns a `SHORT_WAIT` step for each long wait that was not shortened in this run. Adding one of them to the
-    /// list of faults shortens that wait. The result is empty unless the run has an explicit list of faults.
+    /// Returns a `SHORT_WAIT` step for each long wait that was not shortened in this run. Adding such a step to
+    /// `Subset::faults` shortens that wait in a rerun. The result is empty if this run's `Subset::faults` is `None`.
     #[doc(hidden)]
     pub fn full_waits(&self) -> Vec<Step> {
         self.progress.lock().full_waits.clone()

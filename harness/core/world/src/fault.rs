@@ -63,7 +63,8 @@ impl Fault {
     }
 }
 
-/// Like [`Fault::is_dead`], but for a fault without a variant. `name` is the name of the fault's test.
+/// Returns whether `make dead-faults` has disabled a fault. This is like [`Fault::is_dead`], but for a fault that has
+/// no variant in `Fault`. `name` is the name of the `labstress` test that checks that the fault works.
 #[inline]
 pub fn is_dead(name: &str) -> bool {
     static DEAD: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("LAB_DEAD_FAULT").ok());

@@ -26,17 +26,19 @@ pub enum Choice {
     Lose,
     /// The message is delayed by one second, which is longer than most election timeouts.
     Delay,
-    /// This request is lost, and so are all later requests to the same server until it starts an election. This lets
-    /// its election timer expire.
+    /// This request is lost, and so are all later requests to the same server, so that the server's election timer
+    /// expires. The losses end when the server starts an election.
     Deafen,
-    /// The server crashes at this point. It restarts as soon as another server crashes, so that a majority is always
-    /// up. It also restarts once the cluster is quiet and all commands have been submitted.
+    /// The server crashes at this point, and stays down until one of two things happens:
+    ///
+    /// - Another server crashes. Restarting the first one then keeps a majority up.
+    /// - All commands have been submitted, and the cluster is quiet.
     Crash,
     /// The server crashes at this point, and restarts immediately.
     Restart,
     /// The task is preempted, for long enough that the messages in flight on a fast network are handled first.
     Preempt,
-    /// The message is delayed. The seed determines the delay for each link.
+    /// The message is delayed. Unlike with `Delay`, the duration is chosen by the seed, and varies from link to link.
     Lag,
     /// All messages between this server and the others are lost, for a duration chosen by the seed.
     Isolate,
@@ -169,7 +171,7 @@ pub enum Trigger<Id = Position> {
         /// The source locations of the previous critical section and of the task's next lock or channel operation.
         gap: Gap,
     },
-    /// A client's request to a leader, or the leader's reply, is about to be sent.
+    /// A message between a client and a leader is about to be sent.
     Client {
         /// Whether the message is the client's request or the leader's reply.
         kind: MessageKind,
@@ -213,8 +215,8 @@ pub struct Point<Id = Position> {
     pub choices: &'static [Choice],
     /// The choice that was forced, if any.
     pub chosen: Option<Choice>,
-    /// A hash of the event and the cluster's state. In systematic exploration it covers all observable state, and in a
-    /// hunt only a summary.
+    /// A hash of the event and the cluster's state. Systematic exploration hashes all observable state, whereas a hunt
+    /// hashes only a summary of it.
     pub state: u64,
     /// A hash of how the servers' logs differ from each other. Hunts use it to recognize new states.
     pub shape: u64,

@@ -12,10 +12,11 @@ use crate::choices::ScenarioFault;
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub enum Gaps {
-    /// Delays a task after it releases a lock in these files, just before its next lock or channel operation in them.
+    /// Delays a task between releasing a lock and its next lock or channel operation. Both must be in source files
+    /// whose path contains the given string.
     BetweenLocks(&'static str),
-    /// Delays a task before a lock or channel operation in these files, even if the task has just woken up or returned
-    /// from a call into Raft.
+    /// Delays a task just before a lock or channel operation in a source file whose path contains the given string. The
+    /// task must hold no lock. It is delayed even if it has just woken up or returned from a call into Raft.
     BeforeSteps(&'static str),
 }
 
@@ -29,8 +30,8 @@ impl World {
         &self,
         tasks: &str,
         gaps: Gaps,
-        // This is boxed so that the method is not generic, and is therefore compiled with this crate's optimizations
-        // rather than the caller's. That matters because the path check below runs on nearly every step.
+        // A generic method would be compiled at the calling crate's optimization level. Boxing the closure keeps this
+        // method optimized, which matters because the `place::is_in` check below runs on nearly every step.
         length: Box<dyn FnMut() -> Option<Duration> + Send>,
     ) {
         let when = match gaps {

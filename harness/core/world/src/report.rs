@@ -39,8 +39,10 @@ pub struct Failure {
     pub hint: String,
     /// The servers, term and index involved, which guide the analysis of the run.
     pub subject: Box<Subject>,
-    /// `true` if the rule is an invariant that holds in any scenario, so that shrinking may omit any part of the run.
-    /// If `false`, shrinking omits only faults, because having fewer faults does not make the rule harder to satisfy.
+    /// Whether the broken rule is an invariant that holds in any scenario.
+    ///
+    /// If `true`, shrinking may omit any part of the run. If `false`, shrinking omits only faults, which is safe
+    /// because removing a fault never makes the rule harder to satisfy.
     pub always: bool,
     /// A file with details that are too long to print in the terminal, if any.
     pub attachment: Option<Box<Attachment>>,

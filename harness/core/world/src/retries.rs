@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use labrpc::NetEvent;
 
-/// The longest interval between two lost messages that still belong to the same burst. On an otherwise reliable
-/// network, a call whose message is lost fails within half this time, so a longer interval means that the caller has
-/// paused.
+/// The longest gap between two lost messages in the same burst of retries.
+///
+/// On an otherwise reliable network, a call fails within half this time if its message is lost. A longer gap therefore
+/// means that the caller waited before retrying.
 const PAUSE: Duration = Duration::from_millis(1);
 
-/// The minimum duration of a burst that is reported. Legitimate bursts are shorter: even the requests for a thousand
-/// simultaneous commands are all sent in less time.
+/// How long a burst of failed calls must last to be reported. A correct solution's bursts are shorter, even when it
+/// sends the requests for a thousand simultaneous commands.
 pub const SHORTEST: Duration = Duration::from_millis(50);
 
 /// A series of failed calls from one caller to one server, during which the caller did not pause and the test gave the
@@ -30,7 +31,7 @@ pub struct Burst {
 }
 
 impl Burst {
-    /// Returns the time from the first loss to the last.
+    /// Returns the time between the burst's first and last lost messages.
     pub fn length(&self) -> Duration {
         self.ended.saturating_sub(self.began)
     }

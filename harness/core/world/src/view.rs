@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 pub enum ViewUse {
     /// Use the whole view.
     All,
-    /// Use everything except the log, which the skeleton code in the handout does not expose either.
+    /// Use everything in the view except the log. This matches the handout's skeleton code, whose `view` omits the log.
     WithoutLog,
     /// Ignore the view, as if `view` returned `None`.
     Nothing,

@@ -67,7 +67,8 @@ pub(crate) struct Shared {
 struct Weather {
     /// The current conditions, before `has_long_delays` is applied to them.
     conditions: Conditions,
-    /// `false` while the scenario has asked for lost or late messages, even if shrinking omitted that fault.
+    /// `false` if the conditions that the scenario last requested allow lost or late messages. It is `false` even if
+    /// shrinking removed that fault, so that the network is in fact reliable.
     is_reliable: bool,
     has_long_delays: bool,
 }
@@ -112,8 +113,8 @@ impl World {
 
     /// Runs a scenario, followed by the callbacks registered with [`at_end`](Self::at_end).
     pub fn play(&self, scenario: impl FnOnce(&World)) {
-        /// A guard that drops the callbacks even if the scenario fails. They hold references to the world, which would
-        /// otherwise leak.
+        /// A guard that drops the world's callbacks, even if the scenario fails. The callbacks hold references to the
+        /// world, so keeping them would leak it through a reference cycle.
         struct Cleanup<'a>(&'a Shared);
 
         impl Drop for Cleanup<'_> {

@@ -99,26 +99,26 @@ fn place(group: &str) -> String {
     if group.is_empty() { String::new() } else { format!("in group {group}: ") }
 }
 
-/// Checks Raft's rules in each group, so that a bug in Raft is not blamed on the service above it. Returns the first
-/// group that has an explanation, with that explanation.
+/// Checks Raft's rules in each group of servers, so that a bug in Raft is not blamed on the service above it. Returns
+/// the name of the first group for which the failure can be explained, and the explanation.
 fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
     let mut clusters = clusters(recording);
     // Start with the group that broke a rule, which is the one whose recording has a verdict.
     clusters.sort_by_key(|(_, run)| run.verdict.is_none());
     clusters.into_iter().find_map(|(group, run)| {
         let is_blamed = run.verdict.is_some();
-        // Keep only the operations that this group answered. A group may also have refused operations that another
-        // group went on to answer, and those say nothing about its own answers.
+        // Check this group only against the client operations that it answered. It may have refused others, which a
+        // different group then answered, but those results say nothing about this group.
         let mut operations = recording.operations.clone();
         operations.retain(|op| op.mark.is_some() && answering_group(recording, op) == Some(&group));
         let run = Run { verdict: Some(recording.verdict.clone()?), operations, ..run.clone() };
         let mut findings = findings(&run);
-        // Client ids move between groups with their shard, so findings about client requests do not apply to a single
-        // group.
+        // Drop any finding that two clients use the same id. That check does not work on a single group, because client
+        // ids move between groups along with their shard.
         findings.retain(|found| (found.rule, found.act) != (Rule::Clients, Act::Request));
         let mut explanation = Explanation::of(&run, &findings);
-        // A group that is not blamed may have been stopped or left idle on purpose. Its lack of progress means nothing,
-        // so report only actual violations.
+        // If the failure is not attributed to this group, the test may have stopped it or left it idle on purpose. So
+        // ignore a lack of progress, and report the group only if it violated some other rule.
         if !is_blamed {
             let is_late = |rule| matches!(rule, Rule::Elections | Rule::Speech | Rule::Progress);
             explanation.earlier.as_ref().filter(|found| !is_late(found.rule))?;
@@ -139,7 +139,8 @@ fn answering_group<'a>(recording: &'a Run, operation: &Operation) -> Option<&'a 
     recording.groups.iter().max_by_key(|group| last_reply(&group.run)).map(|group| &group.name)
 }
 
-/// Returns the step that the specification rejects, if it is related to the failure.
+/// Checks a failed run against Raft's formal specification. Returns the step that the specification rejects, if there
+/// is one and it is related to the run's failure.
 fn refusal_about_failure(run: &Run) -> Option<labspec::Refusal> {
     let verdict = run.verdict.as_ref()?;
     // The specification covers only safety.

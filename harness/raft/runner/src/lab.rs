@@ -125,7 +125,8 @@ impl Lab {
         Lab { test: self.test.runs_per_seed(runs), ..self }
     }
 
-    /// Adds one run per enumerated case to the runs of each seed. See [`Test::enumerated_cases`].
+    /// Adds `cases` runs to each seed's batch of runs, one for each numbered case that the scenario defines. See
+    /// [`Test::enumerated_cases`].
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Lab {
         Lab { test: self.test.enumerated_cases(cases), ..self }

@@ -27,8 +27,10 @@ impl Server<'_> {
         step(enabled, format_args!("goes from T{old} to T{term}"))
     }
 
-    /// Records the term of an election that this server started, as shown by a vote for itself on its disk. The server
-    /// may start another election before its view is next observed, so the views alone could skip this term.
+    /// Records the term of an election that this server started, as shown by a vote for itself in `disk`.
+    ///
+    /// The disk is needed because the server's in-memory state is only sampled from time to time. If the server starts
+    /// two elections between samples, no sample shows the term of the first.
     pub(crate) fn note_saved_election(&mut self, disk: &State) {
         let before = disk.term.saturating_sub(1);
         if disk.vote == Some(self.me) && (before == self.seen.term || self.heard.contains(&before))
@@ -95,7 +97,7 @@ impl Server<'_> {
         step(enabled, format_args!("asks for votes in T{term}, which a crash would undo"))
     }
 
-    /// Checks a response that grants a vote against `HandleRequestVoteRequest`.
+    /// Checks that the specification's `HandleRequestVoteRequest` action allows `m`, a response that grants a vote.
     pub(crate) fn grant(&mut self, m: &Message<'_>, is_current: bool) -> Permitted {
         let (term, j) = (m.term, m.call.from);
         let enabled = VoteTerm.requires(is_current).and(self.vote(term, j));
@@ -104,9 +106,10 @@ impl Server<'_> {
         step(enabled, format_args!("grants S{j} its vote in T{term}, which a crash would undo"))
     }
 
-    /// Records a vote, and checks the `grant` condition of `HandleRequestVoteRequest`.
+    /// Records this server's vote for server `j`, and checks the `grant` condition of `HandleRequestVoteRequest`.
     ///
-    /// Extension: a vote for the server itself, or for the leader of the term, needs no request.
+    /// As an extension to the specification, a server may vote for itself or for the term's leader without having
+    /// received a vote request.
     fn vote(&mut self, term: u64, j: usize) -> Enabled {
         if let Some(voted) = self.voted_for.insert(term, j) {
             return NotVoted.requires(voted == j);

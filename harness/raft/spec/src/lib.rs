@@ -56,7 +56,8 @@ pub struct Refusal {
     pub server: usize,
     /// What the server did, such as `votes for S2 in T4`.
     pub step: String,
-    /// The condition that does not hold in the closest matching action.
+    /// The condition that the step violates. It belongs to the action in the specification that comes closest to
+    /// matching the step.
     pub conjunct: Conjunct,
 }
 
@@ -72,8 +73,8 @@ impl Refusal {
             NotVoted, VoteRecorded, VoteTerm,
         };
         let is_affected = match self.conjunct {
-            // Unsaved state does harm only after a crash, but these steps are refused even if no crash follows, so they
-            // may have nothing to do with the failure.
+            // These conditions are violated by not saving state, which does harm only if the server then crashes. The
+            // step is refused even if no crash follows, so it may have nothing to do with the failure.
             KeepsTerm | KeepsVote | KeepsLog => false,
             NewerTerm | HeardTerm | NextTerm | VoteTerm | NotVoted | VoteRecorded | IsCandidate
             | Elected => subject.term.is_some() && subject.index.is_none(),

@@ -12,8 +12,8 @@ const REQUEST_FIELDS: &str = "term candidate candidateid leader leaderid from pr
     prev prevlog previndex prevterm prevlogindex prevlogterm entries log leadercommit commitindex commit \
     lastincluded lastincludedindex lastincludedterm data snapshot offset done";
 
-/// The known reply fields. If a reply has any other field, that field might say that the follower accepted only some of
-/// the entries.
+/// The known reply fields. Any other field might say that the follower accepted only some of the entries. So if a reply
+/// has such a field, its success is not taken to mean that the follower stored them all.
 const REPLY_FIELDS: &str =
     "term success hint conflict conflictindex conflictterm xterm xindex xlen";
 
@@ -25,7 +25,8 @@ pub(crate) enum Kind {
     Install,
 }
 
-/// A request between two servers, and its response. Any condition on an unknown (`None`) field is assumed to hold.
+/// A request between two servers, and its response. A field is `None` if its value is unknown, and any of the
+/// specification's conditions on that field are then assumed to hold.
 pub(crate) struct Message<'a> {
     pub(crate) call: &'a Call,
     pub(crate) kind: Kind,
@@ -37,7 +38,8 @@ pub(crate) struct Message<'a> {
 }
 
 impl Message<'_> {
-    /// Returns the response's `mvoteGranted` or `msuccess`, or `None` if there is no response or the field is unknown.
+    /// Returns whether the response grants the vote or reports success (`mvoteGranted` or `msuccess` in the
+    /// specification). Returns `None` if there is no response, or if the result cannot be read from it.
     pub(crate) fn succeeds(&self) -> Option<bool> {
         let response = self.response?;
         let no_conflict = response.no_conflict.map(|none| none && !self.is_outdated());

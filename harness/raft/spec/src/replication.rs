@@ -32,7 +32,7 @@ impl Server<'_> {
         step(enabled, format_args!("has a snapshot up to T{term}:i{index}"))
     }
 
-    /// Checks a change to the log. Each entry that is removed or added needs a separate action.
+    /// Checks a change to the log. An action of the specification must justify each entry that is removed or added.
     pub(crate) fn change_log(&self, new: &State) -> Permitted {
         let old = &self.seen;
         let mut first = new.base.0 + 1;
@@ -60,10 +60,10 @@ impl Server<'_> {
         Ok(())
     }
 
-    /// Checks that the conflict case of `HandleAppendEntriesRequest` could have removed the entry at `index`, between
-    /// the state `from` and the end of the term `until`.
+    /// Checks that the conflict case of `HandleAppendEntriesRequest` could have removed the entry at `index`. The
+    /// removal must have been possible after the server was in state `from`, and no later than in term `until`.
     ///
-    /// Extension: a conflict at `mprevLogIndex`, or at the end of a snapshot, counts as well.
+    /// Extension to the specification: a conflict at `mprevLogIndex`, or at the end of a snapshot, also allows removal.
     pub(crate) fn remove_entry(&self, from: &State, until: u64, index: u64) -> Enabled {
         let differs = |at, term| at <= index && !holds(from, (at, term));
         self.receive(Conflict, &|m| {
@@ -90,7 +90,8 @@ impl Server<'_> {
         self.receive(LeaderAppends, &|m| {
             (m.kind == Kind::Append && m.carries(entry)).then(|| {
                 AppendTerm.requires(may_handle(old, new.term, m))?;
-                // The entries before this one cannot have changed since it was appended.
+                // The preceding entries cannot have changed since `entry` was appended, so they can be checked in the
+                // later state `new`.
                 AppendLogOk.requires(holds(new, m.prev()))?;
                 Stored.requires(m.term_at(index - 1).is_none_or(|of| holds(new, (index - 1, of))))
             })
@@ -122,7 +123,8 @@ impl Server<'_> {
         step(enabled, format_args!("commits up to i{index} in T{term}{unsaved}"))
     }
 
-    /// Checks that `commitIndex` can reach `index` between the state `from` and the end of the term `until`.
+    /// Checks that the specification allows `commitIndex` to reach `index`, starting from state `from` and no later
+    /// than in term `until`.
     fn commit(&self, from: &State, until: u64, index: u64) -> Enabled {
         if index <= from.commit.max(from.base.0) {
             return Ok(());
@@ -163,8 +165,8 @@ impl Server<'_> {
 
     /// Checks a follower's commit against the case of `HandleAppendEntriesRequest` that sets `commitIndex`.
     ///
-    /// Extension: it is the follower, not the leader, that caps the commit index at the last index of a request. This
-    /// may be a different request from the one that carried the commit index.
+    /// Extension: in the specification, the leader caps the commit index at the last index in its request. Here the
+    /// follower applies the cap, and may take the commit index and the cap from two different requests.
     fn follow_commit_index(&self, from: &State, until: u64, index: u64) -> Enabled {
         LeaderCommit.requires(self.has_received(&|m| match m.kind {
             Kind::Append => index <= m.request.commit.unwrap_or(u64::MAX),

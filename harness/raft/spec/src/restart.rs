@@ -1,7 +1,8 @@
 //! Checks the `Restart` action, which leaves `currentTerm`, `votedFor` and `log` unchanged.
 //!
-//! Extension: a crash may lose changes that no other server relies on. All other changes must be on disk whenever a
-//! message is sent, even if no crash follows, because `Restart` is enabled in every state.
+//! Extension to the specification: a crash may lose changes that no other server relies on. All other changes must be
+//! on disk whenever a message is sent. This is checked even if no crash follows, because the specification allows a
+//! `Restart` at any moment.
 
 use timeline::fields::Entry;
 use timeline::model::Role;
@@ -30,7 +31,8 @@ impl Promise {
         KeepsLog.requires(holds(disk, self.entry))
     }
 
-    /// Checks that a later view in the same term still contains the entries that the server has acknowledged.
+    /// Checks that the server's log still contains the entries that it has acknowledged. `view` is a later sample of
+    /// the server's state, and is checked only if its term is `self.term`.
     pub(crate) fn is_remembered(&self, view: &State) -> Permitted {
         let (index, term) = self.entry;
         let enabled = Stored.requires(view.term != self.term || holds(view, self.entry));
@@ -39,7 +41,8 @@ impl Promise {
 }
 
 impl Server<'_> {
-    /// Records the state that an outgoing message claims, and checks that this state would survive a restart.
+    /// Records the term, vote and acknowledged entry that an outgoing message reveals. Checks that they are on disk, so
+    /// that they would survive a restart.
     pub(crate) fn promise(&mut self, new: Promise) -> Enabled {
         let old = &mut self.promise;
         if new.term > old.term {

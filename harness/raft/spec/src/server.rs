@@ -16,7 +16,8 @@ use crate::restart::Promise;
 /// `Ok` if a step is permitted; otherwise the conjunct that is false, and a description of the step.
 pub(crate) type Permitted = Result<(), (Conjunct, String)>;
 
-/// Adds the description of a step to the result of its action.
+/// Converts `Enabled` to `Permitted`. If the action is not enabled, adds `what`, a description of the step, to the
+/// error.
 pub(crate) fn step(enabled: Enabled, what: std::fmt::Arguments<'_>) -> Permitted {
     enabled.map_err(|conjunct| (conjunct, what.to_string()))
 }
@@ -43,8 +44,8 @@ pub(crate) struct Server<'a> {
     pub(crate) voted_for: BTreeMap<u64, usize>,
     /// `votesGranted`, as pairs of term and voter.
     pub(crate) votes_granted: BTreeSet<(u64, usize)>,
-    /// The value of `votesGranted` before the last crash. A leader that keeps its role across a restart gets these
-    /// votes back.
+    /// The value of `votesGranted` before the last crash. A server may restart as the leader if it has lost no entries,
+    /// in which case these votes are restored.
     pub(crate) votes_before_crash: BTreeSet<(u64, usize)>,
     /// The highest `mmatchIndex` that has arrived, by term and follower.
     pub(crate) match_index: BTreeMap<(u64, usize), u64>,
@@ -73,7 +74,8 @@ impl Server<'_> {
         Ok(())
     }
 
-    /// Returns the last observation in or before `term`, or the oldest observation if there is none.
+    /// Returns the last observed state whose term is at most `term`. If every observed state has a later term, returns
+    /// the oldest one.
     pub(crate) fn seen_until(&self, term: u64) -> &State {
         let mut state = &self.seen;
         for earlier in self.earlier.iter().rev() {
@@ -111,8 +113,9 @@ impl Server<'_> {
 
     /// Returns `true` if the log may have contained `entry` between the state `from` and the end of the term `until`.
     pub(crate) fn may_hold(&self, from: &State, until: u64, entry: Entry) -> bool {
-        // Search backwards from `entry`. `enough` collects the entries from which a chain of received requests could
-        // have extended the log to `entry`, so it is enough for the log to have held any one of them.
+        // A request can add an entry only if the log holds the request's previous entry. So search backwards from
+        // `entry` through the received requests, collecting their previous entries in `enough`. If the log may have
+        // held any entry in `enough`, it may have held `entry` too.
         let (mut enough, mut tried) = (vec![entry], 0);
         while let Some(&entry) = enough.get(tried) {
             if holds(from, entry)
@@ -131,9 +134,11 @@ impl Server<'_> {
     }
 }
 
-/// Returns `true` if `m.mterm = currentTerm[i]` may have held between the state `from` and the end of the term `until`.
+/// Returns `true` if the server may have handled `m` between the state `from` and the end of the term `until`. The
+/// specification requires the server to be in the message's term: `m.mterm = currentTerm[i]`.
 ///
-/// Extension: a snapshot has only committed entries, so it may be installed in a later term.
+/// As an extension to the specification, a snapshot may be installed in a later term, since it has only committed
+/// entries.
 pub(crate) fn may_handle(from: &State, until: u64, m: &Message<'_>) -> bool {
     m.term <= until && (from.term <= m.term || m.kind == Kind::Install)
 }

@@ -7,8 +7,9 @@ use crate::{Conjunct, Outcome, check};
 /// A script for a correct run with three servers. Each line takes one millisecond, and starts with the server that
 /// acts.
 ///
-/// `both` changes that server's view and its disk. A request arrives in the millisecond in which it is sent, and
-/// `reply` answers the latest request.
+/// The second word is the action. `view` changes the state that the server reports, `disk` changes its saved state, and
+/// `both` does both. An RPC name sends a request, which arrives within the same millisecond. `reply` answers the latest
+/// request.
 const RUN: &str = r#"
 0 both "term":1,"vote":0,"role":"candidate"
 0 RequestVote 1 "term":1,"last_index":0,"last_term":0

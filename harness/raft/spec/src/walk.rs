@@ -58,8 +58,9 @@ fn trust_views(run: &Run, messages: &[Message<'_>]) -> Result<(), String> {
     Err(format!("Raft::view {why}"))
 }
 
-/// The order in which steps within the same microsecond are replayed. The recording does not show their real order, so
-/// this is the order that permits the most steps.
+/// The kinds of step, in the order in which they are replayed if they fall within the same microsecond. The recording
+/// does not show the real order of such steps, so the replay uses the order that the specification is most likely to
+/// accept.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     RequestArrives,
@@ -243,7 +244,8 @@ impl<'a> Walk<'a> {
         let server = &mut self.servers[m.call.from];
         self.outcome.steps += 1;
         match m.kind {
-            // Extension: a pre-vote changes no variables, except that other servers may learn a term from it.
+            // Extension: the specification has no pre-votes. Sending one changes none of its variables, although other
+            // servers may learn a term from the message.
             Kind::PreVote => Ok(()),
             Kind::Vote => server.request_vote(m),
             Kind::Append | Kind::Install => server.append_entries(m),
@@ -273,13 +275,15 @@ impl<'a> Walk<'a> {
             (Kind::PreVote, _) => Ok(()),
             (Kind::Vote, Some(true)) => server.grant(m, is_current),
             (Kind::Append, Some(true)) => server.accept(m, is_current),
-            // Extension: a server may reject any request, because that is no worse than losing it (`DropMessage`).
+            // Extension: a server may reject any request. A rejection is no worse than losing the request, which the
+            // specification's `DropMessage` action allows.
             _ => server.reply(m.response_term()),
         }
     }
 
-    /// Implements `HandleRequestVoteResponse` and `HandleAppendEntriesResponse`. Their results are stored per term,
-    /// which has the same effect as `DropStaleResponse`.
+    /// Implements the specification's `HandleRequestVoteResponse` and `HandleAppendEntriesResponse` actions. Votes and
+    /// match indexes are stored per term, so a response from an old term does not count in the current one. This has
+    /// the same effect as the `DropStaleResponse` action.
     fn response_arrives(&mut self, nth: usize) {
         let m = &self.messages[nth];
         let (server, j) = (&mut self.servers[m.call.from], m.call.to);
@@ -289,8 +293,8 @@ impl<'a> Walk<'a> {
                 server.votes_granted.insert((m.term, j));
             }
             Kind::Append | Kind::Install if !m.is_outdated() => {
-                // A response with zero latency is replayed as arriving before it leaves (see `Phase`). Its match index
-                // is not known yet in that case, so allow any value.
+                // If a response leaves and arrives in the same microsecond, its arrival is replayed first (see
+                // `Phase`). Its match index is not known yet at that point, so allow any value.
                 let index = self.matched[nth].unwrap_or(u64::MAX).max(server.matched(m.term, j));
                 server.match_index.insert((m.term, j), index);
                 server.answered[j] = m.term;

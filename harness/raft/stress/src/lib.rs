@@ -15,14 +15,16 @@
 //! has recovered. In the *stepped* runs of Lab 3 (`stepped/`), the network holds back every message until the scene
 //! delivers it.
 //!
-//! If a crash between two saves leaves a server's disk in a bad state, the other servers nearly always outvote it and
-//! hide the bug. 3C and 3D therefore also test such a disk in a separate run, where that server has the deciding vote.
+//! A crash between two saves can leave a server's disk in a bad state. The other servers nearly always outvote that
+//! server, which hides the bug. Parts 3C and 3D therefore also test such a disk in a separate run, where the server
+//! that uses it has the deciding vote.
 //!
 //! # Hunts
 //!
-//! A hunt fuzzes for rare bugs by forcing one of the choices below when an event occurs (`search/scope.rs`). Each run
-//! enables only some kinds of choices, so that leaders often last long enough for their delayed messages to arrive. The
-//! seed determines the number of servers, how often they take snapshots, and which components are slow.
+//! A hunt fuzzes for rare bugs. At an event, it may force one of the faults, or *choices*, in the table below
+//! (`search/scope.rs`). Each run enables only some kinds of choices, so that leaders often last long enough for their
+//! delayed messages to arrive. The seed determines the number of servers, how often they take snapshots, and which
+//! components are slow.
 //!
 //! | event | choices |
 //! | --- | --- |
@@ -50,6 +52,6 @@ pub mod search;
 #[doc(hidden)]
 pub mod torture;
 
-/// Selects the code in which tasks may be paused between locks: source files whose path contains this string. It
-/// matches both `raft` and `kvraft`.
+/// A task may be preempted between critical sections only in source files whose path contains this string. The string
+/// matches both the `raft` and the `kvraft` crate.
 const PREEMPTED_SOURCES: &str = "raft/src";

@@ -16,7 +16,7 @@ use crate::task;
 /// clerk that waits a long time between retries.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The length of the random alphanumeric value that is written each time a minority is disconnected.
+/// The length of the random alphanumeric value that a client writes while each minority of the servers is disconnected.
 const LETTERS: usize = 400;
 
 /// A lower bound on the encoded size of a value of `LETTERS` random characters. It holds even if the value is
@@ -28,9 +28,11 @@ impl Cluster {
     /// commands. Call it at the end of a scenario.
     ///
     /// This ends all faults, then disconnects one minority after another until every server has been disconnected. Each
-    /// time, it calls `serve` with the remaining servers and a long value. `serve` must restrict a client to those
-    /// servers, write the value, and read back what was written earlier. These operations must be exempt from
-    /// shrinking. Client deadlines stay [suspended](labworld::World::disturb).
+    /// time, it calls `serve` with the connected servers and a long value. `serve` must restrict a client to those
+    /// servers, write the value, and read back what was written earlier. Shrinking must not be able to remove these
+    /// operations, so use an `unshrinkable` client.
+    ///
+    /// Deadlines for client operations are [suspended](labworld::World::disturb), and stay suspended afterwards.
     pub fn expect_no_indispensable_server(&self, mut serve: impl FnMut(&[ServerId], &str)) {
         self.end_all_faults();
         let mut rng = self.rng("values without a minority");
@@ -38,8 +40,8 @@ impl Cluster {
             let _check =
                 self.world().check(&format!("the service works without {}", list(&absent)));
             self.disconnect_each(&absent);
-            // If shrinking omitted the disconnection, one of these servers may still be leader, and the client could
-            // not reach it.
+            // Stop if shrinking has omitted a disconnection. A server in `absent` could then remain leader, and the
+            // client, which may contact only the other servers, could not reach it.
             if !self.all_faults_applied() && absent.iter().any(|server| self.is_reachable(*server))
             {
                 return self.connect_each(&absent);
@@ -69,8 +71,8 @@ impl Cluster {
         }
     }
 
-    /// Divides the servers into minorities. A cluster of fewer than three servers has none. The leader goes in the last
-    /// minority, so that a single election is usually enough.
+    /// Divides the servers into minorities, to be disconnected one after another. The leader goes in the last one, so
+    /// that the whole sequence usually needs only one election. Returns an empty list for fewer than three servers.
     fn minorities(&self) -> Vec<Vec<ServerId>> {
         let size = self.len() - self.quorum().needed();
         if size == 0 {
@@ -84,7 +86,8 @@ impl Cluster {
 
     /// Starts a watchdog that fails the run unless the returned sender is dropped in time.
     fn limit_turn(&self, absent: &[ServerId]) -> Sender<()> {
-        // Name no server in the failure, so that the report shows the waiting client's history instead.
+        // Do not call `.servers(..)` on this failure, so that the report shows the history of the waiting client rather
+        // than that of a server.
         let failure = Failure::liveness("the service stops when a minority is away")
             .expected(format!(
                 "any connected majority serves a client within {} (Raft 2, 8)",

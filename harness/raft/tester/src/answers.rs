@@ -1,9 +1,11 @@
 //! Support for designs in which RPCs return nothing, and responses are separate RPCs in the other direction, as in
 //! etcd.
 //!
-//! A scenario that delays or drops replies means to target the responses, and a limit on requests is meant as a limit
-//! on request/response pairs. In these designs, the tester cannot tell a response from a request, so a fault that
-//! targets replies affects everything that the responding server sends on the link.
+//! When a scenario delays or drops replies, it means to affect the responses. In these designs, however, the tester
+//! cannot tell a response from a request. Such a fault therefore affects everything that the responding server sends on
+//! the link.
+//!
+//! Likewise, a test's limit on requests is treated as a limit on request/response pairs.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -14,7 +16,8 @@ use raftapi::ServerId;
 use crate::cluster::Cluster;
 use crate::purpose::Purpose;
 
-/// The maximum size, in bytes, of a reply that only acknowledges receipt. It is too small for both a term and a result.
+/// The maximum size, in bytes, of a reply that only acknowledges receipt. A real Raft reply is larger, because it must
+/// hold both a term and a result.
 const MERE_RECEIPT: usize = 1;
 
 /// The sizes of the longest vote reply and the longest heartbeat reply so far. Each is stored as its size in bytes plus

@@ -1,15 +1,17 @@
-//! Gives up on observing servers that can never be observed, such as those whose `get_state` waits for another task.
+//! Stops the tester from trying to read servers' state if that can never succeed. For example, `sim::observe` always
+//! fails on a `get_state` that waits for another task.
 //!
-//! This saves CPU time. A failed observation unwinds the stack, which costs ten times as much as the message that
-//! triggered it.
+//! Giving up saves CPU time. Observations are triggered by messages, and a failed one unwinds the stack, which costs
+//! ten times as much as the message itself.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use labrt::sim::{self, ObserveError};
 
-/// The number of failed observations after which the tester gives up, if none has ever succeeded. If a design can be
-/// observed at all, attempts fail only while a lock is held, so one succeeds as soon as a request reaches an idle
-/// server.
+/// The tester stops trying to observe the servers after this many failed attempts, unless one has ever succeeded.
+///
+/// If a solution can be observed at all, an attempt fails only while a lock is held. An attempt therefore succeeds as
+/// soon as a request reaches an idle server.
 const PATIENCE: u32 = 64;
 
 /// Tracks whether attempts to observe a cluster's servers succeed. `get_state` and `view` are tracked separately,
@@ -41,7 +43,8 @@ impl Tally {
                 self.has_succeeded.store(seen.is_some(), Relaxed);
                 return seen;
             }
-            // A server that uses a channel to answer will do so every time, so give up immediately.
+            // The observation had a side effect, such as sending on a channel. Every later attempt would have the same
+            // side effect, so give up immediately.
             Err(ObserveError::SideEffect) => self.failures.store(PATIENCE, Relaxed),
             Err(_) => _ = self.failures.fetch_add(1, Relaxed),
         }

@@ -21,7 +21,8 @@ use crate::views::Views;
 #[derive(Debug, Default)]
 pub struct Measures {
     pub(crate) of_world: Arc<labworld::Measures>,
-    /// The run's coverage counters, or `None` if the scenario does not count situations itself.
+    /// Counts how often each situation of interest occurred in the run. `None` unless the scenario has called
+    /// `set_coverage`.
     pub coverage: parking_lot::Mutex<Option<Arc<Coverage>>>,
 }
 
@@ -67,7 +68,7 @@ pub struct Checker {
     /// The checks that elections and commits involve a majority. The lock is a real one rather than a simulated one,
     /// because network observers update this state.
     pub(crate) majorities: parking_lot::Mutex<Majorities>,
-    /// Adds the group's name to a failure.
+    /// Attributes a failure to this cluster's server group, if the group has a name.
     accuse: Box<Amend>,
     /// Adds lab-specific details to a failure.
     explain: OnceLock<Box<Amend>>,

@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     fn missing_commit(&self, since: Duration) -> Option<Missing> {
-        // The tester cannot observe apply channels when running on the wall clock.
+        // Check deliveries only in a simulation. On the wall clock, the tester cannot observe apply channels.
         if sim::active() && !self.commits().has_delivered_since(since) {
             return Some(Missing {
                 what: "no server has received a new command on its apply channel".to_owned(),
@@ -119,7 +119,8 @@ impl Cluster {
     }
 }
 
-/// A sign of a commit that the tester expected but did not observe, described for the failure report.
+/// Says which side effect of a commit the tester did not observe: a delivery on an apply channel, or saves by a
+/// majority. The text is for the failure report.
 struct Missing {
     what: String,
     hint: &'static str,

@@ -8,7 +8,8 @@ use labworld::Requirement;
 pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
-// This re-export is not marked deprecated. That would take a type alias, which would break `use Lives::Short`.
+// `Lives` is not marked deprecated, because a re-export cannot be. A type alias could be, but it would break imports of
+// variants, such as `use Lives::Short`.
 pub use crate::kv::Incarnations as Lives;
 use crate::views::Seen;
 use crate::{Applied, Cluster, Failure, Following, KvCluster, Views};
@@ -34,7 +35,7 @@ impl Cluster {
 }
 
 impl KvCluster {
-    /// Adds a note if the network has not lost any messages, for tests that rely on message loss.
+    /// Adds a note unless the network has lost at least one request and one reply, for tests that rely on message loss.
     pub fn expect_losses(&self) {
         let stats = self.stats();
         self.note_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");
@@ -103,7 +104,8 @@ impl Views {
 ///
 /// This is kept for copies of the released 4C and 4D tests. New tests use `World::hold_up`.
 pub fn before_steps_in(folder: &'static str, hook: Box<dyn Fn() + Send + Sync>) {
-    // Watch gaps in all folders, to include the moment just after a call into Raft returns.
+    // Watch all folders (`""`), and filter only on where a gap ends. A gap that begins inside Raft and ends in
+    // `folder`, just after a call into Raft returns, would otherwise be missed.
     labrt::sim::at_gaps_and_wakeups("", move |gap| {
         if labrt::place::is_in(gap.before, folder) {
             hook();

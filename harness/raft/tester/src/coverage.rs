@@ -88,7 +88,7 @@ situations! {
     /// Commands that a server accepted and no server applied.
     CommandsLost = "commands-lost",
     Operations = "operations",
-    /// Client requests beyond the first for each operation.
+    /// Requests that a client sent for an operation after its first attempt.
     Retries = "retries",
     Duplicates = "duplicates",
     /// Requests that arrived after the caller had given up.
@@ -172,7 +172,8 @@ impl Coverage {
         self.record(Situation::Leaders, leaders);
         self.record(Situation::TermsWithoutLeader, newest.saturating_sub(leaders));
         self.record(Situation::Restarts, cluster.restarts());
-        // All groups share the network, so its statistics are attributed only to the unnamed group.
+        // All server groups in a run share one network. To avoid counting its statistics more than once, attribute them
+        // only to the group with an empty name.
         let stats = if cluster.name().is_empty() { cluster.stats() } else { Stats::default() };
         self.record(Situation::Duplicates, stats.duplicates);
         self.record(Situation::LateRequests, stats.late_requests);

@@ -61,7 +61,7 @@ pub fn aside<T: Send + 'static>(
 /// no view, or fails to start.
 pub fn view_of(system: System, me: ServerId, servers: usize, disk: Disk) -> Option<RaftView> {
     let (node, raft, _applies) = start(system, &Network::new(), me, servers, disk)?;
-    // Some servers read their disk in a separate task.
+    // Some solutions read their disk in a background task, so give that task time to run.
     time::sleep(Duration::from_micros(10));
     let view = node.run(|| views::of(&*raft)).ok().flatten();
     node.kill();
@@ -74,11 +74,11 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time allowed for an election. It is enough even for servers that handle messages only every few milliseconds.
 const ELECTION: Duration = Duration::from_millis(40);
 
-/// Advances a server's clock until its election timer expires, and waits for the election. Call this only in a separate
-/// simulation.
+/// Advances a server's clock until its election timer expires, and waits for the election. Call this only in a
+/// simulation that is separate from the test's run, such as one that `aside` starts.
 pub fn campaign(node: &Node, network: &Network) {
     const REACTION: Duration = Duration::from_micros(50);
-    // Some servers read their disk in a separate task.
+    // Some solutions read their disk in a background task, so give that task time to run.
     time::sleep(Duration::from_millis(1));
     let (sent, mut left) = (network.stats().requests, LONGEST_TIMEOUT);
     while !left.is_zero() && network.stats().requests == sent {
@@ -118,8 +118,8 @@ pub fn agree(
 /// Starts a server from each of `disks`, and waits for a leader to commit the command `probe`. `servers` is the size of
 /// the whole cluster.
 ///
-/// The first server listed starts the first election. Returns `None` if the servers do not agree in time. Must run in a
-/// separate simulation.
+/// The first server in `disks` starts the first election. Returns `None` if the servers do not agree in time. Call this
+/// only in a simulation that is separate from the test's run, such as one that `aside` starts.
 pub fn take_over(
     system: System,
     disks: Vec<(ServerId, Disk)>,
@@ -143,7 +143,7 @@ pub fn take_over(
     };
     let started: Vec<_> = disks.into_iter().map(start).collect::<Option<_>>()?;
     let (_, node, raft, _) = started.first()?;
-    // Allow two attempts, since the first election may only teach the server a newer term.
+    // Allow two attempts. If the server's term is stale, it may lose the first election, but learns the newer term.
     for _ in 0..2 {
         if !node.run(|| raft.get_state().1).ok()? {
             campaign(node, &network);

@@ -28,8 +28,8 @@ pub struct Elections {
     /// The first time that any server was seen in each term.
     began: BTreeMap<Term, Duration>,
     resigned: Vec<(ServerId, Term, Duration)>,
-    /// For each term, the first call to `start()` that returned an entry in it before its leader was known: the server,
-    /// the entry and the time.
+    /// For each term, the first `start()` call that succeeded in that term before any leader of the term was observed.
+    /// Holds the server, the entry that it returned, and the time of the call.
     took: BTreeMap<Term, (ServerId, EntryId, Duration)>,
 }
 
@@ -149,8 +149,10 @@ impl Elections {
         earlier.find(|(_, leader)| leader.server == server).map(|(led, _)| led)
     }
 
-    /// Records that `start()` returned this entry. `shown` holds the server's term at that instant, and whether the
-    /// server could have been leader in the entry's term. It is `None` if the server could not be observed.
+    /// Records that a call to `start()` on `server` returned the entry `id`.
+    ///
+    /// `shown` is `None` if the server could not be observed at that instant. Otherwise, its first field is the
+    /// server's term. Its second is `true` if the server could have been leader in the entry's term.
     pub fn took(
         &mut self,
         (server, id): (ServerId, EntryId),

@@ -13,8 +13,8 @@ use raftapi::{ServerId, Term};
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The grace period for starting an election after handling a request. A server may decide to start an election, and
-/// then keep replying to its leader for this long while its election task waits for the lock.
+/// For this long after handling a request, a server is not blamed for starting an election. It may have decided on the
+/// election earlier, and kept replying to its leader while its election task waited for the lock.
 const DECIDED: Duration = Duration::from_millis(20);
 
 /// How long an observation of a server's term is cached before the server is observed again.
@@ -31,7 +31,8 @@ struct Server {
     leadership: Option<Leadership>,
     /// When the server last received or finished handling any request, including one whose caller had given up.
     last_request_at: Option<Duration>,
-    /// The server's most recent reply that is known to have gone to the leader of its current term at the time.
+    /// The server's most recent reply to its leader. A reply counts only if its recipient is known to have been leading
+    /// the server's term when the reply was sent.
     last_answer: Option<Answer>,
     /// The newest term in which the server requested votes.
     campaigned_in: Option<Term>,
@@ -60,8 +61,8 @@ impl Following {
         Following { servers: vec![Server::default(); servers] }
     }
 
-    /// Forgets a server's last reply to its leader, which allows it to start an election immediately. Call this when
-    /// the server has restarted or its clock has jumped.
+    /// Forgets a server's last reply to its leader, so that the server may start an election immediately without
+    /// failing the check. Call this when the server has restarted or its clock has jumped.
     pub(crate) fn forget_answer(&mut self, server: ServerId) {
         self.servers[server.0].last_answer = None;
     }
@@ -87,7 +88,8 @@ impl Following {
         *leadership = leads.then_some(Leadership { term, first_call, last_seen_at: now });
     }
 
-    /// Records that a server receives or has handled another server's request.
+    /// Records that `server` is handling a request from another server. Call this both when the request arrives and
+    /// when its handler returns.
     pub fn on_request_handled(&mut self, server: ServerId, now: Duration) {
         self.servers[server.0].last_request_at = Some(now);
     }
@@ -105,7 +107,7 @@ impl Following {
         let Some(Leadership { term, first_call, .. }) = self.servers[leader.0].leadership else {
             return;
         };
-        // The caller may not have been leader yet when it made this call.
+        // Ignore a call that precedes the caller's first known call as leader, because it may not have been leader yet.
         if call < first_call {
             return;
         }
@@ -115,15 +117,16 @@ impl Following {
         if follower.last_answer.is_some_and(is_recent) {
             return;
         }
-        // The caller was leader of this term before it made the call, and a leader stays leader until its term ends.
-        // If it still leads the term now, it was therefore leader throughout the call.
+        // The caller was already leader of `term` when it made the call, and a leader stays leader until its term ends.
+        // So if the caller still leads `term` now, it was leader throughout the call.
         if state(server) == Some((term, false)) && state(leader) == Some((term, true)) {
             follower.last_answer = Some(Answer { term, leader, at: now });
         }
     }
 
-    /// Records that a server requests votes while in `term`, which is `None` if the server cannot be observed. Returns
-    /// a failure if the server has just replied to the leader of this term or the previous one.
+    /// Records that `server` requests votes. `term` is the server's current term, or `None` if it cannot be observed.
+    ///
+    /// Returns a failure if the server has just replied to the leader of `term` or of the term before it.
     pub fn on_vote_requested(
         &mut self,
         server: ServerId,
@@ -142,13 +145,13 @@ impl Following {
             return Ok(());
         }
         let Some(answer) = candidate.last_answer else { return Ok(()) };
-        // The server may have decided to start the election before it handled its most recent request, and then had to
-        // wait for the lock.
+        // Allow an election that starts just after a request was handled. The server may have decided on the election
+        // before that request arrived, and then had to wait for the lock.
         if candidate.last_request_at.is_some_and(|at| now < at + DECIDED) {
             return Ok(());
         }
-        // Ignore the reply if the server has since moved to another term for some other reason. Starting this election
-        // explains at most one term: a pre-vote leaves the term unchanged, and a real election increments it.
+        // A pre-vote leaves the server's term unchanged, and a real election increments it. Any other difference means
+        // that something else has changed the server's term since it replied to its leader, so ignore that reply.
         if term != answer.term && term.0.checked_sub(1) != Some(answer.term.0) {
             return Ok(());
         }
@@ -210,7 +213,7 @@ mod tests {
     fn a_follower_does_not_campaign() {
         let failure = followed().on_vote_requested(S1, Some(Term(5)), ms(1150)).unwrap_err();
         assert_eq!(failure.title, "a server started an election although it heard from its leader");
-        // It must not ask for pre-votes either.
+        // A pre-vote request, which S1 sends while it is still in T4, is a violation too.
         assert!(followed().on_vote_requested(S1, Some(Term(4)), ms(1150)).is_err());
     }
 

@@ -37,8 +37,8 @@ pub struct Observation {
 
 /// The base number of network events to skip between two view checks.
 ///
-/// One more event is skipped for each entry in the observed log, because longer logs cost more to observe. This keeps
-/// observations to one percent of a run's cost.
+/// A longer log makes a view check more expensive, so one more event is skipped for each entry in the log that was
+/// last checked. This keeps the checks to one percent of a run's cost.
 const EVENTS_PER_LOOK: u64 = 64;
 
 /// The state that has been inferred from the servers' messages.
@@ -84,8 +84,8 @@ pub(crate) fn observer(
             return purpose;
         }
         let checked = check_election_timer(&mut cluster.following(), &cluster, event, purpose);
-        // Some implementations send responses as separate RPCs. These cannot be distinguished from vote requests, so
-        // the failure could be a false alarm.
+        // Do not report an early election if the solution sends its responses as separate RPCs. Such a response looks
+        // like a vote request to the tester, so the failure could be a false alarm.
         if let Err(failure) = checked
             && !cluster.answers_are_calls()
         {
@@ -152,15 +152,15 @@ fn check_election_timer(
         (NetEventKind::ReplySent, Purpose::Append) => {
             following.on_append_answered(to, from, event.call, state, event.at);
         }
-        // Record every kind of request as handled. This includes vote requests, because some designs respond to them
-        // with a separate request.
+        // A server is not blamed for requesting votes just after it handles a request of any kind, so record the time.
+        // Vote requests count too, because some solutions respond to them by sending a separate request.
         (
             NetEventKind::RequestDelivered | NetEventKind::ReplySent | NetEventKind::ReplyDiscarded,
             _,
         ) => following.on_request_handled(to, event.at),
         (NetEventKind::RequestSent, Purpose::Vote) => {
-            // If the tester suspended the server, it may have decided to start an election before it replied to its
-            // leader.
+            // Exempt a server that the tester has only just resumed. It may have decided on this election before it
+            // replied to its leader, and then been paused before it could request votes.
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
             let is_held_up = was_paused || cluster.relaxes_deadlines();

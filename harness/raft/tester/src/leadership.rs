@@ -29,8 +29,8 @@ use crate::text::{at, span};
 /// its next timer tick.
 const HEARD_WITHIN: Duration = Duration::from_millis(40);
 
-/// The longest delay that a single leader can contribute to the average that `HEARD_WITHIN` limits. A leader may be
-/// deposed before it makes any call, and one such leader must not dominate the average.
+/// The cap on each leader's delay between its election and its first call, applied before the delays are averaged. A
+/// leader may be deposed before it makes any call, and one such leader must not dominate the average.
 const SILENT: Duration = Duration::from_millis(300);
 
 /// The period after an election in which the new leader's calls are counted.
@@ -51,8 +51,9 @@ const DECIDED: Duration = Duration::from_millis(10);
 const ELECTED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Cluster {
-    /// Checks that new leaders, on average, contacted a follower immediately, and that no leader flooded its followers
-    /// with calls right after its election. Leaders elected within the last 300 ms are ignored.
+    /// Checks that the average delay between an election and the new leader's first call is short. Also checks that no
+    /// leader flooded its followers with calls right after its election. Leaders elected within the last 300 ms are
+    /// ignored.
     pub fn expect_prompt_leaders(&self) {
         if !self.purposes().knows(Purpose::Append) {
             return self
@@ -125,8 +126,9 @@ impl Cluster {
         }
     }
 
-    /// Checks that no leader other than `except` has stepped down without a change of term after `since`. Use this only
-    /// if every other server could reach a majority throughout.
+    /// Checks that no leader has stepped down while staying in the same term. Ignores the server `except`, and anything
+    /// before the time `since`. Use this only if all servers but `except` have been able to reach a majority since
+    /// then.
     pub fn expect_no_resignation(&self, except: ServerId, since: Duration) {
         let resigned = self.checker().ask(|history| history.elections.resigned());
         let found = resigned.into_iter().find(|(who, _, when)| *who != except && *when >= since);
@@ -146,8 +148,10 @@ impl Cluster {
         }
     }
 
-    /// Checks that the old leader `old` steps down within 10 s. The limit is this long because calls that it made while
-    /// disconnected can hang for 7 s. `old` must be able to call servers that are in a newer term.
+    /// Checks that the old leader `old` steps down within 10 s. The limit allows for calls that `old` made while
+    /// disconnected, which can hang for 7 s.
+    ///
+    /// Use this only when `old` can reach servers that are in a newer term.
     pub fn expect_to_step_down(&self, old: ServerId) {
         if !self.all_faults_applied() {
             return; // if shrinking omitted a fault, the server may still be the current leader
@@ -200,9 +204,10 @@ impl Cluster {
 
     /// Checks that a candidate does not count votes from earlier terms.
     ///
-    /// The candidate is first allowed to reach half of the other servers, one at a time and each in a different term.
-    /// It then reaches the other half, whose votes arrive several terms late. Servers are left disconnected, so this
-    /// must be the last step of the scenario.
+    /// The candidate first collects votes from half of the other servers, each vote in a different term. It then
+    /// reaches the remaining servers, but their votes arrive several terms late. It must not become leader.
+    ///
+    /// This leaves servers disconnected, so it must be the last step of the scenario.
     pub fn expect_votes_to_expire(&self, candidate: ServerId) {
         const TERMS_LATER: DelayRange = DelayRange::millis(6000, 6000);
         let others: Vec<ServerId> =
@@ -241,12 +246,13 @@ impl Cluster {
         true
     }
 
-    /// Checks, for `length`, that `follower` does not start an election soon after replying to `leader`.
+    /// Watches `follower` for the duration `length`, and checks that it does not start an election soon after replying
+    /// to `leader`.
     ///
-    /// A request may arrive just after the follower has decided to start an election, or its handler may still be
-    /// waiting for the lock. The check therefore counts only requests that the follower has replied to, and allows an
-    /// election immediately after a reply. It still catches a follower that ignores its leader, because that follower
-    /// replies several times before it starts an election.
+    /// The check looks at replies, because a request that has merely arrived may still be waiting for the follower's
+    /// lock. It allows an election immediately after a reply, because the follower may have decided on the election
+    /// just before the request arrived. A follower that ignores its leader is still caught, because it replies several
+    /// times before it starts an election.
     pub fn expect_to_follow(&self, follower: ServerId, leader: ServerId, length: Duration) {
         if self.answers_are_calls() {
             self.not_checked(
@@ -318,7 +324,8 @@ impl Watch {
         if std::mem::replace(&mut self.has_campaigned, true) {
             return;
         }
-        // Ignore replies within the `DECIDED` grace period: the follower may have decided on the election before them.
+        // Look for a reply to the leader shortly before this election. Ignore replies within the `DECIDED` grace
+        // period, because the follower may already have decided on the election when it sent them.
         let forbids = |at: &&Duration| campaigns_too_soon(now.saturating_sub(**at), DECIDED);
         if let Some(&answered_at) = self.answered_at.iter().find(forbids) {
             self.early_campaign = Some(EarlyCampaign { answered_at, campaigned_at: now });

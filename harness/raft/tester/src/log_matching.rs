@@ -20,7 +20,8 @@ type First = (Term, ServerId, Duration);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Logs {
-    /// For each entry seen in any log, the first sighting of the entry that precedes it.
+    /// Maps each entry seen in any log to the entry just before it, as first observed. By Log Matching, an entry must
+    /// have the same predecessor in every log.
     before: HashMap<EntryId, First>,
     /// For each index, the first sighting of a committed entry at that index.
     committed: HashMap<LogIndex, First>,
@@ -29,11 +30,11 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
-    /// Records a server's log. Returns a failure if the log or its commit index is inconsistent with itself, with other
-    /// logs, or with what was applied.
+    /// Records a server's log and commit index. Returns a failure if the log is malformed, or if either one conflicts
+    /// with other servers' logs or with the entries that have been applied.
     ///
-    /// Entries up to `known` were already committed when they were last checked. `began` is the first time that any
-    /// server was seen in this server's term.
+    /// `known` is the index up to which an earlier call has checked this server's committed entries. `began` is when
+    /// this server's current term was first seen on any server.
     pub(crate) fn saw(
         &mut self,
         seen: &Seen,
@@ -129,10 +130,11 @@ impl Logs {
 
     /// Checks that a new leader has every entry that was committed before its term began.
     ///
-    /// A term is considered to begin when any server is first seen in it. Votes are requested only after that point, so
-    /// a majority had already stored every entry that was committed earlier. Entries committed later are not checked,
-    /// because a server may learn late that it won an old term, and need not have the entries that a newer leader has
-    /// committed in the meantime.
+    /// `began` is when the term was first seen on any server. An entry that was committed before then was already on a
+    /// majority when the leader requested its votes, so the leader must have that entry.
+    ///
+    /// Entries that were committed later are not checked. A server may learn late that it won an old term, and need not
+    /// have the entries that a newer leader has committed in the meantime.
     fn is_complete(&mut self, seen: &Seen, began: Option<Duration>) -> Result<(), Failure> {
         let (server, view, now) = (seen.server, &seen.view, at(seen.when));
         let current = view.current_term;

@@ -47,7 +47,8 @@ impl Majorities {
         }
     }
 
-    /// Checks that a new leader's messages have reached enough servers to form a majority.
+    /// Checks that a new leader could have won its election: together with the servers that have ever received a
+    /// message from it, it must form a majority.
     pub(crate) fn on_leader(
         &self,
         leader: ServerId,
@@ -89,8 +90,8 @@ impl Majorities {
             )))
     }
 
-    /// Returns `None` if the leader and the servers that took part form a majority. Otherwise, returns a description of
-    /// the servers that took part, for the report.
+    /// Checks whether `leader` and the other servers that satisfy `took_part` form a majority. Returns `None` if they
+    /// do. Otherwise, returns those other servers as text for the report, such as "none" or "only S1".
     fn too_few(&self, leader: ServerId, took_part: impl Fn(&Server) -> bool) -> Option<String> {
         let all = (0..self.servers.len()).map(ServerId);
         let others = all.filter(|server| *server != leader && took_part(&self.servers[server.0]));

@@ -5,12 +5,12 @@
 
 use labgob::Bytes;
 
-/// Returns the command that carries `mark`. For example, the command for mark 17 is `<17>`.
+/// Returns a command that contains the number `mark` in a recognizable form. For example, 17 gives `<17>`.
 pub fn command(mark: usize) -> Bytes {
     Bytes::from(format!("<{mark}>").into_bytes())
 }
 
-/// Returns the marks of the commands in these bytes, in order.
+/// Searches `bytes` for commands of the form `<17>`, and returns their numbers (marks) in order.
 pub fn find(bytes: &[u8]) -> Vec<usize> {
     let mark = |rest: &[u8]| {
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();

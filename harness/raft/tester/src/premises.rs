@@ -10,7 +10,8 @@ use raftapi::harness::Disk as _;
 use crate::checker::History;
 use crate::cluster::Cluster;
 
-/// A server has become leader. Every test also checks that a new leader's messages have reached a majority.
+/// A server has become leader. Merely claiming to lead is not enough, because every test also checks that a new
+/// leader's messages have reached a majority.
 pub const LEADER_ELECTED: Premise = Premise::that("a leader is elected");
 
 /// Two different servers have been leader.
@@ -34,8 +35,8 @@ pub const RESTARTED_SERVER_APPLIES: Premise =
 /// A server has saved a snapshot.
 pub const SNAPSHOT_SAVED: Premise = Premise::that("a server saves a snapshot");
 
-/// A server has discarded log entries. This is detected when its saved Raft state is smaller than the total size of the
-/// commands that it has applied.
+/// A server has discarded log entries. The tester infers this when the server's saved Raft state is too small to hold
+/// all the commands that the server has applied.
 pub const ENTRIES_DISCARDED: Premise = Premise::new(
     "a server discards the entries that its snapshot includes",
     "what snapshot() drops from the log, and that the shorter log is saved (Raft 7)",

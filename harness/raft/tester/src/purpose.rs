@@ -14,13 +14,14 @@ use crate::nemesis::server;
 /// What servers use an RPC method for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// The method requests a vote or a pre-vote. This is inferred if it was first called before any server was leader.
+    /// The method requests a vote or a pre-vote. A method gets this purpose if its first call is made before any server
+    /// has become leader.
     ///
     /// If a design uses a single method for all messages, that method is classified as `Vote`, and the other purposes
     /// never occur.
     Vote,
-    /// The method carries heartbeats, and usually entries. This is inferred for the first new method that a leader
-    /// calls.
+    /// The method carries heartbeats, and usually entries. The first unclassified method that a leader calls gets this
+    /// purpose.
     Append,
     /// The method carries a snapshot. This is inferred if its first caller was a leader that had a snapshot.
     Snapshot,
@@ -58,8 +59,8 @@ pub(crate) struct FirstCall {
     when: Duration,
 }
 
-/// How soon after a call the sender must be observed to conclude that it was not leader. After a longer delay, it may
-/// have been leader during the call and stepped down since.
+/// If an RPC's sender is seen to be a non-leader within this time of the call, it is assumed not to have been leader
+/// when it made the call. A later observation proves nothing, because the sender may have stepped down in between.
 const FRESH: Duration = Duration::from_millis(1);
 
 impl Purposes {
@@ -67,7 +68,7 @@ impl Purposes {
         self.known.iter().find(|(known, _)| *known == method).map(|(_, purpose)| *purpose)
     }
 
-    /// Returns `true` if a first call has yet to be classified.
+    /// Returns `true` if some RPC method has been called, but has yet to be classified from that call.
     pub(crate) fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
@@ -76,10 +77,11 @@ impl Purposes {
         self.known.iter().any(|(_, known)| *known == purpose)
     }
 
-    /// Removes and returns the unclassified calls made by `sender`. The caller should then read that server's state,
-    /// and pass each call to [`decide`](Self::decide).
+    /// Removes and returns the RPCs from `sender` whose methods have yet to be classified. After taking them, check
+    /// whether `sender` is leader, and then pass each one to [`decide`](Self::decide).
     pub(crate) fn take_pending(&mut self, sender: ServerId) -> Vec<FirstCall> {
-        // Fast path: this runs on every query of a server, but only a run's first calls are ever pending.
+        // Fast path: this runs whenever the tester calls `get_state`, but `pending` is almost always empty. It holds
+        // only the first calls of each RPC method.
         if self.pending.is_empty() {
             return Vec::new();
         }
@@ -92,8 +94,8 @@ impl Purposes {
         }
     }
 
-    /// Classifies a method from its first call, and returns the purpose. Returns `None` if the purpose is already
-    /// known, or if this call is inconclusive, in which case a later call will be used.
+    /// Infers an RPC method's purpose from its first call, then records and returns that purpose. Returns `None` if the
+    /// method is already classified, or if `call` is inconclusive. In the latter case, a later call will decide.
     fn decide(&mut self, call: FirstCall, now: Duration) -> Option<Purpose> {
         let is_unsure = !self.leaders.contains(&call.sender) && now > call.when + FRESH;
         if is_unsure || self.of(call.method).is_some() {
@@ -141,13 +143,14 @@ impl Cluster {
         let sender_has_snapshot = snapshots != Some(0);
         let call = FirstCall { method: event.method, sender, sender_has_snapshot, when: event.at };
         let state = self.observe_state(sender);
-        // Before the very first call of a run, no votes have been exchanged, so a server can be leader only if it is
-        // the sole voter. That is possible with the membership extension.
+        // The sender of a run's very first RPC has received no votes, so it is normally not leader. The exception is a
+        // sole voter, which the membership extension allows.
         let may_lead_alone = state.is_none() && self.allows(Extension::Membership);
         if state.is_some_and(|(_, leads)| leads) {
             self.purposes().saw_leader(sender);
         } else if may_lead_alone || !self.purposes().known.is_empty() {
-            // Decide later. The sender's lock may be held, or it may report its new role slightly after acting on it.
+            // The sender may be leader even though it was not seen as one, so classify the method later. Its lock may
+            // be held, or it may start acting as leader slightly before `get_state` reports that.
             return self.purposes().pending.push(call);
         }
         self.decide_purpose(call);

@@ -32,7 +32,7 @@ pub trait Recorder: Send + Sync {
     fn watch_clients(&self, history: &linearize::Recorder) {}
     /// Records that a server is about to start.
     fn started(&self, server: ServerId) {}
-    /// Records that a server is running on this node, with this Raft.
+    /// Records that `server` is now running on `node`. `raft` is its Raft instance.
     fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {}
     /// Records that a server is about to crash.
     fn crashes(&self, server: ServerId) {}

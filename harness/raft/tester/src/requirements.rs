@@ -22,12 +22,14 @@ pub const APPLIED_TERM: Requirement =
 
 /// A server does not deliver a command twice, unless it has restarted in between.
 ///
-/// If the service takes snapshots, a violation fails every test, as in the Go tests.
+/// In a test whose service takes snapshots, a violation always fails the test instead of just causing a warning. The Go
+/// tests are equally strict.
 pub const APPLIED_ONCE: Requirement = Requirement::new("a single delivery", "3B::generated_runs");
 
 /// A restarted server applies its log again from the beginning.
 ///
-/// If the service takes snapshots, a violation fails every test, as in the Go tests.
+/// In a test whose service takes snapshots, a violation always fails the test instead of just causing a warning. The Go
+/// tests are equally strict.
 pub const APPLIED_AGAIN: Requirement =
     Requirement::new("applying after a restart", "acknowledged_entries_survive_a_crash");
 

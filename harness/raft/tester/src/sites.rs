@@ -9,7 +9,7 @@ use labrt::sim::Opening;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-/// The gaps that a run has reached, numbered in order of first visit.
+/// The gaps between critical sections that a run's tasks have reached, numbered in order of first visit.
 ///
 /// Random decisions are keyed by these numbers. If they were keyed by source line, every edit to the solution would
 /// change the run.
@@ -23,8 +23,8 @@ pub struct Sites {
 #[derive(Debug)]
 struct Site {
     opening: Opening,
-    /// Whether this run may suspend tasks at this gap. Some gaps are left alone, so that tasks reach the other gaps
-    /// undisturbed.
+    /// Whether this run may suspend tasks at this gap. Each run excludes some gaps, so that tasks can reach the
+    /// remaining gaps without being suspended on the way.
     is_chosen: bool,
     visits: u64,
 }
@@ -35,10 +35,11 @@ impl Sites {
         Sites { fate, share, known: Mutex::default() }
     }
 
-    /// Decides whether the current task is suspended at this gap, and if so returns an RNG for the suspension.
+    /// Decides whether to suspend the current task at `opening`, a gap between two critical sections. If so, returns an
+    /// RNG for the suspension's random choices.
     ///
-    /// The probability falls with each visit, so that a rarely reached gap, such as one in election code, gets about as
-    /// many suspensions as a frequently reached one in heartbeat code.
+    /// The probability falls with each visit to the gap. A rarely reached gap, such as one in election code, therefore
+    /// gets about as many suspensions as a frequently reached one in heartbeat code.
     pub fn draw_stop(&self, opening: Opening) -> Option<Rng> {
         let mut sites = self.known.lock();
         let line = opening.gap.after.line();

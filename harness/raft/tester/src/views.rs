@@ -63,7 +63,8 @@ pub(crate) struct ViewChecks {
 pub struct Views {
     servers: Vec<Shown>,
     logs: Logs,
-    /// `true` once any view has included a log. Students implement that part of the view last.
+    /// `true` once any view has included a log. The log checks are skipped until then, because the log is the last part
+    /// of `Raft::view` that students implement.
     has_log: bool,
     /// Warnings for the report.
     remarks: BTreeSet<String>,

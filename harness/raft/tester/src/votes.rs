@@ -23,7 +23,7 @@ pub struct Votes {
 
 #[derive(Debug, Clone, Default)]
 struct Voter {
-    /// The vote that the server has announced in the newest term, or `None` if it has never announced a vote.
+    /// The server's latest announced vote (the one with the highest term), or `None` if it has never announced a vote.
     told: Option<Told>,
     /// The vote requests that the incarnation numbered `incarnation` has received but not yet replied to.
     asked: Vec<Asked>,
@@ -76,7 +76,10 @@ impl Votes {
     }
 
     /// Records that a server replies to a vote request from `from`. Returns a failure if the reply announces a second
-    /// vote in one term. `seen` is `None` if the server has no view, or if the reply was discarded.
+    /// vote in one term.
+    ///
+    /// `seen` is the server's state as it replies. It is `None` if the server does not implement `view`, or if the
+    /// reply was discarded.
     pub fn answered(
         &mut self,
         server: ServerId,

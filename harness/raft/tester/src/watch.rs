@@ -15,11 +15,12 @@ use raftapi::ServerId;
 use crate::purpose::Purpose;
 use crate::{inspect, task};
 
-/// The delay between a message and the query. It is long enough for the handler to have run, but shorter than any
-/// message's latency, so the effects of one message are seen before the next arrives.
+/// The tester queries a server's state this long after the server sends or receives a message. The delay is long enough
+/// for the message's handler to have run. It is shorter than any message's latency, so the effects of one message are
+/// seen before the next arrives.
 const SETTLE: Duration = Duration::from_micros(75);
 
-/// The servers that are waiting to be queried.
+/// The servers whose state the tester is about to query, because they have just sent or received a message.
 struct Pending {
     /// A bit set of the servers to query. While it is nonzero, a wakeup of the watcher task is already scheduled.
     servers: AtomicU64,
@@ -28,9 +29,8 @@ struct Pending {
     bell: Sender<()>,
 }
 
-/// Returns a network observer that calls `look` shortly after a server sends or receives a message. The second argument
-/// to `look` is `true` if any of those messages concerned a snapshot, in which case the server's log must be checked
-/// too.
+/// Returns a network observer that calls `look(server, check_log)` shortly after `server` sends or receives messages.
+/// `check_log` is `true` if any of those messages concerned a snapshot. It tells `look` to check the server's log too.
 pub(crate) fn observer(
     look: impl Fn(ServerId, bool) + Send + 'static,
 ) -> impl Fn(&NetEvent<'_>, Purpose) + Send + Sync {

@@ -18,7 +18,8 @@ pub(crate) enum Cause {
     OneVote,
     /// A candidate has not voted for itself in its term: it has voted for another server, or not at all.
     OwnVote,
-    /// A server carries its old vote into a new term, although the candidate has not asked for it again.
+    /// A server enters a new term but keeps its vote from the old one, although that candidate has not asked for a vote
+    /// in the new term.
     NewTermNewVote,
     /// A server votes for a candidate whose log is less up-to-date, or refuses a vote without a valid reason.
     UpToDate,
@@ -43,9 +44,10 @@ pub(crate) enum Cause {
     SnapshotSaved,
     /// After a restart, a server's state or messages are inconsistent with the last entry in its snapshot.
     SnapshotRestored,
-    /// A server that has not restarted behaves as if its snapshot ended with a different entry than it does.
+    /// A server's messages are inconsistent with the last entry in its snapshot, and no restart explains this.
     SnapshotBoundary,
-    /// A follower rejects a request whose previous entry it had acknowledged, with no restart or snapshot in between.
+    /// A follower acknowledges an entry, but later rejects AppendEntries that names it as the previous entry. No
+    /// restart or snapshot happened in between.
     KeepsEntries,
     /// A candidate's vote request reports a last log entry that is older than an entry it has acknowledged.
     LastEntry,
@@ -66,11 +68,11 @@ pub(crate) enum Cause {
     BeforeSnapshot,
     /// After a rejection, a leader keeps sending the same or a higher `prevLogIndex`.
     Conflicts,
-    /// A leader's request gives an entry a different term than the one that the leader applied or sent earlier.
+    /// A leader sends a `prevLogTerm` that differs from the term with which it applied or sent that entry earlier.
     PrevTerm,
     /// A leader deletes its own entries.
     AppendOnly,
-    /// A server accepts a command in a term that another server leads.
+    /// A server's `start` accepts a command, although another server is the leader of that term.
     OnlyStart,
     /// An entry is committed or applied before a majority has stored it.
     Majority,
@@ -93,9 +95,9 @@ pub(crate) enum Cause {
     InitialIndexes,
     /// A leader raises a match index to an entry that the follower lacks.
     FollowerIndexes,
-    /// A server loses or contradicts entries when its service passes it a snapshot.
+    /// A server loses or alters log entries when it compacts its log with a snapshot from its service.
     TakesSnapshot,
-    /// A server loses or contradicts entries when its leader sends it a snapshot.
+    /// A server loses or alters log entries when it installs a snapshot from its leader.
     Installs,
     /// A service receives an old snapshot, or the wrong command after a snapshot.
     SnapshotOrder,
@@ -117,13 +119,13 @@ pub(crate) enum Cause {
     Heartbeats,
     /// A leader stops sending to a follower after a call that got no reply.
     HangingCall,
-    /// A candidate stops asking for votes after a call that got no reply.
+    /// A candidate gets no reply to one vote request, and never asks the remaining servers.
     InParallel,
     /// Commands are slow, and spend most of that time waiting to be sent.
     SendsImmediately,
     /// A task waits while holding a lock that blocks another task.
     Locks,
-    /// A server gives a wrong answer to a get without having heard from a majority.
+    /// A server answers a client's get with a wrong value, and did not hear from a majority before answering.
     Reads,
     /// Two clerks use the same id, or a write took effect twice and its request differed between attempts.
     ClientIds,
@@ -133,7 +135,8 @@ pub(crate) enum Cause {
     AppliesImmediately,
     /// A candidate receives the votes of a majority, but is never seen to lead.
     BecomesLeader,
-    /// A leader stops sending altogether: it neither sends heartbeats nor starts an election.
+    /// A server that was the leader stops sending altogether. It neither sends heartbeats as leader, nor steps down and
+    /// starts an election.
     KeepsSending,
     /// A follower keeps rejecting entries that the leader's snapshot includes, and is not sent that snapshot.
     SendsSnapshot,
@@ -170,7 +173,8 @@ impl Cause {
             (Rule::LogMatching | Rule::Consistency, _) => Cause::Stores,
             (Rule::Stored, Act::Progress) => Cause::OutdatedReply,
             (Rule::Stored, _) if role == Role::Leader => Cause::Majority,
-            // The leader did have a majority; otherwise an earlier violation would have been reported.
+            // The leader committed a conflicting entry, but the bug lies elsewhere. Had it committed without a
+            // majority, `Rule::Stored` would have been reported first.
             (Rule::StateMachineSafety, _) if role == Role::Leader => return None,
             (Rule::Stored | Rule::StateMachineSafety, _) => Cause::FollowerCommits,
             (Rule::OwnTerm, _) => Cause::OwnTerm,

@@ -2,7 +2,7 @@
 //!
 //! A server that asks for votes is a candidate in the request's term, a server that sends entries is the leader of the
 //! request's term, and a server that replies is in the reply's term. This is enough to draw the timeline and to check
-//! timing. It is not enough for the other rules, because the state between two messages is unknown.
+//! the rules about timing. Raft's other rules cannot be checked, because a server's state between messages is unknown.
 
 use crate::fields::Method;
 use crate::messages::{Message, Way, exchanges, messages};
@@ -83,7 +83,8 @@ fn change_by(message: &Message, old: &State) -> Change {
         (Way::ReplyLeaves, _) => {
             let granted = message.reply.granted == Some(true);
             let accepted = message.reply.success == Some(true);
-            // The reply may still carry the term that the server was in before it handled the request.
+            // A server may put its old term in the reply, although the request moved it to a newer term. So if it
+            // granted or accepted the request, use the request's term when that is higher.
             let told = message.reply.term.max(request.filter(|_| granted || accepted));
             if let Some(newer) = told.filter(|told| *told > term) {
                 (term, role, vote) = (newer, Role::Follower, None);

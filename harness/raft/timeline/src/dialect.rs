@@ -65,8 +65,8 @@ impl Dialect {
             counts_from_one &= method == Method::Install
                 || request.entry().is_none_or(|(index, term)| index == 0 || term > 0);
         }
-        // If two methods look like the same RPC, one of them may really carry replies or pre-votes. Treat both as
-        // unknown.
+        // If two methods look like the same Raft RPC, one of them may really be something else, such as a pre-vote or a
+        // reply sent as a separate call. Classify both as `Method::Other`.
         let unique =
             |method: &Method| only(methods.iter().copied().filter(|other| other == method));
         let methods =
@@ -74,8 +74,8 @@ impl Dialect {
         Dialect { methods, counts_from_one }
     }
 
-    /// Parses the text of a request, and returns which RPC it is and its fields. `method` is an index into the run's
-    /// methods.
+    /// Parses the text of a request. Returns the Raft RPC that it belongs to, and the fields that could be identified.
+    /// `method` is the index of the request's method in `self.methods`.
     pub(crate) fn request(&self, method: usize, text: &str) -> (Method, Fields) {
         let leaves = Leaves::of(text);
         let method = self.methods.get(method).copied().unwrap_or(Method::Other);
@@ -102,8 +102,8 @@ impl Dialect {
             }
             Method::Vote => {
                 let is_pre = |name: &str| mentions(name, &["pre", "trial"]);
-                // A flag or enum variant with an unrecognized name might also mark a pre-vote, so such a request cannot
-                // be treated as a real vote request.
+                // A standard vote request has only numeric fields. If this one has others, and none is a recognized
+                // pre-vote flag, it may be a pre-vote that is marked in some other way. Do not treat it as a real vote.
                 let is_plain = leaves.0.iter().all(|(_, value)| value.is_number());
                 if !is_plain && leaves.flags().all(|(name, _)| !is_pre(name)) {
                     return (Method::Other, fields);

@@ -17,7 +17,7 @@ use crate::symptom::Symptom;
 /// the tester detected, not an earlier cause.
 const SAME_STEP: Micros = 3_000;
 
-/// How long the effects of a timing bug can last.
+/// How long a violation or a held lock is assumed to keep affecting the run.
 const LASTS: Micros = 2_500_000;
 
 /// The cause of a failure, as far as the run shows it.
@@ -25,8 +25,8 @@ const LASTS: Micros = 2_500_000;
 pub struct Explanation {
     /// The first violation that could have caused the failure.
     pub violation: Option<Finding>,
-    /// The violation to report as an earlier step. This equals `violation`, except that it is `None` if the violation
-    /// is the very step at which the test failed.
+    /// The violation that the report shows as a step leading up to the failure. This is a copy of `violation`, or
+    /// `None` if that violation is itself the step at which the test failed.
     pub earlier: Option<Finding>,
     /// The reason that the run made no progress, if one was found.
     pub diagnosis: Option<Diagnosis>,
@@ -67,8 +67,8 @@ impl Explanation {
         Explanation::of(beginning, &lasting).violation.map(|found| found.hint)
     }
 
-    /// Drops every conclusion drawn from something that a server failed to do. Called when an exited task or a
-    /// bug in the service can explain such omissions.
+    /// Drops the conclusions that blame a server for not acting, such as timing violations. Call this if an exited task
+    /// or a bug in the service could explain why the server did not act.
     #[doc(hidden)]
     pub fn discard_omissions(&mut self) {
         self.earlier.take_if(|found| found.rule.is_about_timing() || found.act == Act::Answer);
@@ -79,7 +79,8 @@ impl Explanation {
     /// the failure, and stores it in this explanation.
     pub fn add_beginning(&mut self, beginning: &Run) {
         let mut lasting = findings(beginning);
-        // Ignore the last steps, because their effects are missing from the recording.
+        // Ignore timing violations. Also ignore violations in the recording's last steps, because the recording ends
+        // before their effects appear.
         lasting
             .retain(|found| !found.rule.is_about_timing() && found.at + SAME_STEP < beginning.end);
         let early = Explanation::of(beginning, &lasting);
@@ -112,12 +113,12 @@ impl Explanation {
         // The hint for a panic or a deadlock is a source location, which must be kept.
         let is_place =
             |verdict: &FailureReport| matches!(verdict.kind, Verdict::Panic | Verdict::Deadlock);
-        // If the run uses Raft extensions, keep the check's hint. Only the checks know an extension's rules, and
-        // breaking one of those rules may be what caused this violation.
+        // If the run uses Raft extensions, keep the failed check's hint. Only the tester's checks know the extensions'
+        // rules, and the violation found here may be just a result of breaking one of those rules.
         is_fact && !run.verdict.as_ref().is_some_and(is_place) && run.extensions.is_empty()
     }
 
-    /// Appends a hint and its evidence to the failed check's hints.
+    /// Appends this explanation's hint, if it has one, to `report.hint`, along with the evidence for it.
     pub fn add_to(&self, report: &mut FailureReport) {
         let Some(Hint { rule, evidence }) = self.hint() else { return };
         let advice = format!("check {rule}");
@@ -198,8 +199,8 @@ impl Failure<'_> {
         if Symptom::of(self.verdict) == Symptom::NotSaved {
             return true;
         }
-        // Some violations are noticed only after the restart. If one comes shortly before a safety failure, count
-        // earlier crashes too.
+        // Normally, only a crash after the violation counts. But a missing save may be noticed only after the restart,
+        // so count earlier crashes too if the violation comes shortly before a safety failure.
         let since = if *kind == Verdict::Safety && found.at + LASTS > *at { 0 } else { found.at };
         let mut own = self.run.events.iter().filter(|event| event.server == Some(found.server));
         own.any(|event| {
@@ -217,8 +218,8 @@ impl Failure<'_> {
             || found.at + LASTS >= waiting_since(self.run, verdict.at);
         match found.rule {
             Rule::Elections | Rule::Speech => {
-                // A timing violation counts only if the diagnosis, if any, is about timing too. Any other diagnosis
-                // already explains why the run went on long enough for this violation to occur.
+                // These are timing violations. Ignore them if the lack of progress has a diagnosis that is not about
+                // timing: that diagnosis already explains why the run lasted long enough for them to occur.
                 let fits =
                     self.diagnosis.is_none_or(|diagnosis| diagnosis.hint.cause.is_about_timing());
                 is_recent
@@ -227,10 +228,11 @@ impl Failure<'_> {
             }
             Rule::NewerTerm | Rule::OldLeader => is_recent,
             _ if verdict.kind == Verdict::Budget => false,
-            // A vote that is never cleared prevents elections.
+            // Only one voting bug prevents elections: keeping an old vote when entering a new term.
             _ if is_about_votes(found) => found.act == Act::Term,
             Rule::OwnTerm | Rule::OnlyForward => false,
-            // If there is a diagnosis, the clients are waiting because Raft makes no progress, not because of this bug.
+            // A diagnosis means that Raft is making no progress. In that case Raft is why the clients are waiting, not
+            // the mishandled client operation.
             Rule::Clients => self.diagnosis.is_none(),
             _ => true,
         }
@@ -246,7 +248,8 @@ impl Failure<'_> {
             .copied()
             .filter(|found| (found.rule, found.act) == (first.rule, first.act));
         let closest = match subject.index {
-            // A step that commits or loses several entries is recorded with the index of the last one.
+            // A violation that affects several entries records only the last one's index. So take the nearest
+            // violation at or after the failure's index.
             Some(_) => same_kind
                 .filter(|found| found.index >= subject.index)
                 .min_by_key(|found| found.index),
@@ -255,7 +258,8 @@ impl Failure<'_> {
         Some(closest.unwrap_or(first))
     }
 
-    /// Returns a description of the lock that blocked a task, if it could explain both the failure and `cause`.
+    /// Returns a description of the lock that blocked a task, if that lock could explain the failure. If a violation
+    /// was chosen as the failure's `cause`, the lock must be able to explain that violation too.
     fn blocking_lock(&self, cause: Option<&Finding>) -> Option<String> {
         let lock = self.run.blocking_lock.as_ref()?;
         let is_slow = match self.verdict.kind {

@@ -68,7 +68,8 @@ pub struct Fields {
     pub commit: Option<u64>,
     /// The candidate's last entry.
     pub last: Option<Entry>,
-    /// The last entry that a snapshot includes; `None` if more chunks of the snapshot follow.
+    /// The last entry that the request's snapshot includes. If a snapshot is sent in chunks, this is `None` for all but
+    /// the final chunk.
     pub snapshot: Option<Entry>,
     /// `true` if the request is a pre-vote, which only asks whether a vote would be granted.
     pub pre: bool,
@@ -176,7 +177,7 @@ impl Fields {
         self.end().map(LogIndex)
     }
 
-    /// Returns the entries that the request carries. Returns no entries if they or the previous entry are unknown.
+    /// Returns the entries that the request carries. The iterator is empty if `self.entries` or `self.prev` is unknown.
     pub(crate) fn new_entries(&self) -> impl Iterator<Item = EntryId> {
         let known = self.prev.into_iter().zip(&self.entries);
         known
@@ -184,8 +185,11 @@ impl Fields {
             .map(entry_id)
     }
 
-    /// Returns the entries that the request mentions, which its sender must therefore have. For AppendEntries, these
-    /// are the previous entry and the new ones. For the other RPCs, it is the last entry of the snapshot or the log.
+    /// Returns the entries that the request mentions, which its sender must therefore have:
+    ///
+    /// - For AppendEntries, the previous entry and the new entries.
+    /// - For InstallSnapshot, the last entry in the snapshot.
+    /// - For RequestVote, the last entry in the candidate's log.
     pub(crate) fn named(&self) -> impl Iterator<Item = EntryId> {
         let first = self.prev().or(self.snapshot()).or(self.last());
         first.into_iter().chain(self.new_entries()).filter(|entry| entry.index.0 > 0)

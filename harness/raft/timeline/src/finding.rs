@@ -27,8 +27,8 @@ pub struct Finding {
     pub term: u64,
     /// The log index that the violation concerns, if any.
     pub index: Option<u64>,
-    /// Advice on what to check in the solution, worded to follow "check". Empty if the violation may only be a
-    /// consequence of another violation.
+    /// Advice on what to check in the solution. The report prints it after the word "check". Empty if the violation
+    /// might be just a consequence of another violation.
     #[serde(skip)]
     pub hint: &'static str,
 }
@@ -119,7 +119,7 @@ pub enum Rule {
     BetterLog,
     /// Committed entries are stored on a majority.
     Stored,
-    /// A leader commits only entries of its own term by counting replicas (Figure 8).
+    /// A leader commits an entry by counting its replicas only if the entry is from the leader's own term (Figure 8).
     OwnTerm,
     /// State that other servers rely on survives a crash.
     Persistence,
@@ -129,7 +129,7 @@ pub enum Rule {
     OldLeader,
     /// A server that learns of a newer term enters it.
     NewerTerm,
-    /// A follower stores new entries directly after the request's previous entry, and nowhere else.
+    /// A follower stores a request's entries directly after the entry at `prevLogIndex`, and nowhere else.
     Consistency,
     /// A leader's next and match indexes are consistent with its followers' logs.
     Followers,

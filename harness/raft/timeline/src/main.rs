@@ -92,7 +92,8 @@ fn is_in_the_way(path: &Path, format: &str) -> bool {
     !is_earlier && !text.is_empty()
 }
 
-/// Explains a run's failure. This always applies the current rules, even if an earlier release recorded the run.
+/// Explains a run's failure. The explanation comes from this release's analysis, even if an earlier release recorded
+/// the run.
 fn cause(run: &Run) -> String {
     let Some(verdict) = &run.verdict else { return PASSED.to_owned() };
     let explanation = if run.is_raft() {

@@ -61,7 +61,7 @@ impl Exchange {
 pub(crate) struct Message<'a> {
     pub(crate) at: Micros,
     pub(crate) way: Way,
-    /// The server that sends or receives the message at this moment.
+    /// The sender if the message is leaving, or the receiver if it is arriving.
     pub(crate) server: ServerId,
     /// The server at the other end of the call.
     pub(crate) other: ServerId,
@@ -148,8 +148,8 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             reply: reply_fields.unwrap_or_default(),
         });
     }
-    // No real entry has term 0. If a leader sends such an entry, its lists of entries include the previous entry. We
-    // cannot tell which requests do this, so treat the entries of all requests as unknown.
+    // No real entry has term 0. A leader that sends such an entry must be including the entry at `prevLogIndex` along
+    // with the new ones. We cannot tell which of its requests do this, so treat the entries of all requests as unknown.
     if exchanges.iter().any(|call| call.request.new_entries().any(|entry| entry.term.0 == 0)) {
         for call in &mut exchanges {
             Rc::make_mut(&mut call.request).entries = None;
@@ -164,7 +164,7 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
     exchanges
 }
 
-/// Infers whether calls to `method` succeeded, for the replies whose field names do not reveal that.
+/// Infers whether each call to `method` succeeded, if its reply has no field recognized as `success` or `granted`.
 fn add_learned_outcomes(run: &Run, exchanges: &mut [Exchange], method: Method) {
     let is_unknown = |call: &Exchange| {
         let outcome = call.reply.success.or(call.reply.granted);

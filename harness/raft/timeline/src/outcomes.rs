@@ -15,7 +15,8 @@ use crate::fields::{Method, entry_id, parse};
 use crate::messages::{Exchange, Way, majority, messages};
 use crate::model::{EventKind, Run};
 
-/// Returns the outcomes that can be inferred for calls to `method`, keyed by [`Exchange::call`].
+/// Infers whether each call to `method` succeeded (`true`) or was refused (`false`). The result is keyed by
+/// [`Exchange::call`], and omits the calls whose outcome cannot be inferred.
 pub(crate) fn learn(run: &Run, exchanges: &[Exchange], method: Method) -> BTreeMap<usize, bool> {
     let calls = || exchanges.iter().filter(|call| call.method == method);
     let shapes: BTreeMap<usize, String> = calls()
@@ -31,8 +32,8 @@ pub(crate) fn learn(run: &Run, exchanges: &[Exchange], method: Method) -> BTreeM
         calls.iter().filter_map(|call| shapes.get(&call.call)).collect()
     };
     let (yes, no) = (shapes_of(yes), shapes_of(no));
-    // Give up unless each outcome has a shape that the other lacks. The replies may be encoding the outcome in a
-    // number, which is not part of the shape.
+    // `yes` and `no` hold the reply shapes of known successes and known failures. Give up if one set contains the
+    // other. The replies may then be encoding the outcome in a number, and shapes ignore numbers.
     if yes.is_subset(&no) || no.is_subset(&yes) {
         return BTreeMap::new();
     }
@@ -97,7 +98,8 @@ fn sole_deliveries<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange
 fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut led = BTreeSet::new();
     let mut received = BTreeSet::new();
-    // For each server, the last index that it may have from a snapshot or from entries that were not recorded.
+    // A server may hold entries that `received` does not list, because they came in a snapshot or were not recorded.
+    // For each server, this is the highest index that such an entry could have.
     let mut covered: BTreeMap<ServerId, LogIndex> = BTreeMap::new();
     let mut beyond = BTreeSet::new();
     for message in messages(run, exchanges).iter().filter(|message| message.method.is_of_leader()) {

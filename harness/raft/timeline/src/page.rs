@@ -21,7 +21,8 @@ struct Analysis {
 
 impl Analysis {
     fn of(run: &Run, postmortem: Postmortem) -> Analysis {
-        // The whole run's `Postmortem` already quotes the steps of every group, so only violations are added here.
+        // Analyse each group for violations only. The whole run's `Postmortem` already quotes the other steps of every
+        // group.
         let of_group =
             |run: &Run| run.is_raft().then(|| Analysis::of(run, Postmortem::of_violations(run)));
         let groups = run.groups.iter().map(|group| of_group(&group.run)).collect();
@@ -30,8 +31,8 @@ impl Analysis {
         } else {
             Explanation::of(run, &postmortem.findings).earlier
         };
-        // Do not open the page at a violation of the client rules. A contradiction between client operations is easier
-        // to understand by looking at the operations themselves.
+        // Do not open the page at a `Rule::Clients` violation. That is a contradiction between client operations, which
+        // is easier to understand from the operations themselves.
         let mistake = mistake.filter(|found| found.rule != Rule::Clients);
         Analysis { postmortem, mistake, unchecked: unchecked(run), groups }
     }

@@ -16,7 +16,7 @@ use crate::messages::exchanges;
 use crate::replay::{Replay, State};
 use crate::stored::StoppedTask;
 
-/// The Raft-specific part of a report's `happened` block.
+/// Supplies the Raft-specific steps for the `happened` block of a failure report, which lists what led to the failure.
 #[derive(Debug)]
 pub struct Raft;
 
@@ -175,7 +175,7 @@ impl Tagger<'_, '_> {
         self.add(event, weight, what);
     }
 
-    /// Adds a step that replaces the previous step of this kind.
+    /// Adds a step for the report to quote, and removes the previous step of the same `kind`, if there is one.
     fn add_latest(&mut self, event: &Event, kind: Kind, what: &str) -> &mut Step {
         self.add(event, Weight::Holder, what);
         let place = *self.seen.entry(kind).or_insert(self.steps.len() - 1);
@@ -192,7 +192,7 @@ impl Tagger<'_, '_> {
         self.seen.len() > kinds
     }
 
-    /// Tags the events in which a server interacts with its service or its disk.
+    /// Adds a step for `event` if it is a relevant interaction between the server and its service or its disk.
     fn serves(&mut self, server: usize, event: &Event) {
         let holds = self.group.holds(event);
         if let EventKind::Installed { index, .. } = event.what {
@@ -204,8 +204,8 @@ impl Tagger<'_, '_> {
                 if Some(*index) == self.index {
                     self.add(event, Weight::History, &what);
                 } else if holds && self.index.is_none() {
-                    // If the failure's term had no leader, the last command accepted before that term matters: its
-                    // entry may be the one that the candidate lacked.
+                    // If nobody won the election in the failure's term, highlight the last command accepted before that
+                    // term. Its entry may be the one that the candidate lacked.
                     let is_before =
                         self.term.is_some_and(|own| *term < own) && self.leader.is_none();
                     let latest = self.add_latest(
@@ -227,7 +227,8 @@ impl Tagger<'_, '_> {
                     .filter(|first| *first < from && !self.subject.is_partial())
                     .map(|first| format!("; the first copy, at i{first}, is in its snapshot"))
                     .unwrap_or_default();
-                // A service that receives the snapshot and the entry in one batch may process them in the wrong order.
+                // Point out a snapshot that was delivered in the same millisecond as this entry. A service that
+                // receives both in one batch may process them in the wrong order.
                 if remark.is_empty()
                     && let Some(snapshot) =
                         self.installed.get(&server).filter(|last| last.at / 1000 == event.at / 1000)
@@ -255,8 +256,8 @@ impl Tagger<'_, '_> {
                     self.add_latest(event, Kind::Applies { server }, &what);
                 }
             }
-            // The calls that a student's service makes to Raft are not recorded, but the saves show how much state the
-            // server keeps.
+            // Quote saves, because they show how much state the server keeps. The calls that a student's service makes
+            // to Raft, such as taking a snapshot, cannot be quoted, because they are not recorded.
             EventKind::Saved { bytes, snapshot, same, .. }
                 if holds && self.group.holders.len() <= 3 =>
             {
@@ -288,8 +289,8 @@ impl Tagger<'_, '_> {
                 if is_covered && self.is_first(Kind::CoveringSnapshot { server, is_installed }) {
                     self.add(event, Weight::History, &what);
                 } else {
-                    // Keep the last snapshot from before the subject's history began, as well as the latest one. The
-                    // earlier snapshot shows the server's state at the first step of that history.
+                    // Keep two snapshots: the latest one, and the last one before the first step that involves the
+                    // failure's index, term or operations. The earlier one shows the server's state at that step.
                     let is_after_birth =
                         self.steps.iter().any(|step| step.weight <= Weight::History);
                     self.add_latest(
@@ -303,7 +304,8 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags the first state that is observed after a server restarts, or at the start of a partial recording.
+    /// Adds a step that describes a server's whole state, if that state is relevant to the failure. This is called for
+    /// the first state observed after a restart, or at the start of a recording that began partway through the run.
     fn stands(&mut self, event: &Event, state: &State, verb: &str) {
         let role = if state.role == Role::Leader { " as its leader" } else { "" };
         let vote =
@@ -337,8 +339,8 @@ impl Tagger<'_, '_> {
             && self.group.run.verdict.is_some()
         {
             let what = format!("is seen to lead T{term}, with {}", log(new));
-            // Other changes are quoted with the messages that caused them. No single vote wins an election, and the
-            // report already quotes every vote.
+            // Use `add`, not `add_caused`, which would also quote the messages that caused this change. No single vote
+            // wins an election, and the report already quotes every vote.
             self.add(event, if is_own_term { Weight::Decisive } else { Weight::Holder }, &what);
         }
 
@@ -370,8 +372,8 @@ impl Tagger<'_, '_> {
                     return self.commits(event, old, new);
                 }
                 match (new.role, first) {
-                    // Skip this step, because the next event, in which the leader accepts the command, is quoted and
-                    // reports the same entry.
+                    // Do not quote the leader's new entry here. The next event, in which the leader accepts the
+                    // command, is quoted and shows the same entry.
                     (Role::Leader, _) if self.was_accepted(index, term) => {
                         return self.commits(event, old, new);
                     }
@@ -402,7 +404,8 @@ impl Tagger<'_, '_> {
         })
     }
 
-    /// Tags the steps in which the first server, and later each holder, commits the failure's index.
+    /// Adds a step if a server has just committed the failure's index. The server must be either the first to commit
+    /// that index, or one of the servers involved in the failure.
     fn commits(&mut self, event: &Event, old: &State, new: &State) {
         if !self.index.is_some_and(|index| old.commit < index && index <= new.commit) {
             return;

@@ -167,8 +167,8 @@ impl Replay {
             EventKind::Crashed => server.up = false,
             EventKind::State(change) => server.memory.apply(change),
             EventKind::Saved { disk, .. } => {
-                // `disk` is `None` if the saved state is unknown. The next known change then contains the whole state,
-                // so it can be applied to an empty one.
+                // `disk` is the change since the previous save, or `None` if the saved state is unknown. The first
+                // change after a `None` contains the whole state, so it can be applied to a default `State`.
                 match disk {
                     Some(change) => server.disk.get_or_insert_default().apply(change),
                     None => server.disk = None,

@@ -1,8 +1,8 @@
 //! Loads stored runs, including those that the first release wrote.
 //!
-//! Format version 1 was written by both the first release and a later one. The first release used different names for
-//! three lines of the report (see [`FailureReport`]), and recorded some facts only as text. This module recovers those
-//! facts, so that the rules find the same violations as in a new recording.
+//! Files in format version 1 come from either the first release or a later one. The first release used different names
+//! for three lines of the report (see [`FailureReport`]). It also recorded some facts, such as pauses, only as text.
+//! This module parses that text, so that the analysis finds the same violations as it would in a new recording.
 
 use std::fmt;
 
@@ -55,8 +55,9 @@ struct Lines {
 fn migrate(run: &mut Run, has_later_wording: bool) {
     run.operations.iter_mut().for_each(recover_effect);
 
-    // Runs from later releases need no further migration. They can be recognized only by their failure report, so a
-    // passing run from a later release gets past this check, but the steps below leave it unchanged.
+    // The steps below are needed only for runs from the first release. The release is detected from the wording of the
+    // failure report, which a passing run lacks. A passing run from a later release therefore goes through these steps
+    // too, but they leave it unchanged.
     if has_later_wording {
         return;
     }

@@ -16,8 +16,8 @@ pub(crate) enum Symptom {
 }
 
 impl Symptom {
-    /// Classifies a failure by its title, which is the only thing that identifies a failure in both new and stored
-    /// runs. No other function depends on titles.
+    /// Classifies a failure by its title. The title is used because nothing else identifies the kind of failure in both
+    /// new runs and stored ones. No other function depends on the wording of titles.
     pub(crate) fn of(report: &FailureReport) -> Symptom {
         match report.title.as_str() {
             titles::NEEDLESS_ELECTION | titles::TERM_KEEPS_CHANGING => Symptom::LeaderReplaced,

@@ -1,4 +1,5 @@
-//! Explains why a run failed, by merging the steps that a report quotes with the violations related to the failure.
+//! Explains why a run failed. The explanation is one chronological list that combines the events quoted in the failure
+//! report with the protocol violations related to the failure.
 
 pub use labpage::Step;
 use serde::Serialize;

@@ -185,7 +185,8 @@ impl Cluster {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::options().create(true).append(true).open(self.path(server, ".log"))?)
-            // Use a separate process group: if we die while the server is paused, the OS terminates the orphaned group.
+            // Give the server its own process group. A paused server cannot notice that this process has died, but the
+            // OS terminates an orphaned group that has a paused member.
             .process_group(0)
             .spawn()
             .with_context(|| self.options.program.display().to_string())?;

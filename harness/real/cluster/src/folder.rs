@@ -1,4 +1,4 @@
-//! Keeps a cluster from overwriting files in its folder that the user has written or edited.
+//! Protects files that the user has written or edited in a cluster's folder, so that the cluster never overwrites them.
 
 use std::fs;
 use std::path::{Path, PathBuf};

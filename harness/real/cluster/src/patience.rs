@@ -15,8 +15,9 @@ const TICK: Duration = Duration::from_millis(50);
 /// during which the machine was responsive.
 ///
 /// On each tick, this function probes the machine by doing what a server does to answer a request: waking up, starting
-/// a thread, and syncing a file in `folder`. Any delay is deducted from the time counted so far, because the same delay
-/// may have cost the cluster its leader. Delays in `is_done` count too, since it shares a lock with the proxies.
+/// a thread, and syncing a file in `folder`. If a tick overruns, the excess is subtracted from the time counted so far.
+/// This gives the cluster extra time, because the same slowdown may have cost it its leader. Time spent in `is_done` is
+/// treated as a slowdown too, since `is_done` shares a lock with the proxies that carry the servers' messages.
 ///
 /// Returns an error if the machine stays too busy to reach a verdict.
 pub(crate) fn wait(

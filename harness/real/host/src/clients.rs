@@ -125,7 +125,7 @@ struct Session<'a> {
     /// Set when the client has sent `WATCH`, which is always rejected. The next transaction must then fail, because a
     /// pipelining client sends it before seeing the rejection.
     wants_watch: bool,
-    /// The slot that the current command holds until its reply is sent, if it is a large command.
+    /// If the current command is large, the `LARGE_COMMANDS` slot that it holds until its reply is sent.
     room: Option<Share<'a>>,
     /// Encoded replies that have not been sent yet.
     output: Vec<u8>,
@@ -222,8 +222,8 @@ impl Session<'_> {
         }
         let replies = self.clients.executor.execute(std::mem::take(writes));
         replies.iter().try_for_each(|reply| self.reply(reply))?;
-        // Without batching a long pipeline is slow, so flush after each write in case the client has a per-reply
-        // timeout.
+        // If the service cannot batch writes, a long pipeline of commands is slow. In that case, send the replies so
+        // far, because the client may have a timeout for each reply.
         if self.clients.executor.has_batches() { Ok(()) } else { self.flush() }
     }
 
@@ -254,7 +254,8 @@ impl Session<'_> {
             Command::Id => Reply::Integer(self.id),
             Command::Info => Reply::Bulk(self.clients.metrics.info().into()),
             Command::Multi => {
-                // Some clients cannot handle an error from `MULTI`, so report it on the following commands instead.
+                // Some clients cannot handle an error reply to `MULTI`. So reply `OK` even if the transaction must
+                // fail, and report the error in reply to the commands that follow.
                 let has_failed = std::mem::take(&mut self.wants_watch) || !executor.has_batches();
                 self.transaction = Some(Transaction { has_failed, ..Transaction::default() });
                 Reply::OK

@@ -22,7 +22,7 @@ pub(crate) enum Command {
     Info,
     Multi,
     Exec,
-    /// `EXEC` with arguments, which discards a transaction, as in Redis.
+    /// An `EXEC` that has arguments, although the command takes none. As in Redis, it aborts the current transaction.
     MalformedExec,
     Discard,
     Watch,

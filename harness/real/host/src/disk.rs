@@ -35,11 +35,11 @@ pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log::TOPIC;
 
-/// Determines how far the log may exceed the service's size limit, for a Raft that uses `save_appended`. The allowance
-/// is the snapshot's size divided by this number (§7).
+/// The log may exceed the service's size limit by the snapshot's size divided by this number (§7). This ratio applies
+/// to a Raft that uses `save_appended`.
 ///
-/// Each byte of log then costs about this many bytes of snapshot writes, however much data is stored. A larger
-/// allowance would need more memory for the log.
+/// A larger snapshot is therefore rewritten less often. Each byte of log costs about this many bytes of snapshot
+/// writes, however much data is stored. A smaller number would reduce that cost, but the log would need more memory.
 const SNAPSHOT_PER_LOG: usize = 8;
 
 /// Like `SNAPSHOT_PER_LOG`, but for a Raft that passes its whole log to every save. Such a Raft gets slower as its log

@@ -80,13 +80,14 @@ impl Executor {
                 return value_reply(value);
             }
         }
-        // This server cannot bypass the log, knows no leader or is lagging, so read through the log. Clear the cached
-        // index, so that the next read cannot see an older state than this read does.
+        // Fall back to reading through the log, because this server does not support read indexes, knows no leader or
+        // is lagging. Clear the cached index, since a later read at that index could see older state than this one.
         *index = None;
         self.execute(vec![Op::Get { key }]).remove(0)
     }
 
-    /// Executes operations in order, and returns a reply for each. Unwinds if the client disconnects.
+    /// Executes operations in order, and returns a reply for each. If the client disconnects, this abandons the
+    /// operations by unwinding to `caller::on_behalf`.
     pub(crate) fn execute(&self, ops: Vec<Op>) -> Vec<Reply> {
         let _share = self.in_flight.take(ops.iter().map(Op::size).sum());
         let spare = self.spare.lock().pop();

@@ -14,13 +14,13 @@ use raftext::{Applied, Change, Configuration, ExtendedView, Extension, Options, 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Start {
-    /// Keep the choice stored in the data folder. If the folder has no data, use the extensions if the solution has
-    /// them.
+    /// Start in the mode that is stored in the data folder. A server with no data yet uses the extensions, provided
+    /// that the solution implements them.
     #[default]
     AsBefore,
     /// Start without the extensions.
     Plain,
-    /// Start with the extensions, and keep using them on later starts.
+    /// Start with the extensions. This choice is stored, so later starts use them too.
     Extended,
     /// Start with the extensions, as a new server that waits to be added to a running cluster.
     Join,

@@ -56,8 +56,8 @@ impl Identity {
         let path = folder.join(FILE);
         let saved = if is_unused { None } else { read(&path)? };
         let id = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
-        // A folder that has data but no identity file was written before raftd supported Lab 6. The other servers
-        // are probably just as old, so the extensions are on by default only for an unused folder.
+        // A folder that has data but no identity file was written before raftd supported Lab 6. The other servers'
+        // folders are probably just as old, so enable the Lab 6 extensions by default only for an unused folder.
         let extended = is_unused && can_extend && start != Start::Plain;
         let joined = is_unused && start == Start::Join;
         let new = Record { version: VERSION, id, extended, joined, met: BTreeMap::new() };
@@ -91,7 +91,8 @@ impl Identity {
         self.record.lock().met.get(&server).copied()
     }
 
-    /// Records a server's ID on first contact. Returns `false` if a different ID is already on record.
+    /// Records the `id` of a peer's data folder, if this is the first contact with that peer. Returns `false` if a
+    /// different ID is already on record for the peer.
     pub(crate) fn meet(&self, server: usize, id: u64) -> io::Result<bool> {
         let mut record = self.record.lock();
         if let Some(known) = record.met.get(&server) {

@@ -49,7 +49,7 @@ impl Listener for Printer {
     }
 }
 
-/// Rate-limits recurring warnings. In any ten seconds, each distinct warning is logged once, and at most 20 in total.
+/// Rate-limits recurring warnings. In any ten seconds, at most 20 warnings are logged, and none is logged twice.
 #[derive(Default)]
 pub(crate) struct Complaints(Mutex<BTreeMap<String, Instant>>);
 

@@ -1,8 +1,8 @@
 //! Administrative operations that need Lab 6: the `raftd member` commands, and leadership transfer before shutdown.
 //!
-//! Any server can accept a command. It repeatedly asks each member to take the next step, until the leader reports that
-//! the command is complete. The next step depends only on the leader's configuration, so a command can be retried after
-//! any failure.
+//! Any server can accept a command. That server repeatedly asks each member to take the command's next step, until the
+//! leader reports that the command is complete. The next step depends only on the leader's configuration, so a command
+//! can be retried after any failure.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Rpc for Request {
 }
 
 impl Request {
-    /// Parses the arguments of `MEMBER`.
+    /// Parses the words after `MEMBER` in a client's command: `LIST`, `ADD number address` or `REMOVE number`.
     pub(crate) fn parse(words: &[String]) -> Result<Request, String> {
         let number = |word: &str| {
             let number = word.trim_start_matches('S').parse().ok().filter(|number| *number < POOL);
@@ -162,7 +162,8 @@ impl Members {
     }
 
     fn check(&self, request: &Request, configuration: &Configuration) -> Result<(), String> {
-        // Former members count as known, so that a removal that has already completed is safe to retry.
+        // Removing an unknown server is an error. Count former members as known, so that retrying a completed removal
+        // succeeds.
         let is_known = |server| {
             configuration.is_member(ServerId(server))
                 || self.peers.address(server).is_some()

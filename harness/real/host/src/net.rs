@@ -174,7 +174,7 @@ pub(crate) fn listen_or_refuse(
     Ok(address)
 }
 
-/// Spawns a task on labrt's real engine.
+/// Spawns `job` as a labrt task, so that it can call lab code. In a real server, such a task is not simulated.
 pub fn spawn_task(job: Box<dyn FnOnce() + Send>) {
     labrt::thread::spawn(job);
 }

@@ -86,7 +86,8 @@ impl Peers {
 
     /// Updates each server's address and membership to match `configuration`.
     pub(crate) fn follow(&self, configuration: &Configuration) {
-        // A joining server has an empty configuration at first, so there is nothing to copy yet.
+        // A server that is joining the cluster starts with an empty configuration. Ignore it, and keep the current
+        // addresses and members.
         if configuration.voters.is_empty() {
             return;
         }
@@ -116,9 +117,10 @@ impl Peers {
         self.identity.of(server).is_some()
     }
 
-    /// Performs a handshake with a server, retrying if the connection is refused, since it may still be starting.
+    /// Performs a handshake with `server`. Retries if the connection is refused, because `server` may be starting up.
     ///
-    /// This runs inside an RPC handler, so it gives up after half the call timeout, before that RPC would time out.
+    /// This method is called from an RPC handler. It gives up after half the RPC timeout, so that the handler can reply
+    /// in time.
     pub(crate) fn greet(&self, server: usize, address: Address) -> io::Result<()> {
         let (began, patience) = (Instant::now(), self.timeout / 2);
         let peer = Peer::new(self.member.clone(), server, address, patience);
@@ -168,7 +170,8 @@ impl Peers {
         )
     }
 
-    /// Returns `true` if local information suggests that `server` is not the leader, so calling it would be pointless.
+    /// Returns `true` if `server` is probably not the leader, in which case a client should not wait for it. The guess
+    /// depends on whether we are the leader, whether `server` is a member, and which servers have called us recently.
     fn is_hopeless(&self, server: usize) -> bool {
         let calls =
             |other: &Mutex<Other>| other.lock().called_at.is_some_and(|at| at.elapsed() < SILENCE);
@@ -182,9 +185,10 @@ impl Peers {
         !is_member || self.others.iter().any(calls)
     }
 
-    /// Returns `true` if this server is the leader but cannot reach a majority. A command added to its log could then
-    /// take effect much later, after its client has gone. Always returns `false` with Lab 6, because such a leader
-    /// then steps down by itself.
+    /// Returns `true` if this server is the leader but cannot reach a majority. Such a leader should not accept a
+    /// command, because the command could take effect much later, after its client has gone.
+    ///
+    /// Always returns `false` if Lab 6's extensions are enabled, because they make such a leader step down.
     fn leads_alone(&self) -> bool {
         if self.identity.is_extended || !self.leads.load(Relaxed) {
             return false;
@@ -218,8 +222,8 @@ impl Route {
         if self.to == self.peers.member.me {
             return Ok(self.peers.call_local(method, request));
         }
-        // This thread is serving a client, as when a follower asks its leader for a read index. Let the call give up
-        // early if its target no longer seems to be the leader, so that the client does not wait for the full timeout.
+        // A client may be waiting for this call, as when a follower asks its leader for a read index. If so, give up as
+        // soon as the target no longer seems to be the leader, so that the client does not wait for the full timeout.
         if caller::is_waiting() {
             return self.call_peer(method, request, Some(&self.give_up));
         }

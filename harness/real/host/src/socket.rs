@@ -26,7 +26,8 @@ static BACKLOG: AtomicUsize = AtomicUsize::new(0);
 /// A cancellation check, which returns `true` if there is no point in waiting any longer.
 pub(crate) type GiveUp = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// A socket on which no read or write waits indefinitely, unless [`set_idle_limit`](Self::set_idle_limit) allows it.
+/// A TCP socket whose reads and writes time out. [`set_idle_limit`](Self::set_idle_limit) can change or remove the
+/// timeout.
 pub struct Socket {
     tcp: Arc<TcpStream>,
     /// How long each read or write may wait, or `None` for no limit.

@@ -7,8 +7,8 @@
 //!         ◀─ frame n: reply ───────────────────────────
 //! ```
 //!
-//! Every frame has a number. In the two handshake frames, it is the protocol version. After that, it counts the calls
-//! on the connection.
+//! Every frame has a number. The first two frames are the handshake, and their number is the protocol version. In later
+//! frames, the number is `n` for the connection's n-th call.
 //!
 //! Each connection carries one call at a time, so concurrent calls use separate connections. As a result, the calling
 //! task reads its own reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.

@@ -54,8 +54,8 @@ impl<'a> Visitor<'a> {
         Means { clock_jumps: self.cluster.clock_ratio().is_none(), restarts: true }
     }
 
-    /// Checks that the changes and reads that the scenes left unfinished complete without a new
-    /// command. All faults must be over.
+    /// Checks that any membership changes and reads left unfinished by the scenes now complete, even though no new
+    /// command is submitted. Call this only after all faults have ended.
     pub(super) fn expect_quiet_end(&self) {
         let cluster = self.cluster;
         if self.part >= Part::Membership {
@@ -119,7 +119,7 @@ impl Requests for Visitor<'_> {
         if self.part >= Part::Reads && rng.random_bool(0.7) {
             self.read(server);
         }
-        // This includes deposed leaders that still believe they lead.
+        // `leaders()` includes deposed leaders that still believe they lead.
         for (_, leader) in self.cluster.leaders() {
             match rng.random_range(0..10) {
                 0 if self.part >= Part::Transfer => _ = self.cluster.transfer(leader, server),
@@ -144,8 +144,8 @@ impl Requests for Visitor<'_> {
     }
 }
 
-/// Makes a few changes in an idle cluster. Each must complete and reach all members without a new
-/// command.
+/// Makes a few membership changes in an idle cluster. Each must complete and reach all members, even though no new
+/// command is submitted.
 pub(super) fn change_quietly(cluster: &ExtCluster, rng: &mut Rng) {
     let leader = cluster.expect_calm();
     for _ in 0..4 {

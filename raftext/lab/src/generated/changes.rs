@@ -25,8 +25,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         let delay = DelayRange::millis(18, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
     }
-    // Wait for an election timeout, so that the leader can no longer count the votes from its election or the last
-    // replies from the disconnected servers.
+    // A leader steps down unless it has recently heard from a majority. Wait for an election timeout, so that neither
+    // the votes that elected it nor the disconnected servers' last replies still count as recent.
     cluster.sleep(TIMEOUT);
 
     // Limit the number of learners. The remaining non-voters stay outside the configuration, but keep running.
@@ -58,8 +58,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     cluster.expect_still_leads(leader, term, "all servers are connected after changes");
 }
 
-/// Picks a new voter set that the `present` servers can change to without the others. Prefers sets in which they have
-/// the narrowest majority. Returns `None` if it finds no suitable set.
+/// Picks the voters for the next configuration, such that the `present` servers can complete the change on their own.
+/// Prefers a set in which the `present` servers are only just a majority. Returns `None` if it finds no suitable set.
 fn draw_voters(
     cluster: &ExtCluster,
     leader: ServerId,
@@ -70,7 +70,8 @@ fn draw_voters(
     let takes_large_steps = cluster.history().configurations.has_a_large_step();
     let is_possible = |voters: &Vec<ServerId>| {
         let next = Configuration::of_voters(voters.iter().copied());
-        // A solution that changes one voter at a time may do so in any order, so consider every intermediate voter set.
+        // A solution may reach `next` by adding or removing one voter at a time, in any order. The `present` servers
+        // must then be a majority of every intermediate voter set.
         let between = PossibleVoters::of(&[&current.voters, &next.voters]);
         let keeps_majority = between.have_a_majority_in(&present.iter().copied().collect())
             || takes_large_steps && can_decide(&next, present);

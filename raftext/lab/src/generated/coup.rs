@@ -1,6 +1,7 @@
-//! A scene in which a leader is replaced without knowing it. The seed picks a combination of slow
-//! clocks, late messages, a rival that the leader cannot reach, a transfer, restarts, a pause, and
-//! replies from an earlier term.
+//! A scene in which a leader is replaced without knowing it.
+//!
+//! The seed picks a combination of complications: slow clocks, late messages, a rival server that the leader cannot
+//! reach, a leadership transfer, restarts, a paused server, and replies from an earlier term.
 
 use labrpc::{DelayRange, MessageKind};
 use labrt::rand::Rng;
@@ -27,7 +28,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
         lead_again(cluster, old, rival);
     }
 
-    // Sometimes give one follower a head start, so that it is already asking for votes.
+    // Sometimes cut `rival` off from the leader early, so that it may already be asking for votes when the other
+    // followers lose the leader.
     let head_start = rng.random_bool(0.4).then(|| cluster.cut_between(&[(old, rival)]));
     if head_start.is_some() {
         cluster.sleep(TIMEOUT.mul_f64(rng.random()));
@@ -106,8 +108,8 @@ fn lead_again(cluster: &ExtCluster, leader: ServerId, other: ServerId) {
 }
 
 fn slow_down(cluster: &ExtCluster, old: ServerId, setting: &Setting) -> Drift {
-    // Background faults pause tasks for a time measured by their server's clock. With a very slow
-    // clock, tasks would stay paused long after the faults have ended.
+    // Without a limit on clock drift, `cluster.slow_down` makes the clock very slow. Avoid that if background faults
+    // are on: they pause tasks for a time measured on that clock, so tasks would stay paused long after the faults end.
     if setting.is_rough && cluster.clock_ratio().is_none() {
         return cluster.set_clocks(&[(old, 0.6)]);
     }

@@ -17,7 +17,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     if part >= Part::Membership {
         cluster.expect_changes_to_end();
     }
-    // Skip the remaining checks, because `Interruption` scenes have already tested bare majorities and many leaders.
+    // An `Interruption` scene has already tested the cluster under many different leaders, and with only a bare
+    // majority connected. The remaining checks are therefore unnecessary.
     if setting.scenes.contains(&Scene::Interruption) {
         return;
     }

@@ -1,6 +1,7 @@
-//! A scene in which several leadership transfers fail. Each target becomes unreachable before or during its transfer,
-//! and the leader must abandon the transfer by itself. During the last transfer, the leader is cut off and the delayed
-//! requests of all the transfers arrive (dissertation 3.10, 6.4.1).
+//! A scene in which several leadership transfers fail (dissertation 3.10, 6.4.1).
+//!
+//! Each transfer's target becomes unreachable before or during the transfer, and the leader must abandon the transfer
+//! by itself. During the last one, the leader is cut off. The delayed requests from all the transfers then arrive.
 
 use labrpc::DelayRange;
 use labrt::rand::Rng;
@@ -34,8 +35,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         if !cluster.is_majority(&others) {
             return;
         }
-        // The last target usually lags, and the earlier ones usually do not. Only an up-to-date target is sent a
-        // TimeoutNow, which can then be delayed until a later transfer.
+        // Usually only the last transfer has a target whose log lags. The earlier targets should be up to date, because
+        // only then does the leader send a TimeoutNow, which can be delayed until a later transfer.
         let lags = rng.random_bool(if left > 0 { 0.35 } else { 0.75 });
         let (links, situation) = begin(cluster, leader, target, lags, rng);
         if left > 0 || rng.random_bool(0.5) {
@@ -62,8 +63,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     drop(cut);
 }
 
-/// Requests a transfer and makes its target fail. Returns the broken links, and a description for
-/// the failure report to print after the word "while".
+/// Requests a leadership transfer and injects a fault into its target. Returns the broken links, if any, and a
+/// description of the fault for the failure report. The description must read correctly after the word "while".
 fn begin(
     cluster: &ExtCluster,
     leader: ServerId,
@@ -100,7 +101,7 @@ fn begin(
         }
     }
     cluster.transfer(leader, target);
-    // Wait a moment, so that some of the transfer's messages may get through if the fault has not been injected yet.
+    // If the fault has not been injected yet, this short wait may let some of the transfer's messages through first.
     cluster.sleep(Duration::from_millis(2).mul_f64(rng.random()));
     let (links, state) = early.unwrap_or_else(strike);
     (links, format!("{target}, the target of a transfer, {state}"))

@@ -18,8 +18,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let (is_leaving, has_old_voters) = (rng.random_bool(0.35), rng.random_bool(0.4));
     let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         if is_leaving {
-            // The change removes only the leader. Its side must be one vote short of a majority of the new voters, so
-            // that it would commit only if the leader still counted itself.
+            // Require a change that removes only the leader. The leader's side of the partition must be one vote short
+            // of a majority of the new voters. The change then commits only if the leader wrongly counts itself.
             let votes = side.iter().filter(|server| new.is_voter(**server)).count();
             return (&old.voters ^ &new.voters) == [leader].into() && votes == new.voters.len() / 2;
         }
@@ -32,8 +32,9 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         cluster.expect_recovery();
     }
 
-    // Use three voters. The other two can then replace the leader, while it and the learners form a majority of a new
-    // voter set.
+    // Make three servers voters, and the rest learners. A partition can then give each side a majority. The two
+    // followers are a majority of the old voters, and can replace the leader. The leader and the learners can be a
+    // majority of the new voters.
     let servers = cluster.all_but(&[]);
     let mut leader = cluster.expect_members(&servers[..3], &servers[3..]);
     let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
@@ -48,8 +49,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         leader = cluster.expect_members(&servers[..3], &servers[3..]);
     }
 
-    // Do this last, because a timer that was set under a slow clock could make later checks miss
-    // their deadlines.
+    // This step slows down the leader's clock, so it must come last. A timer that was set under the slow clock could
+    // make later checks miss their deadlines.
     if begin_change(cluster, leader, is_outvoted, rng).is_some() {
         let _drift = match cluster.clock_ratio() {
             Some(_) => cluster.slow_down(leader),
@@ -60,8 +61,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     }
 }
 
-/// Restarts a leader, lets it win another term with the unfinished change in its log, and cuts it
-/// off with the same side again. Both sides then get a command.
+/// Restarts `leader`, and lets it win another term while the unfinished membership change is still in its log. Then
+/// splits off `side`, which includes `leader`, again. A command is submitted to the leader on each side.
 fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
     cluster.sleep(IN_TRANSIT);
     cluster.reboot(leader);
@@ -79,8 +80,10 @@ fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
     cluster.heal();
 }
 
-/// Picks new voters and a partition side that satisfy `fits`. Then partitions the cluster with the leader on that side,
-/// and requests the change. Returns the side, or `None` if it finds no suitable combination.
+/// Partitions the cluster, and asks `leader` to change the voters. Returns the servers on the leader's side.
+///
+/// The new voters and the leader's side are picked at random, such that `fits(old, new, side)` holds for the old and
+/// new configurations. Returns `None` if no such combination is found.
 fn begin_change(
     cluster: &ExtCluster,
     leader: ServerId,

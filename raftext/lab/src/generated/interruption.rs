@@ -26,8 +26,8 @@ impl Visitor<'_> {
             try_to_add_learners(cluster);
         }
         let subject = Interruption::play(cluster, self.means(), self, rng);
-        // A server's configuration can only be observed while it leads, so try to make the interrupted server the
-        // leader.
+        // `subject` is the server whose exchange was interrupted. The tester can observe a server's configuration only
+        // while that server is the leader, so try to make `subject` the leader.
         if let Some(subject) = subject.filter(|_| self.part >= Part::Membership) {
             if !cluster.leads(subject) {
                 self.promote(subject);

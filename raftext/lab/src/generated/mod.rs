@@ -116,8 +116,8 @@ fn random_faults(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     }
 }
 
-/// Runs one scenario of a hunt. Every leader gets random requests of all kinds. The scenario injects no faults itself,
-/// because the hunt forces them at the events it chooses.
+/// The scenario for a hunt (a fuzzing search for rare bugs). Every leader gets random requests of all kinds. The
+/// scenario injects no faults, because the fuzzer decides which faults to inject, and when.
 pub fn hunt(cluster: &ExtCluster) {
     hunt::with_requests(cluster, |leader, rng| {
         requests::make_any(cluster, leader, Part::Membership, rng);

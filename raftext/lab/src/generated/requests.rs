@@ -65,8 +65,8 @@ pub(super) fn try_to_add_learners(cluster: &ExtCluster) {
     let _ = cluster.reconfigure(&configuration(&voters, &cluster.all_but(&voters)), 3 * TIMEOUT);
 }
 
-/// Returns a random variation of a configuration's voters, in which a few learners are promoted or voters removed. The
-/// result is never empty.
+/// Returns the voters of `configuration` after a few random changes. Each change promotes a learner or removes a voter.
+/// The result is never empty.
 pub(super) fn other_voters(configuration: &Configuration, rng: &mut Rng) -> Vec<ServerId> {
     let members = Vec::from_iter(configuration.members());
     let mut voters = configuration.voters.clone();

@@ -17,7 +17,7 @@ use crate::{ExtCluster, TIMEOUT, configuration};
 /// Enough time for a few round trips on a reliable network.
 const MOMENT: Duration = Duration::from_millis(3);
 
-/// The partition and the membership change that the scene gave to one leader.
+/// What the scene does to one leader: how it partitions the network, and which membership change it requests.
 #[derive(Default)]
 struct Reign {
     /// The servers on the leader's side of the partition, starting with the leader.
@@ -48,11 +48,11 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     }
 }
 
-/// Cuts a leader off with a few servers and sends it requests. Servers that were not on the
-/// previous leader's side are preferred.
+/// Partitions `leader` and a few other servers from the rest, and then sends the leader requests. Those other servers
+/// are preferably ones that were not on the previous leader's side (`last.side`).
 fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: &mut Rng) -> Reign {
-    // Vary the delay, so that some leaders have committed an entry in their term and others have
-    // sent nothing.
+    // Vary the delay before the partition, so that some leaders have already committed an entry in their term, while
+    // others have sent nothing yet.
     cluster.sleep(pick(rng, &[(3, Duration::ZERO), (2, MOMENT)]));
     let has_changes = part >= Part::Membership;
     let Reign { mut side, voters } = if has_changes {
@@ -75,8 +75,8 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
         if part != Part::Rivals {
             requests::make_any(cluster, leader, part, rng);
         }
-        // Vary the wait, so that this side sometimes gets through only part of the change, and sometimes as far as it
-        // can.
+        // Vary the wait. Sometimes the leader's side has time for only part of the membership change, and sometimes it
+        // gets as far as the partition allows.
         cluster
             .sleep(pick(rng, &[(1, MOMENT), (2, 10 * MOMENT)]).mul_f64(rng.random_range(0.1..1.0)));
     }
@@ -86,10 +86,11 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
     Reign { side, voters }
 }
 
-/// Picks a membership change for `leader`, and its side of the partition.
+/// Picks a membership change for `leader`, and the servers on the leader's side of the partition.
 ///
-/// It often looks for the smallest change that could cause a split brain: the leader's side is a majority of the new
-/// voters, while the other side is a majority of the voters that the previous leader was asked to change to.
+/// This often searches for the smallest change that could cause a split brain. In such a change, the leader's side has
+/// a majority of the new voters. The other side has a majority of `last.voters`, the voter set that the previous leader
+/// was asked to change to.
 fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, rng: &mut Rng) -> Reign {
     let current = cluster.configuration();
     let attempts = pick(rng, &[(1, 0), (2, 20)]);

@@ -13,7 +13,8 @@ use crate::cluster::{Plan, Snapshots};
 /// earlier parts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
-    /// The runs for part 6A, whose only requests are commands.
+    /// The runs for part 6A, in which the tester submits commands but requests no transfers, reads or membership
+    /// changes.
     PreVote,
     /// The runs for part 6B, which add leadership transfers.
     Transfer,
@@ -21,8 +22,8 @@ pub enum Part {
     Reads,
     /// The runs for part 6D, which add membership changes.
     Membership,
-    /// The runs for part 6D in which competing leaders begin different membership changes. They use a reliable network,
-    /// because two changes can only conflict if little else goes wrong.
+    /// Additional runs for part 6D, in which competing leaders begin different membership changes. These runs use a
+    /// reliable network, because two changes can conflict only if few other faults get in their way.
     Rivals,
 }
 
@@ -77,7 +78,8 @@ impl Setting {
         let mut servers = pick(rng, &[(3, 2), (8, 3), (9, 4), (5, 5), (2, 6), (1, 7)]);
         let mut voters = servers;
         if part >= Part::Membership {
-            // Favour an even number of voters, where adding or removing one server affects the most majorities.
+            // Favour an even number of voters. Adding or removing one voter then has the largest effect on which sets
+            // of servers form a majority.
             voters = pick(rng, &[(1, 1), (2, 2), (4, 3), (8, 4), (1, 5)]);
             servers = (voters + pick(rng, &[(2, 0), (2, 1), (3, 2)])).clamp(3, 6);
         }
@@ -162,8 +164,8 @@ impl Setting {
 
 /// Chooses the scenes of a run, and whether [Lab 3's faults](Setting::is_rough) run in the background.
 ///
-/// The weights must let about half of the runs meet each of the test's coverage conditions. Otherwise, all the runs of
-/// a seed could miss a condition by chance.
+/// A test performs several runs for each seed, and at least one must meet each of its coverage conditions. The weights
+/// below must let about half of the runs meet each condition. Otherwise, all of a seed's runs could miss one by chance.
 fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
         Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,

@@ -1,5 +1,5 @@
-//! A scene in which all messages are held back, and only one candidate's messages are let through at a time. The rest
-//! arrive after their receivers have changed roles, and must not depose the leader that has been elected by then.
+//! A scene that holds back all messages, and lets through those of only one candidate at a time. The remaining messages
+//! arrive after their receivers have changed roles. A leader has been elected by then, and they must not depose it.
 
 use labrpc::{MessageKind, Outgoing};
 use labrt::rand::Rng;
@@ -28,7 +28,7 @@ enum Stage {
     Vacancy,
     /// A candidate has won, possibly with votes that arrived after its election timeout.
     Victory,
-    /// A candidate has won, and the delayed requests of an earlier candidate have arrived afterwards.
+    /// A candidate has won. The delayed requests of an earlier candidate have then been delivered.
     Rivalry,
 }
 
@@ -37,7 +37,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     let stage = pick(rng, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (5, Rivalry)]);
     let mut old = cluster.expect_calm();
     if part == Part::Transfer {
-        // State left over from a transfer must not affect later elections.
+        // Transfer leadership away and back first, to check that leftover transfer state does not affect the election.
         let other = cluster.after(old, 1);
         cluster.try_transfer(old, other, HEARTBEAT);
         cluster.try_transfer(other, old, HEARTBEAT);
@@ -87,7 +87,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     }
 }
 
-/// Lets messages through until `stage` is reached. `first` has just asked for pre-votes.
+/// Delivers held messages until the election reaches `stage`. `old` is the old leader, and `first` is the first server
+/// to have timed out and asked for pre-votes.
 fn advance(
     cluster: &ExtCluster,
     part: Part,
@@ -118,8 +119,8 @@ fn advance(
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
             let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, rng);
-            // If `is_quick`, advance the other servers' clocks, so that their timeouts expire before the early
-            // candidate's does.
+            // In a *quick* run, the other servers' clocks are advanced, so that they time out before `first` times out
+            // again. `share` is the probability of a quick run.
             let share = if part == Part::PreVote { 0.8 } else { 0.5 };
             let is_quick = cluster.clock_ratio().is_none() && rng.random_bool(share);
             let hurry_out = |leader| {
@@ -154,8 +155,8 @@ struct Campaign<'a> {
 }
 
 impl<'a> Campaign<'a> {
-    /// Picks a candidate from these voters. It gets replies either from a bare majority or from all
-    /// of them.
+    /// Picks a random candidate from `among`, and the servers whose replies will reach it. These are either just enough
+    /// for a majority, or all the others in `among`.
     fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, rng: &mut Rng) -> Self {
         let server = among.choose(rng).copied().unwrap_or(ServerId(0));
         let mut heard: Vec<_> = among.iter().copied().filter(|other| *other != server).collect();
@@ -227,7 +228,7 @@ impl<'a> Campaign<'a> {
 /// Waits until one of these servers starts a call, which indicates that it has timed out, and returns that server.
 /// Returns `None` if none does within an election timeout.
 fn wait_for_call(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
-    // Wait first, so that calls that were about to start anyway are not mistaken for a timeout.
+    // Wait before counting calls. A call that a server is already about to make does not indicate a timeout.
     cluster.sleep(IN_TRANSIT);
     let before: Vec<_> = cluster.servers().map(|server| cluster.traffic(server).calls).collect();
     let has_called = |server: &ServerId| cluster.traffic(*server).calls > before[server.0];
@@ -253,9 +254,11 @@ fn wait_until_given_up(cluster: &ExtCluster, leader: ServerId) {
     cluster.wait_for(2 * TIMEOUT, || (!cluster.leads(leader)).then_some(()));
 }
 
-/// Waits for a leader that has no reason to step down: all members among these servers have applied
-/// a new command from its term, none is in a newer term, and no transfer was requested in it.
-/// Returns `None` if no such leader emerges.
+/// Waits for a leader that has no reason to step down, or returns `None` if none emerges. These conditions must hold:
+///
+/// - Every cluster member in `among` has applied a new command from the leader's term.
+/// - No server in `among` is in a newer term.
+/// - No leadership transfer was requested in the leader's term.
 fn wait_for_working_leader(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
     cluster.sleep(IN_TRANSIT);
     let leader = cluster.wait_for_leader(among, 2 * TIMEOUT)?;

@@ -120,8 +120,8 @@ impl ExtCluster {
         let plain = |hint: &str| (String::new(), hint.to_owned());
         let Some((term, leads)) = read.state else { return plain("") };
         if !leads {
-            // Give no hint, because there are two possible causes: the follower used its own commit index, or its
-            // leader sent it a stale one.
+            // A follower served the stale read. Give no hint, because there are two possible causes: the follower used
+            // its own commit index, or its leader sent it a stale index.
             return plain("");
         }
         if term == write.id.term {
@@ -147,8 +147,8 @@ impl ExtCluster {
             return (accepted, AFTER_TRANSFER.to_owned());
         }
         let bound = format!("; no clock ran more than {ratio} times as fast as another");
-        // Either the leader or a voter may have violated the lease, and the read does not show which. Use the
-        // scenario's hint, if it has set one.
+        // The read does not show whether the leader or a voter violated the lease, so there is no general hint. Use the
+        // hint that the scenario set with `suspect`, if any.
         (bound, history.suspicion.unwrap_or_default().to_owned())
     }
 }

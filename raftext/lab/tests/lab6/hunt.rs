@@ -1,7 +1,7 @@
 use raftext_lab::{generated, lab};
 
-/// Raft's properties hold and no read is stale, under any faults, while leaders change the membership and transfer
-/// leadership (3.10, 4, 6.4).
+/// Injects arbitrary faults while leaders change the membership and transfer leadership. Raft's properties must hold
+/// throughout, and no read may be stale (dissertation 3.10, 4, 6.4).
 #[test]
 fn raftext() {
     lab("hunt", "hunt in a changing cluster").hunted().run(|cluster| {

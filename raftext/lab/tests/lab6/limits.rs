@@ -1,17 +1,18 @@
 use raftext_lab::lab;
 
-/// Once a server's removal has been delivered, that server can be stopped, even if the leader crashes at the same time.
+/// A server can be stopped as soon as its removal from the configuration has been delivered to a service. The cluster
+/// must keep working, even if the leader crashes at the same time.
 ///
-/// A Raft whose configurations take effect only when they are applied cannot guarantee this. Its followers may not know
-/// that the removal is committed, so they would still need three of the four old votes (4.1).
+/// A Raft in which configurations take effect only when they are applied cannot guarantee this. Its followers may not
+/// know that the removal is committed, so a candidate would still need votes from three of the four old voters (4.1).
 #[test]
 fn a_removed_server_may_be_stopped_immediately() {
     lab("limits", "a server is stopped right after its removal").servers(4).run(|cluster| {
         let leader = cluster.expect_calm();
         let removed = cluster.after(leader, 1);
 
-        // Remove a follower. As soon as that is delivered, crash both it and the leader. The two
-        // survivors are a majority of the three new voters, but not of the four old ones.
+        // Remove a follower. As soon as a server delivers the new configuration, crash the removed follower and the
+        // leader. The two survivors are a majority of the three new voters, but not of the four old ones.
         cluster.expect_change_to(&cluster.all_but(&[removed]), &[]);
         cluster.crash(leader);
         cluster.crash(removed);

@@ -26,8 +26,8 @@ use raftext_lab::premises::{
 };
 use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
-/// The servers elect a leader, and replace it when it becomes unreachable. A server that has not heard from its leader
-/// for an election timeout stops refusing pre-votes (9.6).
+/// The servers elect a leader, and replace it when it becomes unreachable. A server refuses pre-votes while it hears
+/// from a leader, but must stop refusing after an election timeout without contact (9.6).
 #[test]
 fn a_lost_leader_is_replaced() {
     lab("6A", "a lost leader is replaced").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
@@ -67,8 +67,8 @@ fn an_isolated_server_keeps_its_term() {
     });
 }
 
-/// A follower that stops hearing from a working leader gets no pre-votes, even though its log is up to date. The third
-/// server refuses, and so does the leader if the follower can still reach it (4.2.3, 9.6).
+/// A follower that stops hearing from a working leader gets no pre-votes, even though its log is up to date. The other
+/// follower refuses its requests, and so does the leader if the requests reach it (4.2.3, 9.6).
 #[test]
 fn a_working_leader_is_protected() {
     lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]).run(|cluster| {
@@ -103,8 +103,8 @@ fn a_leader_without_a_majority_steps_down() {
         cluster.expect_leader_stays(leader, 3 * TIMEOUT, "one of four servers is away");
         cluster.heal();
 
-        // Cut the leader off alone, and then with one follower. Two of four is not a majority, so
-        // in both cases it must start refusing commands within three election timeouts.
+        // First isolate the leader, and then cut off the leader together with one follower. Even two of four servers
+        // are not a majority, so both times the leader must start refusing commands within three election timeouts.
         for companions in [0, 1] {
             let leader = cluster.expect_calm();
             let side: Vec<_> = (0..=companions).map(|steps| cluster.after(leader, steps)).collect();
@@ -144,7 +144,8 @@ fn a_leader_with_a_bare_majority_stays() {
             cluster.expect_leader_stays(leader, TIMEOUT, situation);
         }
 
-        // With only one follower left, it must step down. Earlier replies must not count.
+        // With only one follower left, the leader must step down. Replies that the other followers sent earlier must
+        // not keep counting towards its majority.
         cluster.disconnect_each(&followers[1..]);
         cluster.expect_to_give_up(leader, &[leader, followers[0]]);
     });
@@ -162,9 +163,9 @@ fn a_connected_majority_makes_progress() {
             let [first, second, third, fifth] =
                 [1, 2, 3, 4].map(|steps| cluster.after(old_leader, steps));
 
-            // `first`, `second` and `third` stay fully connected. The old leader reaches only
-            // `first`, and `fifth` reaches at most `second`. While `first` hears heartbeats it
-            // refuses pre-votes, so the old leader must step down to let the majority proceed.
+            // `first`, `second` and `third` stay fully connected. The old leader reaches only `first`, and `fifth`
+            // either is isolated or reaches only `second`. `first` refuses pre-votes as long as it gets heartbeats, so
+            // the three can elect a new leader only if the old leader steps down.
             let mut cut = vec![
                 (old_leader, second),
                 (old_leader, third),
@@ -181,8 +182,8 @@ fn a_connected_majority_makes_progress() {
             cluster.expect_leader_stays(leader, 2 * TIMEOUT, "two servers reach only a few");
         }
 
-        // A Raft that grants pre-votes while it still hears from a leader passes the steps above without check-quorum,
-        // so test check-quorum directly as well.
+        // Also test check-quorum directly, by isolating the leader. A Raft without check-quorum can pass the partial
+        // partitions above if it wrongly grants pre-votes while it still hears from a leader.
         let leader = cluster.expect_calm();
         cluster.disconnect(leader);
         cluster.expect_to_give_up(leader, &[leader]);
@@ -199,8 +200,8 @@ fn a_server_that_cannot_win_delays_no_election() {
         let [asker, best, third, fourth] =
             [1, 2, 3, 4].map(|steps| cluster.after(old_leader, steps));
 
-        // Commit an entry without `third` and `fourth`, and crash the leader. Of the three servers
-        // that will be able to elect a leader, only `best` has the log to win.
+        // Commit an entry without `third` and `fourth`, and crash the leader. The next election will be among `best`,
+        // `third` and `fourth`. Of these, only `best` has the entry, so only `best` can win.
         cluster.disconnect_each(&[third, fourth]);
         cluster.expect_agreement_of(3);
         cluster.crash(old_leader);
@@ -243,15 +244,15 @@ fn a_short_log_gets_no_pre_vote() {
     });
 }
 
-/// Two servers elect a leader even if their terms are far apart, whichever has the longer log. A granted pre-vote
-/// counts even if the voter's term is old, and a refusal tells the requester about a newer term (9.6).
+/// Two servers elect a leader even if their terms are far apart, regardless of which one has the longer log. A granted
+/// pre-vote counts even if the voter's term is old, and a refusal tells the requester about a newer term (9.6).
 #[test]
 fn servers_in_different_terms_elect_a_leader() {
     lab("6A", "different terms and logs").worth(2, &[PRE_VOTE, TERMS_APART]).run(|cluster| {
         cluster.look_for_pre_vote();
 
-        // First case: `behind` misses an entry and several terms, and is then left alone with
-        // `ahead`. Its pre-vote must count, although it comes from an older term.
+        // First case: `behind` misses an entry and several terms, and can then reach only `ahead`. The pre-vote that
+        // `behind` grants to `ahead` must count, although `behind` is in an older term.
         let leader = cluster.expect_calm();
         let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
         cluster.disconnect(behind);
@@ -263,8 +264,8 @@ fn servers_in_different_terms_elect_a_leader() {
         let situation = format!("{ahead} has a newer term and a longer log than {behind}");
         cluster.expect_progress_while(&situation);
 
-        // Second case: `newer` misses an entry but goes through several terms. Only `longer` can
-        // win, and it must first learn the newer term.
+        // Second case: the server `newer` has the newer term but misses an entry, and the server `longer` has the
+        // longer log. Only `longer` can win the election, and it must first learn the newer term.
         cluster.heal();
         cluster.reboot(leader);
         let leader = cluster.expect_calm();
@@ -310,16 +311,16 @@ fn a_late_pre_vote_is_not_a_vote() {
             cluster.link_only(&[]);
             cluster.sleep(3 * TIMEOUT);
 
-            // Reconnect the servers with some replies delayed. Whichever server asks first gets one
-            // pre-vote immediately, which makes it a candidate, and the other one late.
+            // Reconnect the servers, with some replies delayed. The first server to ask for pre-votes gets one
+            // immediately, which makes it a candidate. Its second pre-vote arrives late.
             let delay = |asker| cluster.delay_replies(cluster.after(asker, 1), asker, LATE);
             let _late: Vec<_> = cluster.servers().map(delay).collect();
             cluster.heal();
             let is_candidate = |server: &ServerId| cluster.term_of(*server) > term;
             let candidate = cluster.wait_for(2 * TIMEOUT, || cluster.servers().find(is_candidate));
 
-            // Cut the links again while its vote requests are in flight. Nobody has voted for it,
-            // so the late pre-vote must not make it the leader.
+            // Cut the links again while the candidate's vote requests are in flight. No other server has voted for the
+            // candidate, so the late pre-vote must not make it the leader.
             cluster.link_only(&[]);
             cluster.sleep(HEARTBEAT);
             if let Some(candidate) = candidate {
@@ -351,16 +352,16 @@ fn pre_votes_do_not_add_up() {
     });
 }
 
-/// Whichever links are cut, in one direction or both, a leader keeps its role if it has a majority and steps down if
-/// not, and a connected majority makes progress. Late messages do not depose a working leader, and Raft's properties
-/// hold under the faults of Lab 3 (6.2, 9.6).
+/// Links may be cut in one direction or both. Under any such cuts, a leader keeps its role if it has a majority and
+/// steps down otherwise, and a connected majority makes progress. Late messages do not depose a working leader, and
+/// Raft's properties hold under the faults of Lab 3 (6.2, 9.6).
 ///
 /// The seed chooses a cluster of two to seven servers, and some of these situations:
 ///
 /// - Random links are cut, and the outcome must match which servers can still reach each other.
-/// - All messages are held back, and those of one election at a time get through. The rest arrive
+/// - The tester holds back all messages, and delivers only the messages of one election at a time. The rest arrive
 ///   after their receivers have changed roles.
-/// - Each leader is cut off with a few servers soon after it is elected.
+/// - Soon after each leader is elected, it is cut off together with a few other servers.
 /// - A server's term or role changes in the middle of an RPC exchange.
 /// - The faults of Lab 3 strike at random, or in a chain of situations with no recovery in between.
 ///

@@ -1,8 +1,8 @@
 //! Part 6B: leadership transfer (3.10).
 //!
-//! `expect_transfer` requests a transfer, and retries if necessary. The target must lead the very
-//! next term within the given time, and a command must then be committed. See the top of
-//! `raftext_6A.rs` for `worth` and for the ending that follows each test.
+//! `expect_transfer` requests a transfer, and retries if necessary. The target must lead the very next term within the
+//! given time, and a command must then be committed. The top of `raftext_6A.rs` explains `worth`, and the final checks
+//! that run after each test's body.
 
 use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
@@ -15,8 +15,8 @@ use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 #[test]
 fn leadership_goes_round() {
     lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
-        // Six transfers among five servers, so the first leader takes over and hands over a second
-        // time. Each must finish within 300 ms, although the voters have just heard from a leader.
+        // With six transfers among five servers, the first leader regains the leadership and hands it over again. Each
+        // transfer must finish within 300 ms, even though the voters have just heard from a leader.
         for _ in 0..6 {
             let leader = cluster.expect_calm();
             cluster.expect_transfer(leader, cluster.after(leader, 1), PROMPT_TRANSFER);
@@ -37,8 +37,8 @@ fn a_lagging_target_catches_up_first() {
                 cluster.expect_agreement_of(2);
             }
 
-            // Request the transfer as soon as the target is back. It would lose an election with
-            // this log, so the leader must bring it up to date first.
+            // Request the transfer as soon as the target is reconnected. The target's log is too far behind to win an
+            // election, so the leader must bring it up to date first.
             cluster.connect(target);
             cluster.expect_transfer(leader, target, SLOW_TRANSFER);
         }
@@ -96,7 +96,7 @@ fn a_failed_transfer_ends() {
     });
 }
 
-/// TimeoutNow allows one election without a pre-vote, and no more (3.10, 9.6).
+/// TimeoutNow lets its target skip the pre-vote for one election only (3.10, 9.6).
 #[test]
 fn a_target_skips_only_one_pre_vote() {
     lab("6B", "the target is isolated").worth(1, &[PRE_VOTE, TARGET_CAMPAIGNS]).run(|cluster| {
@@ -111,8 +111,8 @@ fn a_target_skips_only_one_pre_vote() {
             cluster.witness(TARGET_CAMPAIGNS);
         }
 
-        // Isolate it before it can win. Its later attempts must start with a pre-vote again, so its
-        // term must not rise any further.
+        // Isolate the target before it can win. Its later elections must start with a pre-vote again, so its term must
+        // not rise any further.
         cluster.disconnect(target);
         cluster.sleep(4 * TIMEOUT);
         cluster.expect_terms_at_most(term.next(), &[target]);
@@ -153,8 +153,8 @@ fn odd_requests_do_no_harm() {
     lab("6B", "odd requests").worth(1, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
         let leader = cluster.expect_calm();
 
-        // After either meaningless request, the leader must accept a command immediately, and keep
-        // its term.
+        // Request a transfer to the leader itself, and then one to a server that does not exist. After each request,
+        // the leader must accept a command immediately, and keep its term.
         for target in [leader, raftapi::ServerId(cluster.len())] {
             cluster.transfer(leader, target);
             cluster.expect_to_accept(leader, &format!("after a transfer to {target}"), HINT);

@@ -8,7 +8,7 @@
 //! a command. It then starts a read at every other server, including `old`. These reads may wait or
 //! be refused, but must not return a stale index.
 //!
-//! See the top of `raftext_6A.rs` for `worth` and for the ending that follows each test.
+//! The top of `raftext_6A.rs` explains `worth`, and the final checks that the tester runs after each scripted test.
 
 use labrpc::DelayRange;
 use labrt::time::Duration;
@@ -26,14 +26,14 @@ mod leases;
 #[test]
 fn a_leader_answers_reads() {
     lab("6C", "reads at the leader").worth(2, &[READS_OUTSIDE_THE_LOG]).run(|cluster| {
-        // No command has been submitted, so the leader cannot rely on one to commit an entry in its
-        // term. It must answer both before and after the first command.
+        // The leader must answer reads both before and after the first command. It cannot wait for a client's command
+        // to give it a committed entry in its term.
         let first = cluster.expect_settled_leader();
         cluster.expect_read_succeeds(first, "the first leader has had no command");
         cluster.expect_agreement_of(3);
         cluster.expect_read_succeeds(first, "nothing fails");
 
-        // The same holds for its successor, which has only one follower.
+        // The next leader must also answer a read before it gets a command, although it has only one follower.
         cluster.crash(first);
         let second = cluster.expect_settled_leader();
         cluster.expect_read_succeeds(second, "a new leader has a bare majority and no command");
@@ -63,8 +63,8 @@ fn a_new_leader_knows_the_last_write() {
             cluster.disconnect(old_leader);
             cluster.connect(lagging);
 
-            // Read repeatedly from the moment a new leader is elected. Its commit index may be
-            // behind at first, but every index that it returns must cover that command.
+            // Read repeatedly from the moment a new leader is elected. Its commit index may be behind at first, but
+            // every index that it returns must cover the last command that the old leader committed.
             if let Some(new_leader) =
                 cluster.wait_for_leader(&cluster.all_but(&[old_leader]), 4 * TIMEOUT)
             {
@@ -129,8 +129,8 @@ fn old_replies_confirm_no_new_read() {
                 cluster.sleep(Duration::from_millis(2));
             }
 
-            // Replace the leader, commit a command, and read at the old leader. The delayed replies
-            // then arrive. They only show that it led before this read began.
+            // Replace the leader, commit a command, and read at the old leader. The delayed replies then reach the old
+            // leader. They show only that it was the leader before this read began.
             cluster.split_off(&[old_leader]);
             drop(held);
             cluster.write_behind(old_leader);
@@ -205,14 +205,14 @@ fn reads_block_nothing() {
     });
 }
 
-/// No read is stale, and a service that reads with `read_index` is linearizable, under the faults
-/// of Lab 3, with transfers, and with leases in most runs (6.4).
+/// No read is stale, and a service that reads with `read_index` is linearizable (6.4). The runs include the faults of
+/// Lab 3 and leadership transfers, and most of them allow leases.
 ///
 /// The seed chooses the cluster, whether leases are allowed, and some of these situations:
 ///
 /// - A leader is replaced without knowing it, and is then asked for reads. Its clock may be slow,
 ///   it may be paused, replies to it may be late, and its followers may restart.
-/// - Several transfers fail. The leader is then cut off, and their delayed requests arrive.
+/// - Several transfers fail. The leader is then cut off, and the delayed requests of those transfers arrive.
 /// - Reads and transfers are requested under the faults of Lab 3, or in the middle of interrupted
 ///   RPC exchanges.
 ///

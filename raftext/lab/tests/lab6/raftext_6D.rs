@@ -80,8 +80,8 @@ fn every_server_is_replaced() {
         cluster.sleep(2 * TIMEOUT);
         cluster.expect_members(&S[3..], &[]);
 
-        // Crash the old voters and restart the new ones, whose initial configuration does not
-        // include them. They must recover the current one from disk.
+        // Crash the old voters and restart the new ones. The new voters are not in the initial configuration, so they
+        // must recover the current configuration from disk.
         for &old_voter in &S[..3] {
             cluster.crash(old_voter);
         }
@@ -175,7 +175,7 @@ fn snapshots_keep_the_configuration() {
         let mut rng = cluster.rng("majorities");
         cluster.expect_calm();
 
-        // S0 misses a change, and the others compact it out of their logs.
+        // S0 misses a membership change, and the other servers compact that change out of their logs.
         cluster.disconnect(S[0]);
         cluster.expect_members(&[S[0], S[1], S[3]], &[S[4]]);
         outrun_absent_servers(cluster);
@@ -220,8 +220,8 @@ fn a_change_survives_its_leader() {
             ..Conditions::reliable()
         });
 
-        // The tester normally submits commands to help a slow change along. Here it does so only
-        // for a leader that has not committed an entry in its term.
+        // The tester normally submits commands while it waits for a change, which can help the change to complete. In
+        // this test, it submits one only if the leader has not yet committed an entry in its term.
         cluster.withhold_commands();
         let (mut voters, mut learners) = (S[..3].to_vec(), S[3..5].to_vec());
         for trips in 0..5 {
@@ -230,8 +230,8 @@ fn a_change_survives_its_leader() {
             voters.rotate_left(1);
             voters[1..].swap_with_slice(&mut learners);
 
-            // A message takes 5 ms, so each round crashes the leader one message later in the
-            // change.
+            // Request the change, and crash the leader partway through it. Each round waits 5 ms longer before the
+            // crash, which is the time that one message takes.
             cluster.change_voters(leader, &voters);
             cluster.sleep(Duration::from_millis(2 + 5 * trips));
             cluster.crash(leader);
@@ -254,8 +254,9 @@ fn a_removed_server_may_have_to_campaign() {
             ..Conditions::reliable()
         });
         for trips in 0..4 {
-            // Ask the leader to remove itself, and restart it one message (5 ms) later in each
-            // round. If the other server lacks its last entry, only the old leader can win.
+            // Ask the leader to remove itself, and then restart it. Each round waits 5 ms (one message delay) longer
+            // before the restart. If the other server lacks the leader's last entry, only the old leader can win the
+            // next election.
             let leader = cluster.expect_members(&S[..2], &[]);
             cluster.change_voters(leader, &[cluster.after(leader, 1)]);
             cluster.sleep(Duration::from_millis(2 + 5 * trips));
@@ -270,8 +271,8 @@ fn a_removed_server_may_have_to_campaign() {
     });
 }
 
-/// Checks that the leader of these voters can be removed when nothing fails. Without this check, a
-/// leader could pass the tests that interrupt its removal by always refusing it.
+/// Checks that the leader of these voters can be removed when nothing fails. Some tests interrupt a leader's removal.
+/// Without this check, a solution could pass those tests by always refusing to remove the leader.
 fn remove_the_leader(cluster: &ExtCluster, voters: &[ServerId]) {
     let leader = cluster.expect_members(voters, &[]);
     cluster.expect_members(&cluster.other_voters(leader), &[]);
@@ -290,15 +291,15 @@ fn a_snapshot_may_end_in_the_middle_of_a_change() {
         cluster.connect(heir);
         let leader = cluster.expect_members(&S[..3], &[heir]);
 
-        // Request its promotion, and disconnect it until the first step of the change is committed.
-        // With joint consensus, that step is the joint configuration.
+        // Request that `heir` become a voter, and disconnect `heir` until the first step of that change is committed.
+        // With joint consensus, the first step is the joint configuration.
         let before = cluster.configuration();
         cluster.change_voters(leader, &S[..4]);
         cluster.disconnect(heir);
         cluster.wait_for(HEARTBEAT, || (cluster.configuration() != before).then_some(()));
 
-        // Connect the leader only to `heir`, so that `heir` gets a snapshot with the first step and
-        // nothing more can be committed. Then crash the leader, and restart `heir`.
+        // Connect the leader only to `heir`. `heir` then gets a snapshot that includes the first step of the change,
+        // and the two servers are too few to commit anything more. Then crash the leader, and restart `heir`.
         let first_step = cluster.highest_applied();
         cluster.link_only(&[leader, heir]);
         cluster.connect(heir);
@@ -323,8 +324,8 @@ fn odd_requests_do_no_harm() {
         let leader = cluster.expect_members(&S[..3], &[S[3]]);
         let nobody = ServerId(cluster.len());
 
-        // The requests are, in order: an empty voter set, an unknown voter, the current voters, an unknown learner,
-        // adding a voter or an existing learner as a learner, and `RemoveLearner` for a voter or a spare server.
+        // Each request is invalid or changes nothing. S0 to S2 are voters, S3 is a learner, S4 is not a member, and
+        // `nobody` does not exist.
         let requests = [
             Change::SetVoters([].into()),
             Change::SetVoters([S[0], S[1], S[2], nobody].into()),
@@ -347,17 +348,17 @@ fn odd_requests_do_no_harm() {
     });
 }
 
-/// Raft's properties hold, no read is stale, and the service is linearizable, while rival leaders change the
-/// membership, with crashes, snapshots, transfers and leases. A leader that keeps its majority does not step down
-/// during changes (4).
+/// While rival leaders change the membership, Raft's properties hold, no read is stale, and the service is
+/// linearizable. A leader that keeps its majority does not step down during changes (4). The runs include crashes,
+/// snapshots, transfers and leases.
 ///
-/// The seed chooses the pool, the initial voters, and some of these situations:
+/// The seed chooses the pool of servers, the initial voters, and some of these situations:
 ///
 /// - One leader makes dozens of changes, often with a bare majority, and must stay the leader.
 /// - A leader begins a change while it reaches a majority of only the old voters, or only the new
 ///   ones.
 /// - An isolated leader begins a change that is later overwritten, and must forget it.
-/// - A voter is removed and returns as a learner. Its delayed messages must not make it campaign.
+/// - A voter is removed and returns as a learner. Delayed messages from its time as a voter must not make it campaign.
 /// - Changes are requested in situations from the earlier parts: delayed elections, short-lived or
 ///   replaced leaders, interrupted exchanges and the faults of Lab 3.
 ///
@@ -372,12 +373,12 @@ fn generated_runs() {
 /// No two leaders commit different entries, even if short-lived leaders begin conflicting membership changes on
 /// opposite sides of a partition (4.1, including its 2015 correction; 4.3).
 ///
-/// Each run has up to six leaders in a row. Each is cut off with a few servers soon after its election, and is given a
-/// change and a command. The other side then elects the next leader. The tester favours changes that could give both
-/// sides a majority.
+/// Each run has up to six leaders in a row. Soon after its election, each leader is partitioned off with a few servers,
+/// and is given a membership change and a command. The other side of the partition then elects the next leader. The
+/// tester favours changes that could give both sides a majority.
 ///
-/// In the end the partition heals, and the cluster must commit a command and complete any
-/// unfinished change. In most runs, bare majorities must also commit after one more change.
+/// In the end the partition heals, and the cluster must commit a command and complete any unfinished change. Most runs
+/// then make one more change, after which a bare majority of the new voters must be able to commit.
 #[test]
 fn generated_rivals() {
     let lab = lab("6D", "generated runs with rival changes").worth(3, &[NEW_VOTERS_DECIDE]);

@@ -108,8 +108,9 @@ pub(crate) fn violation(
 }
 
 fn visit_of(operation: &Operation) -> Visit {
-    // Use a `match` instead of passing `sim::elapsed` by name to a combinator. This code can run inside a solution's
-    // call to the store, where `labrt::guard` would attribute such an indirect call to the solution and reject it.
+    // Do not simplify this to `map_or_else(sim::elapsed, ..)`. Solutions may not call `sim::elapsed`, and
+    // `labrt::guard` cannot see who made such an indirect call. This code can run inside a solution's call to the
+    // store, so the guard would blame the solution and fail the run.
     let to = match &operation.returned {
         Some(returned) => returned.at.time,
         None => sim::elapsed(),
@@ -187,8 +188,8 @@ pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) 
         .about(client).about(&shard.to_string())
 }
 
-/// Reports a key that a group still has after its shard has moved away. `some` lists the servers that have the key, or
-/// is `None` if all of them do.
+/// Reports that `group` still has `key` after the key's shard has moved to another group. If only some of the group's
+/// servers have the key, the `some` argument lists them. It is `None` if all of them have it.
 pub(crate) fn not_deleted(
     journal: &Journal,
     group: GroupId,

@@ -18,7 +18,8 @@ pub(super) enum Change {
     Updated,
     Merged,
     Removed,
-    /// The file is not part of the new handout, but was kept because the file or its crate contains the user's work.
+    /// The new handout no longer has this file. It was not removed, because the user's work is in the file or in its
+    /// crate.
     Kept,
     /// The user has deleted this file.
     LeftOut,
@@ -40,8 +41,8 @@ impl Changes {
         self.files.insert(path.to_owned(), change);
     }
 
-    /// Records the diff between the old and new handout versions of a file. The user could not find these changes by
-    /// comparing their finished file with the new skeleton.
+    /// Records the diff between the old and new handout versions of a conflicting file. The user needs this diff,
+    /// because comparing their own file with the new version would bury the update among their own edits.
     pub(super) fn note_diff(&mut self, path: &str, old: &[u8], new: &[u8]) {
         let (Ok(old), Ok(new)) = (str::from_utf8(old), str::from_utf8(new)) else { return };
         let patch = diffy::DiffOptions::new().set_context_len(1).create_patch(old, new).to_string();
@@ -56,7 +57,8 @@ impl Changes {
         }
     }
 
-    /// Forgets conflicts and deleted files. The next update pass finds them again if they still apply.
+    /// Forgets the files that have a conflict or that the user has deleted. Called after completing an interrupted
+    /// update, because the update that follows finds these files again if they still need attention.
     pub(super) fn forget_open_ones(&mut self) {
         self.files.retain(|_, change| !matches!(change, Change::LeftOut | Change::Beside(_)));
     }

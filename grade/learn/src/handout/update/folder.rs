@@ -10,8 +10,8 @@ use labworkspace::files::{Files, tarball, workspace};
 /// The temporary file that each write goes to before it is renamed into place.
 pub(super) const DRAFT: &str = ".handout-draft";
 
-/// The suffixes under which the new version of a conflicting file is saved. A numbered suffix is used if the user has
-/// edited the files with the earlier suffixes.
+/// The suffixes for saving the new handout's version of a file beside the user's version, when the two conflict. The
+/// numbered suffixes are fallbacks, for when the user has edited an existing `.upstream` file.
 const ENDINGS: [&str; 4] = [".upstream", ".upstream2", ".upstream3", ".upstream4"];
 
 pub(super) struct Folder(pub(super) PathBuf);
@@ -59,8 +59,11 @@ impl Folder {
         })
     }
 
-    /// Returns the paths at which the new version of a conflicting file can be saved, such as `FILE.upstream`, each
-    /// with its current contents. If an obstacle blocks `path`, the suffix is added to the blocked component.
+    /// Returns the paths at which the new handout's version of `path` can be saved in a conflict, such as
+    /// `FILE.upstream`. Each comes with whatever is at that path now.
+    ///
+    /// If a component of `path` has the wrong file type, that component gets the suffix. For example, if `src` is a
+    /// symbolic link, `src/lib.rs` becomes `src.upstream/lib.rs`.
     pub(super) fn beside(&self, path: &str) -> Result<Vec<(String, Found)>> {
         let (taken, rest) = path.split_at(self.obstacle(path).unwrap_or(path.len()));
         let places = ENDINGS.iter().map(|ending| format!("{taken}{ending}{rest}"));
@@ -113,7 +116,8 @@ impl Folder {
         draft.write_all(contents)?;
         if let Ok(replaced) = fs::metadata(replaced) {
             draft.set_permissions(replaced.permissions())?;
-            // Sync before the rename, because the draft may become the only copy of the user's work.
+            // The draft is about to replace an existing file, and may then be the only copy of the user's work. Make
+            // sure that it is on disk first.
             draft.sync_all()?;
         }
         Ok(())

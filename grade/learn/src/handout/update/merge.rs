@@ -68,7 +68,8 @@ impl Versions<'_> {
         let mut added = Vec::new();
         let mut others = String::new();
         for line in self.ours.split_inclusive('\n') {
-            // A `mod` item below an attribute or a comment must stay with it, so it goes through the line merge.
+            // A `mod` item must not be separated from an attribute or a comment above it. Leave such an item in
+            // `others`, which is merged line by line.
             let stands_alone = !others.lines().last().unwrap_or_default().starts_with(['#', '/']);
             match module(line).filter(|_| stands_alone && line.ends_with(";\n")) {
                 Some(name) if !declares(self.base, name) => added.push((name, line)),
@@ -146,7 +147,8 @@ fn merge_tables(
     Some(())
 }
 
-/// Merges lists of strings as sets: applies to `theirs` the additions and removals that `ours` made to `base`.
+/// Merges lists of strings as if they were sets. Whatever `ours` added to or removed from `base` is also added to or
+/// removed from `theirs`.
 fn merge_names(base: &Array, theirs: &mut Array, ours: &Array) -> Option<()> {
     fn names(list: &Array) -> Option<Vec<&str>> {
         list.iter().map(|name| name.as_str()).collect()

@@ -255,8 +255,8 @@ fn a_deleted_file_gets_no_mod() {
     trial.expect([("raft/src/lib.rs", "mod mine;\n")]);
 }
 
-/// If the old path did not count as pristine, `grade learn` would assume that the learner had deleted the file, and
-/// would leave the deletion uncommitted.
+/// When an update moves a file, the old path must count as pristine (unchanged by the learner). Otherwise,
+/// `grade learn` would assume that the learner had deleted the file, and would leave the deletion uncommitted.
 #[test]
 fn a_module_that_has_moved_into_its_folder_is_pristine() {
     let trial = Trial::new([("labs.rs", "1")]);

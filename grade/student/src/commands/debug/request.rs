@@ -4,7 +4,7 @@
 use anyhow::{Context as _, Error, Result, bail, ensure};
 use labrecord::{Stop, shell};
 
-/// Words in a pasted line that can be ignored.
+/// The words that the parser skips in a command line pasted from a failure report.
 const FILLING: [&str; 11] = [
     "cargo",
     "test",

@@ -89,7 +89,8 @@ end
          command alias onward command source -s true {onward}\n"
     );
     let onward = "breakpoint enable step\ncontinue\n".to_owned();
-    // This is only a fallback: the test overwrites the script at each stop, provided that it runs in the workspace.
+    // The initial contents of `arrive.lldb` are only a fallback. The test overwrites that file at each stop, provided
+    // that the test's working directory is the workspace.
     let arrive = format!("breakpoint set --one-shot true --address {address}\n");
     Ok([
         (GDB, gdb),

@@ -59,8 +59,8 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
     steps
 }
 
-/// Returns the tests that a student needs to pass. In an ungraded lab that means all of them, because later labs depend
-/// on it.
+/// Returns the tests of a lab that a student needs to pass. If the whole lab is worth no points, all its tests are
+/// required, because later labs build on the lab.
 fn required(tests: &[Test]) -> Vec<&Test> {
     let is_graded = tests.iter().any(|test| test.mark.points > 0.0);
     tests.iter().filter(|test| !is_graded || !test.mark.is_optional()).collect()
@@ -73,7 +73,8 @@ fn for_part(lab: &Lab, first: &RunRecord, tests: &[&Test], root: &Path) -> Strin
     let read = page(lab, part, root).map(|page| format!("  read       {page}\n"));
     let read = read.unwrap_or_default();
     let Some(report) = first.report.as_ref().filter(|_| !first.is_unwritten()) else {
-        // Test binaries from earlier releases do not report which test comes first, so suggest the whole part.
+        // Test binaries from earlier releases do not report a test's line number. Without it, the first test in the
+        // part is unknown, so suggest running the whole part.
         let filter = if first.line.is_some() { test } else { part };
         return format!("next: write part {part}\n{read}  start with cargo test {filter}\n");
     };
@@ -119,7 +120,8 @@ fn reference(Standing { lab, tests }: &Standing, source: &Path) -> Option<String
             && of_part.all(|test| test.mark.has_passed && test.mark.forfeit.is_none())
     });
     let folders: Vec<_> = lab.crates.iter().map(|name| source.join(name).join("src")).collect();
-    // The raftlab clone that holds the reference solution may have been moved or deleted since this folder was created.
+    // `source` is the raftlab clone from which the learner's folder was created. It may since have been moved or
+    // deleted, so check that the reference solution is still there.
     if passed.is_empty() || !folders.iter().all(|folder| folder.is_dir()) {
         return None;
     }

@@ -49,8 +49,8 @@ impl<'a> Edits<'a> {
             if added.is_empty() || marks.is_empty() {
                 continue;
             }
-            // Use the same lab sources as the build that just succeeded, but with the original manifests. A failure can
-            // then be blamed on the missing dependencies.
+            // Rebuild with the same sources as the student's build, which has just succeeded, but with the handout's
+            // original manifests. If this build fails, the cause must be the dependencies that the student added.
             let supplied = switch::in_use(self.root, &self.labs);
             let mut own = crates_of(self.labs.used_by([lab]));
             own.retain(|name| !supplied.contains(name));
@@ -74,7 +74,7 @@ impl<'a> Edits<'a> {
         Ok(())
     }
 
-    /// Returns a note for the student if they have edited any Rust or TOML files whose changes grading ignores.
+    /// Returns a note that warns the student if grading will ignore their edits to a Rust or TOML file.
     pub(super) fn note(&self) -> Option<String> {
         let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
         let present = self.pristine.keys().filter_map(read).collect();

@@ -8,7 +8,7 @@ use labworkspace::labs::{BESIDE, Labs};
 
 use crate::commands::switch;
 
-/// The number of paths to show when a long list of files that are ignored for the same reason is cut short.
+/// If many files are ignored for the same reason, only this many are named in the output.
 const MAX_NAMED: usize = 5;
 
 /// Returns the files that differ from the handout but lie outside the submitted folders. Each path maps to a note on

@@ -50,8 +50,8 @@ type Built = Result<PinnedBinary, String>;
 struct Ready<'a> {
     /// The recipe that the grader would build.
     graded: Recipe<'a>,
-    /// The recipe that was actually built. Where `graded` uses a staff crate that only the grader has, this recipe uses
-    /// the student's version.
+    /// The recipe that `binary` was built from. It is the same as `graded`, except that any staff crate that only the
+    /// grader has is replaced by the student's version of that crate.
     built: Recipe<'a>,
     binary: PinnedBinary,
 }
@@ -101,8 +101,9 @@ impl Rehearsal<'_> {
         Assessment::of(self.course, self.submission, &recipe.students)
     }
 
-    /// Builds a recipe the way the grader does, including its fallbacks, and returns a binary that can run the tests.
-    /// Returns `None` if no such binary can be built, and records the reason in `outcome`.
+    /// Builds a test binary for `recipe`. Like the grader, this tries fallback recipes if `recipe` does not compile.
+    ///
+    /// Returns `None` if no binary that can run the tests could be built, and records the reason in `outcome`.
     fn binary_for<'a>(
         &self,
         recipe: &Recipe<'a>,
@@ -127,8 +128,8 @@ impl Rehearsal<'_> {
         };
         outcome.compiles = true;
 
-        // The build above used skeletons in place of the staff crates that only the grader has. That shows that the
-        // work compiles, but running the tests needs working code, so rebuild with the student's versions.
+        // Some staff crates exist only on the grader, so the build above used their skeletons. That is enough to show
+        // that the submission compiles, but not to run its tests. Rebuild with the student's versions of those crates.
         let runnable = built.with_own(&self.labs.placed(Place::Grader));
         if runnable.staffs == built.staffs {
             return Ok(Some(Ready { graded: built.clone(), built, binary }));
@@ -175,8 +176,8 @@ impl Rehearsal<'_> {
         }
     }
 
-    /// Returns `true` if building directly in the student's folder would match this recipe exactly. Building there is
-    /// faster than building a copy.
+    /// Returns `true` if the student's folder already has exactly the code that `recipe` calls for. The tests can then
+    /// be built in that folder, which is faster than building them in a clean copy.
     fn is_in_place(&self, recipe: &Recipe) -> bool {
         let switched = switch::in_use(&self.course.root, self.labs);
         let hosted = self.labs.hosted_by(recipe.lab);

@@ -60,8 +60,8 @@ pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course)
     wrap(&format!("These failing tests are optional and cost no points: {names}"), 2) + "\n"
 }
 
-/// Describes how rare a bug could be and still escape a sweep with no failures. The bound comes from the test with the
-/// fewest runs.
+/// For a sweep with no failures, describes how rare a bug would have to be for the sweep to miss it. The estimate is
+/// based on the test with the fewest runs.
 fn what_may_remain(sweep: &Sweep) -> String {
     let untried = sweep.tests.values().filter(|tally| tally.runs == 0).count();
     if untried > 0 {

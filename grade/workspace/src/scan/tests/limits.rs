@@ -27,7 +27,8 @@ fn is_too_deep(text: &str) -> bool {
     found(text) == [(Kind::Unreadable, "code that is nested too deeply".to_owned())]
 }
 
-/// The binary search for the nesting limit also runs the parser on the deepest code that the scan accepts.
+/// Finds the scan's nesting limit by binary search. Along the way, the search parses the deepest code that the scan
+/// accepts, which shows that such code does not overflow the stack.
 #[test]
 fn nesting_is_parsed_up_to_a_limit_and_refused_beyond_it() {
     for [start, open, middle, close] in NESTINGS {

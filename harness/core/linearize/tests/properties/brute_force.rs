@@ -19,8 +19,8 @@ pub(crate) fn apply(store: &mut Store, op: &KvOp) -> KvOutput {
     KvOutput::Done
 }
 
-/// An operation that a linearization must account for. Setting its outcome to [`Completion::Open`] weakens the
-/// constraint.
+/// An operation that constrains which orders are valid linearizations. Setting its outcome to [`Completion::Open`]
+/// weakens the constraint, because a pending operation may take effect at any time after its call, or never.
 pub(crate) type Constraint = (OpId, Operation);
 
 pub(crate) fn constraints(history: &History) -> Vec<Constraint> {

@@ -56,7 +56,8 @@ fn one_key(
     (ops.boxed(), answers.prop_map(KvOutput::value).boxed())
 }
 
-/// Generates a mix of histories. In some, most values are put only once. In others, all values look alike.
+/// Generates a mix of histories, ranging from those that rarely write a value twice to those in which all values are
+/// nearly identical.
 pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = History> {
     prop_oneof![
         histories(turns, wrong, two_keys()),
@@ -105,7 +106,7 @@ type Turn = (usize, KvOp, Ending);
 enum Ending {
     /// The operation takes effect and returns the correct answer.
     Right,
-    /// The operation takes effect, but does not return until the client's next turn.
+    /// The operation takes effect now, but does not return until the next `Turn` of the same client.
     Slow,
     /// The operation takes effect but never returns.
     LostReply,
@@ -115,12 +116,13 @@ enum Ending {
     LostRequest,
     /// The operation returns the given answer, whatever the store holds. It takes effect only if the flag is `true`.
     Wrong(KvOutput, bool),
-    /// The operation has no effect, and answers from an old state of the store. Zero means the state before the latest
-    /// operation, and each higher number goes back one more operation.
+    /// The operation has no effect, and answers from an old state of the store. The number says how old: 0 is the state
+    /// before the latest operation, 1 is the state before the last two operations, and so on.
     Stale(usize),
 }
 
-/// Generates histories of at most `turns` turns. For every 17 correct operations, about `wrong` are incorrect.
+/// Generates histories whose length is at most `turns`. `wrong` is the approximate number of incorrect operations for
+/// every 17 correct ones.
 pub(crate) fn histories(turns: usize, wrong: u32, (ops, answers): Kind) -> BoxedStrategy<History> {
     let right = prop_oneof![
         9 => Just(Ending::Right),

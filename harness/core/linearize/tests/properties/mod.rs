@@ -38,7 +38,7 @@ fn bump(counter: &Cell<u32>) {
 #[test]
 fn verdicts_agree_with_brute_force() {
     let [yes, no, immediately, contradictions] = [const { Cell::new(0) }; 4];
-    // Sixteen turns are enough for eight operations, since a call and a return each take a turn.
+    // Each history has at most 16 steps. A call and a return take one step each, so that is room for eight operations.
     for_each(20_000, of_all_kinds(16, 6), |history| {
         let all = constraints(&history);
         let is_legal = has_order(&all);
@@ -97,8 +97,11 @@ fn unique_values_are_decided_without_a_search() {
     assert!(yes.get() > 1000 && contradictions.get() > 50, "{yes:?} {contradictions:?}");
 }
 
-/// Checks that the reported operation is the first that cannot be linearized, and that `violation.prefix` linearizes
-/// the history before it. Also checks that the reported contradiction is real and contains no unnecessary operation.
+/// Checks the claims in `violation`:
+///
+/// - Its `operation` is the first that cannot be linearized.
+/// - Its `prefix` is a valid order for the history before that operation returns.
+/// - The operations in `contradicts` do contradict that operation, and each of them is needed for the contradiction.
 fn blame_is_true(
     all: &[Constraint],
     violation: &Violation,

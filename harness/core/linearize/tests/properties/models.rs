@@ -89,8 +89,10 @@ fn verdicts_agree_with_brute_force() {
     assert!(yes.get() > 800 && no.get() > 800, "{yes:?} {no:?}");
 }
 
-/// Checks that `found.prefix` linearizes every operation that returned earlier and leads to `found.state`, and that no
-/// valid order also includes `found.operation`.
+/// Checks a counterexample by brute force:
+///
+/// - `found.prefix` linearizes every operation that returned before `found.operation` did, and leads to `found.state`.
+/// - No valid order includes both those operations and `found.operation`.
 fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) -> TestCaseResult {
     let operation = |id: OpId| &all.iter().find(|(other, _)| *other == id).unwrap().1;
     let end = operation(found.operation).returned().unwrap().0;
@@ -113,7 +115,8 @@ fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) ->
     let culprit = operation(found.operation);
     prop_assert_ne!(&apply(&mut store, &culprit.op), culprit.returned().unwrap().1);
 
-    // Try every subset of the operations that were still in progress when the culprit returned.
+    // An operation that was still in progress when `culprit` returned may or may not have taken effect by then. Check
+    // that no valid order exists, whichever of them are included.
     let (required, others): (Vec<Constraint>, Vec<Constraint>) =
         all.iter().cloned().partition(returned_by);
     let overlapping: Vec<&Constraint> =

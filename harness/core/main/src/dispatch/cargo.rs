@@ -36,8 +36,8 @@ pub(super) fn is_only_listing() -> bool {
     env::var_os(PASSED_ON).is_some_and(|value| value == LISTING)
 }
 
-/// If another test binary started this one with forwarded filters, sets `stop` when that binary exits. Its exit is
-/// detected by waiting for this process's standard input to close.
+/// Arranges for `stop` to be set when the test binary that started this one exits, which closes this process's standard
+/// input. Does nothing unless another test binary started this one to forward its test filters.
 pub(crate) fn stop_with_the_first_program(stop: &Arc<AtomicBool>) {
     if env::var_os(PASSED_ON).is_some() {
         let stop = Arc::clone(stop);
@@ -150,10 +150,10 @@ fn build_in(profile: &Path, cargo: &mut Command) {
     cargo.arg("--target-dir").args(build);
 }
 
-/// Forces a rebuild of the student crates if another copy of the workspace was the last to use this target directory.
-/// Returns `true` in that case.
+/// Forces a rebuild of the student crates if this target directory was last used by another copy of the workspace.
+/// Returns `true` if it forced a rebuild.
 ///
-/// Cargo cannot tell the two copies' crates apart, and reuses any build that is newer than the sources.
+/// Cargo cannot tell the two copies apart. It would reuse the other copy's build if that is newer than these sources.
 pub(super) fn outdate_builds_of_others(root: &Path, labs: &[Lab]) -> io::Result<bool> {
     let program = env::current_exe()?;
     let Some(profile) = labrun::profile_folder(&program) else { return Ok(false) };

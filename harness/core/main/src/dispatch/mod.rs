@@ -37,8 +37,8 @@ pub(crate) fn run(
     if own.is_empty() && workspace.own_program().is_some() {
         return Err(NO_TESTS.into());
     }
-    // In the cases below, answer `--list` without checking the filters. Tools may request a list that turns out to be
-    // empty, and that must not be an error.
+    // Answer `--list` without checking the filters if there are none, if this binary is one of several, or if it was
+    // started only to list its tests. A tool may request a list that turns out empty, and that must not be an error.
     let is_unfiltered = arguments.filters.is_empty() && !own.is_empty();
     let is_one_of_many = cfg!(feature = "workspace") || workspace.is_beside_a_lab();
     if arguments.has("list") && (is_unfiltered || is_one_of_many || cargo::is_only_listing()) {

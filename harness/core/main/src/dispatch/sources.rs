@@ -153,7 +153,8 @@ pub(crate) fn is_test_attribute(name: &str) -> bool {
     name.contains("test") || name.contains("quickcheck")
 }
 
-/// Empties every brace-delimited block except modules and macro calls. Those blocks hold most of the code but no tests.
+/// Empties every `{ ... }` block, except the bodies of modules and macro calls. The emptied blocks, such as function
+/// bodies, hold most of the code but no tests.
 fn without_bodies(code: TokenStream) -> TokenStream {
     let mut tokens = Vec::new();
     for mut token in code {

@@ -42,8 +42,8 @@ impl Workspace {
         lab.filter(|_| !self.is_beside_a_lab()).map(Program::of_lab)
     }
 
-    /// Returns `true` if this binary is in a lab's package but is not the lab's main test binary. In that case, the
-    /// main binary checks the filters.
+    /// Returns `true` if this binary is in a lab's package but is not the lab's main test binary. Such a binary leaves
+    /// it to the main one to check the test filters.
     pub(super) fn is_beside_a_lab(&self) -> bool {
         let Some(test) = functions::all().pop() else { return false };
         let mut labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests)).peekable();
@@ -56,7 +56,8 @@ impl Workspace {
 
     /// Returns the other binaries that the filters select, or an error if a filter matches no test anywhere.
     ///
-    /// `package_has` asks cargo whether this package has a matching test that parsing cannot find, such as a doctest.
+    /// `own` lists this binary's tests. Other tests are found by parsing source files, which misses some, such as
+    /// doctests. To cover those, `package_has` asks cargo whether this package has a test that matches a filter.
     pub(super) fn route(
         &self,
         arguments: &Arguments,
@@ -74,7 +75,7 @@ impl Workspace {
             ));
         } else if arguments.filters.is_empty() {
             self.mention_unit_tests();
-            // In a handout with additional labs, this binary has no tests of its own and runs all the labs instead.
+            // In some handouts, this binary has no tests, because they are all in other labs' binaries. Run those.
             if own.is_empty() {
                 programs.extend(other_labs().map(Program::of_lab));
             }
@@ -99,8 +100,8 @@ impl Workspace {
                     matching.map(|listing| listing.program).collect::<Vec<_>>()
                 };
                 found = search(self.unit_tests());
-                // When run from a student crate's folder, that crate's unit tests take precedence. Cargo runs them
-                // itself, so there is nothing to forward.
+                // If the user is in a student crate's folder and the filter matches one of that crate's unit tests,
+                // look no further. Cargo runs those tests itself, so no other binary needs to be started.
                 if is_in_a_crate && found.iter().any(|program| self.is_here(&program.folder)) {
                     continue;
                 }
@@ -110,7 +111,7 @@ impl Workspace {
                         other_labs().map(|lab| sources::of_lab(&self.root, lab)).collect(),
                     ));
                 }
-                // If the lab that this crate belongs to has a matching test, run only that lab.
+                // If the user is in a student crate's folder and that crate's lab has a match, run only that lab.
                 let has_crate = |lab: &&Lab| lab.crates.iter().any(|name| self.is_here(name));
                 let mut nearest = self.labs.iter().filter(has_crate).map(Program::of_lab);
                 if let Some(program) = nearest.find(|program| found.contains(program)) {

@@ -24,7 +24,7 @@ use crate::scoring::Scoring;
 /// take up the rest of a 24-line screen.
 const LAST_SCREEN: usize = 20;
 
-/// Prints the summary. `left_out` is the message about tests that did not run.
+/// Prints the summary that follows the tests' verdicts. `left_out` is a message that lists the tests that did not run.
 pub(crate) fn print(
     outcomes: &mut [Outcome],
     supervisor: &Supervisor,
@@ -33,8 +33,8 @@ pub(crate) fn print(
     arguments: &Arguments,
 ) {
     outcomes.sort_by(|a, b| a.about.as_ref().map(position).cmp(&b.about.as_ref().map(position)));
-    // Print the Go-style result lines, unless a test failed and the output is a terminal. In that case they would only
-    // push the verdicts further away from the report.
+    // Print each test's result in the style of MIT's Go labs. Skip this if a test failed and the output is a terminal,
+    // where these lines would separate the verdicts above from the failure report below.
     if terminal::columns().is_none()
         || outcomes.iter().all(|outcome| outcome.status != Status::Failed)
     {

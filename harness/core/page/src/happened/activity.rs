@@ -28,8 +28,8 @@ const PLACES: usize = 4;
 const IDLE: [&str; 4] =
     ["its sleep to end", "a message", "a condition variable", "one of several channel operations"];
 
-/// The number of requests that a server must send to other peers before a peer that gets none counts as neglected. The
-/// requests must also span at least [`SILENCE`].
+/// A peer counts as neglected if a server sends it no requests while sending at least this many to other peers. This
+/// must also go on for at least [`SILENCE`].
 const SKIPPED: usize = 5;
 
 /// How long a peer must go without requests to count as neglected. This is longer than any heartbeat interval.
@@ -109,12 +109,12 @@ struct Traffic<'a> {
 }
 
 impl<'a> Traffic<'a> {
-    /// Summarizes what `server` sent and received. `listed` holds all the servers that get a summary line. Returns an
-    /// empty string if this line would only repeat what their lines say.
+    /// Returns a line that summarizes what `server` sent and received. `listed` holds all the servers that get such a
+    /// line. The result is empty if it would only repeat what the other servers' lines say.
     fn of_server(&self, group: &Group<'_>, server: usize, listed: &[usize]) -> String {
         let name = group.peer(server);
-        // The line also names the methods that this server never called. Assume that it could have called any method
-        // that some server called.
+        // The summary also names the RPC methods that this server never called, out of those that other servers did
+        // call. This assumes that every server could call the same methods.
         let of_servers = self.all.iter().filter(|sent| sent.call.from < sent.group.run.servers);
         let possible: BTreeSet<&str> = of_servers.map(Exchange::method).collect();
         let used: BTreeSet<&str> = self.calls_of(&name).map(Exchange::method).collect();
@@ -221,8 +221,8 @@ fn words(outcome: Outcome) -> String {
     }
 }
 
-/// Returns `true` if a task appears to be an idle loop that is waiting for work. Its wait must either have a timeout,
-/// or be at the same source line as a wait on another server.
+/// Returns `true` if a task appears to be an idle loop that is waiting for work. A wait without a timeout counts as
+/// idle only if a task on another server is waiting at the same source line.
 fn is_idle(group: &Group<'_>, wait: &Waiting) -> bool {
     if !wait.holds.is_empty() {
         return false;

@@ -14,7 +14,8 @@ const ATTEMPTS: usize = 10;
 /// Maximum number of recent calls quoted for the servers involved in a failure. Similar calls count as one.
 const LAST_CALLS: usize = 5;
 
-/// The minimum number of consecutive refusals that is worth quoting. Shorter streaks are normal in many protocols.
+/// The minimum length of a streak of refusals (replies that do not look like a success) for a report to quote it.
+/// Shorter streaks are normal in many protocols.
 const STREAK: usize = 8;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -30,8 +31,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
-    // A track may be named after something that servers pass around, such as a file. Quote the calls that contain the
-    // track's name as a value.
+    // A track is a labelled row of the timeline. It may be named after something that servers pass around, such as a
+    // file, so quote the calls that contain its name as a JSON value.
     for track in subject.tracks.iter().filter(|_| subject.run.groups.is_empty()) {
         let name = format!("\"{}\"", track.name);
         let is_value = |json: &str| json.split(&name).skip(1).any(|rest| !rest.starts_with(':'));
@@ -81,13 +82,13 @@ fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
     step.with(&format!("{} such calls{to} until {}", alike.len(), seconds(last.sent())))
 }
 
-/// Quotes a client's last calls. Calls with the same request and the same outcome share one step.
+/// Quotes a client's last calls. Calls with the same request and the same outcome are merged into one `Step`.
 fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let mut kinds = grouped(own, Exchange::likeness);
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
     for alike in kinds.iter().rev().take(ATTEMPTS) {
-        // If no reply arrived, the client cannot know whether its request took effect.
+        // An unanswered call can be given a higher priority, because the client cannot know whether it took effect.
         let is_in_doubt = matches!(alike[0].outcome(), Outcome::Unanswered | Outcome::ReplyMissing);
         let weight = if steps.is_empty() {
             Weight::Decisive
@@ -135,8 +136,8 @@ fn refusals(recent: &[Exchange<'_>]) -> Vec<Step> {
     ]
 }
 
-/// Finds the caller, callee and method with the highest total `cost`. Among those calls, quotes the largest one and the
-/// repeated call that cost the most in total.
+/// Groups the calls by caller, callee and method, and picks the group with the highest total `cost`. From that group,
+/// quotes the largest call, and the set of identical calls that cost the most in total.
 fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -> Vec<Step> {
     let total = |calls: &[Exchange<'a>]| calls.iter().map(cost).sum::<usize>();
     let links = grouped(recent, link);
@@ -168,7 +169,8 @@ fn last_of_holders(subject: &Subject<'_>, recent: &[Exchange<'_>]) -> Vec<Step> 
         group.run.verdict.is_some()
             && (call.from < group.run.servers || !subject.is_about_clients())
     });
-    // A call between two holders is more informative than one between a holder and another server.
+    // Prefer calls in which both ends are involved in the failure. They are more informative than calls in which only
+    // one end is.
     let most = candidates.clone().map(holders).max().unwrap_or(0).max(1);
     let closest = candidates.filter(|exchange| holders(exchange) == most);
 

@@ -69,14 +69,14 @@ pub fn short(json: &str) -> String {
     clip(&text, LONGEST)
 }
 
-/// A summary of a message that keeps only its booleans and enum variants. These tell the kinds of message apart in any
-/// protocol.
+/// A summary of a message that keeps only its booleans and enum variants. That is enough to distinguish different kinds
+/// of message, such as a success and a rejection, without knowing the protocol.
 #[derive(Default, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Gist {
     /// The summary, such as `success:false` or `Err(WrongLeader)`. Empty if the message has no booleans or variants.
     pub(super) text: String,
-    /// Whether the message looks like a success: it contains `true` or `Ok`, and no `Err`. This is a heuristic, so it
-    /// only affects what is quoted.
+    /// Whether the message looks like a success: it contains `true` or `Ok`, and no `Err`. This is only a guess, so it
+    /// affects nothing but the choice of messages that a failure report quotes.
     pub(super) agrees: bool,
 }
 
@@ -101,7 +101,8 @@ pub(super) fn gist(json: &str) -> Gist {
         } else if let Some(flag) = flag {
             format!("{}{flag}", token.trim_matches('"'))
         } else {
-            // Keep `None` only if it is the whole message, where it is an outcome. In a field, it is just data.
+            // Keep `null` (`None`) only if it is the whole message, because it is then the outcome of the call. Inside
+            // a larger message, it is just a field's value.
             let is_tag = !rest.starts_with(':') && (token != "null" || token == json);
             let Some(name) = rust_name(token).filter(|_| is_tag) else { continue };
             clip(name, LONGEST_LIST)
@@ -138,8 +139,9 @@ fn variant<'a>(token: &str, rest: &mut &'a str) -> Option<&'a str> {
     Some(name)
 }
 
-/// Returns the Rust spelling of a token that stands for `None`, `()`, a variant or a unit struct. JSON does not
-/// distinguish these from strings, so this guesses from the spelling.
+/// Returns the Rust notation for a JSON token that stands for `None`, `()`, an enum variant or a unit struct.
+///
+/// All but `None` are recorded as JSON strings. This guesses that a string in `CamelCase` is a variant or a struct.
 fn rust_name(token: &str) -> Option<&str> {
     if token == "null" {
         return Some("None");

@@ -1,7 +1,9 @@
-//! Finds the first step at which a service or its clerk contradicts itself, which a report shows on its `earlier` line.
+//! Finds the first step at which a service or its clerk contradicts itself. A failure report shows that step on the
+//! line labelled `earlier`.
 //!
 //! This works for any implementation, because it only compares calls with each other and with the results of
-//! operations. A reply is interpreted only if the name of its enum variant or flag has an unambiguous meaning.
+//! operations. The meaning of a reply is inferred from the name of its enum variant or flag, and only if that name is
+//! unambiguous.
 
 use std::cmp::Reverse;
 
@@ -40,7 +42,8 @@ pub fn first(run: &Run) -> Option<Contradiction> {
     let attempts = |operation: &Operation| {
         let own = by_caller.iter().find(|calls| calls[0].caller() == operation.client);
         let own = own.map_or(&[][..], Vec::as_slice);
-        // Exclude calls sent at the instant when the operation returns, because they may belong to the next operation.
+        // Select the calls that the client sent during the operation. Exclude any sent at the instant that it returned,
+        // because they may belong to the client's next operation.
         let [from, to] = [operation.from, operation.to.unwrap_or(Micros::MAX)]
             .map(|at| own.partition_point(|call| call.sent() < at));
         let mut attempts = own[from..to].to_vec();
@@ -135,8 +138,8 @@ fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Optio
     })
 }
 
-/// Finds a group that keeps refusing a pending operation, although the failed check names that group as the owner of
-/// the operation's key.
+/// Finds a replica group that keeps answering a pending operation with "wrong group", although the tester's failure
+/// names that group as the owner of the operation's key.
 fn refused_by_owner(
     subject: &Subject<'_>,
     operation: &Operation,

@@ -9,7 +9,7 @@ use super::{EXITED, Group, Step, Subject, UNAPPLIED, Weight};
 /// The number of steps at the end of a track that count as recent. Older steps may be demoted to context.
 const RECENT: usize = 11;
 
-/// The limit for quoting every track. If a failure names no track and the lab has at most this many, all are quoted.
+/// If a failure names no timeline track, the report quotes from every track, provided there are at most this many.
 const FEW_TRACKS: usize = 4;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -36,8 +36,8 @@ fn operations(subject: &Subject<'_>) -> Vec<Step> {
     steps
         .extend(writes.filter(|op| Some(*op) != previous).map(|op| quote(run, op, Weight::Holder)));
     if let Some(previous) = previous {
-        // An overlapping operation of the same client is a likely cause: concurrent operations that wait in the same
-        // place can receive each other's results.
+        // If the client's previous operation was still running, it is a likely cause of the wrong answer. Two
+        // operations that wait in the same place can receive each other's results.
         steps.push(if previous.to.is_none_or(|to| to > wrong.from) {
             let remark =
                 format!("it had not returned when the one of {} began", seconds(wrong.from));
@@ -64,8 +64,9 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for track in &subject.tracks {
         let mut own = entries(track, Weight::History);
-        // Demote older steps to context. If a wrong answer contradicts another operation, the steps before that
-        // operation did no harm. In other cases, the steps long before the end were probably harmless.
+        // Give older steps the lowest priority, `Context`. If a wrong answer contradicts other operations, "older"
+        // means before the first operation involved, since those steps did no harm. Otherwise it means long before the
+        // track's end, since those steps were probably harmless.
         let older = match subject.operations[..] {
             [_, _, ..] => 0..own.partition_point(|step| step.at < subject.since),
             _ => 1..own.len().saturating_sub(RECENT),

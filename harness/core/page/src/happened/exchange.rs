@@ -8,7 +8,7 @@ use super::{Group, Step, Weight};
 /// The delay above which a message counts as slow. A slow message is quoted with its arrival time.
 pub(super) const SLOW: Micros = 50_000;
 
-/// A call, and the group in whose recording it appears.
+/// An RPC call, together with the recording of the server group in which it appears.
 #[derive(Clone, Copy)]
 pub(super) struct Exchange<'a> {
     pub(super) group: &'a Group<'a>,
@@ -19,7 +19,8 @@ pub(super) struct Exchange<'a> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Outcome {
     Answered(Gist),
-    /// The request arrived, and its method is never answered, so it may be a one-way message. Holds the request's gist.
+    /// The request arrived and got no reply. No other call to its method got one either, so it may be a one-way
+    /// message. Holds a summary of the request.
     Delivered(Gist),
     /// The request arrived, but its handler has not returned.
     Unanswered,
@@ -84,7 +85,7 @@ impl<'a> Exchange<'a> {
         leg.arrived.is_none() && leg.fate == Fate::Usual && leg.sent + SLOW > self.group.end
     }
 
-    /// Returns a step that quotes the call, timestamped with the time at which it was sent.
+    /// Describes this call's request and reply as one step of a report. The step's time is when the request was sent.
     pub(super) fn quote(&self, weight: Weight) -> Step {
         let link = format!("{} to {}", self.caller(), self.callee());
         let fate = self.fate(&self.call.request);
@@ -92,8 +93,8 @@ impl<'a> Exchange<'a> {
         self.step(self.call.from, self.sent(), weight, text)
     }
 
-    /// Quotes this call's late or duplicate message that arrived at time `at`, along with its effect on the receiver.
-    /// If there is no such message, quotes the whole call.
+    /// Describes the arrival of a late or duplicate message at time `at`, and its effect on the receiver. If no such
+    /// message of this call arrived at that time, describes the whole call instead.
     pub(super) fn quote_arrival(&self, at: Micros, weight: Weight) -> Step {
         let Call { from, to, request, reply, copies, .. } = self.call;
         let (caller, callee) = (self.caller(), self.callee());
@@ -132,7 +133,7 @@ impl<'a> Exchange<'a> {
     fn reply(&self) -> String {
         let Call { request, reply, .. } = self.call;
         let Some(reply) = reply else {
-            // The reply to a late request is not recorded, since its caller has given up.
+            // Do not say "no reply" for a late request. Its caller has given up, so a reply would not be recorded.
             let is_missed = self.outcome() == Outcome::Unanswered && request.fate != Fate::Late;
             return if is_missed { "; no reply".to_owned() } else { String::new() };
         };

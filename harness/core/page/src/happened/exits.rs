@@ -26,8 +26,8 @@ pub struct Exits {
     pub text: String,
 }
 
-/// Returns the exited tasks of the first server that is involved in the failure and has stopped doing some of its usual
-/// work since a task exited.
+/// Finds the first server that is involved in the failure and stopped doing some of its usual work after one of its
+/// tasks exited. Returns a description of that server's exited tasks.
 pub fn first(run: &Run) -> Option<Exits> {
     let subject = &Subject::of(run, &())?;
     let all = &subject.exchanges();
@@ -45,7 +45,7 @@ pub fn first(run: &Run) -> Option<Exits> {
         };
         let (first, _) = exits().next()?;
         let node = group.peer(first.server?);
-        // Name several exits, because the first may be harmless and the last may be a mere consequence.
+        // Name several exited tasks. The first exit may be harmless, and the last may just result from an earlier one.
         let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
         let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
         Some(Exits { stop: Stop { node, at: first.at }, text })

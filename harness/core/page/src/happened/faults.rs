@@ -1,5 +1,5 @@
-//! Selects the faults to quote, and the messages that they affected. In a shrunk run, every remaining fault is
-//! necessary for the failure.
+//! Selects the faults that a failure report shows, and the messages that those faults affected. In a shrunk run, every
+//! remaining fault is necessary for the failure.
 
 use labrecord::model::{Event, EventKind, Fate, Micros, seconds};
 use labrecord::words::clip;
@@ -7,17 +7,19 @@ use labrecord::words::clip;
 use super::exchange::{Exchange, SLOW};
 use super::{Group, Protocol, Step, Subject, Weight};
 
-/// The limit for quoting every fault. A run with more faults gets only a selection. Message faults are counted
-/// separately from server and link faults.
+/// A report shows all of a run's faults if there are at most this many, and otherwise only a selection. The limit
+/// applies separately to message faults and to faults in servers and links.
 const FEW: usize = 8;
 
-/// The number of harmful late messages to quote if there are more than `FEW` message faults. See `Mishap::has_harmed`.
+/// The number of late messages that a report shows if the run has more than `FEW` message faults. Only messages for
+/// which `Mishap::has_harmed` is `true` are eligible.
 const HARMFUL: usize = 2;
 
 /// Maximum number of characters in a step that lists the faults injected within one millisecond.
 const LONGEST: usize = 175;
 
-/// Returns the faults that the test injected into servers, clients and links, as one step per millisecond.
+/// Returns report lines for the faults that the test injected into servers, clients and links. Faults in the same
+/// millisecond share a line.
 pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<Step> {
     let fault = |event: &Event| match &event.what {
         EventKind::Fault(text) => Some(Step::new(event.at, Weight::Fault, text.clone())),
@@ -26,8 +28,8 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
     let faults: Vec<Step> = subject.events(subject.run).filter_map(fault).collect();
     let moments: Vec<&[Step]> = faults.chunk_by(|a, b| a.at / 1000 == b.at / 1000).collect();
 
-    // Give priority to the last task pause on each server that the failure names. A paused task resumes with stale
-    // state, and no other event would show that.
+    // For each server involved in the failure, give high priority to the last fault that paused one of its tasks. A
+    // paused task resumes with stale state, and nothing else in the report would reveal that.
     let last_pause = |server: &usize| {
         let pause = faults.iter().rfind(|fault| protocol.paused_task(&fault.text) == Some(*server));
         pause.map(|pause| pause.at)
@@ -51,8 +53,8 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
     moments.iter().map(step).collect()
 }
 
-/// Returns `true` if a server involved in the failure stopped, started, or lost or regained a link between `at` and the
-/// end of that millisecond.
+/// Returns `true` if a server involved in the failure crashed, started, paused or resumed, or one of its links went up
+/// or down. Only events from `at` to the end of the same millisecond count.
 fn hits_a_holder(group: &Group<'_>, at: Micros) -> bool {
     use EventKind::{Crashed, Link, Paused, Resumed, Started};
     let later = &group.run.events[group.run.events.partition_point(|event| event.at < at)..];
@@ -71,7 +73,7 @@ pub(super) fn starts_a_server(subject: &Subject<'_>, fault: &Step) -> bool {
     })
 }
 
-/// Returns a step that stands in for the faults that are missing from `kept`, or `None` if all were kept.
+/// Returns one report line that summarizes the `faults` missing from `kept`, or `None` if none is missing.
 pub(super) fn left_out(mut faults: Vec<Step>, kept: &[Step]) -> Option<Step> {
     faults.retain(|fault| !kept.iter().any(|step| step.repeats(fault)));
     let [first, .., last] = &faults[..] else { return faults.pop() };
@@ -87,7 +89,8 @@ struct Mishap<'a> {
     at: Micros,
 }
 
-/// Quotes the messages that were lost, late or duplicated, and possibly one request whose handler was delayed.
+/// Returns report lines for messages that were lost, late or duplicated. There may also be one line for a request whose
+/// handler was slow.
 pub(super) fn of_messages(subject: &Subject<'_>) -> Vec<Step> {
     let exchanges = subject.exchanges();
     let mut mishaps = Vec::new();
@@ -117,13 +120,14 @@ pub(super) fn of_messages(subject: &Subject<'_>) -> Vec<Step> {
 
 impl Mishap<'_> {
     fn quote(&self) -> Step {
-        // A message that arrives at the wrong time is more informative than one that never arrives.
+        // A message that arrived at the wrong time is more informative than one that never arrived, so it gets higher
+        // priority in the report.
         let weight = if self.at > self.exchange.sent() { Weight::History } else { Weight::Holder };
         self.exchange.quote_arrival(self.at, weight)
     }
 
-    /// Returns `true` if this message was overtaken by a later one, but still changed the state of a server involved in
-    /// the failure. That is usually a bug.
+    /// Returns `true` if this message was overtaken by a later one, yet changed its receiver's state, which is usually
+    /// a bug. Only receivers that are involved in the failure count.
     fn has_harmed(&self) -> bool {
         let Exchange { group, call } = self.exchange;
         let is_reply = call.reply.as_ref().is_some_and(|reply| reply.arrived == Some(self.at));
@@ -139,8 +143,8 @@ impl Mishap<'_> {
     }
 }
 
-/// Quotes a request between servers if its handler took a long time, and then changed the receiver's state just before
-/// replying. The receiver must be involved in the failure.
+/// Returns a report line for a call between servers whose handler was slow, and changed its server's state just before
+/// replying. Returns `None` for any other call, or if the handler's server is not involved in the failure.
 fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
     /// The maximum time between a handler's last state change and its reply.
     const END: Micros = 50;

@@ -1,5 +1,5 @@
-//! Indexes the recording of one group of servers, to find the message that caused each step and the *holders*: the
-//! servers that are involved in the failure's subject.
+//! Indexes the recording of one group of servers. The index is used to find the message that caused each step, and the
+//! servers that are involved in the failure (the *holders*).
 
 use std::collections::BTreeSet;
 use std::ptr;
@@ -19,19 +19,19 @@ const TOGETHER: Micros = 100;
 /// The maximum number of messages to quote as possible causes of a step. If there are more, none is quoted.
 const MOST_CAUSES: usize = 3;
 
-/// How far back to search for a delayed handler that caused a step.
+/// The maximum time from a request's arrival to a step that its handler may have taken, if that handler was delayed.
 const HELD_UP: Micros = 2_000_000;
 
 /// The recording of one group of servers.
 pub struct Group<'a> {
     pub(super) name: &'a str,
-    /// The group's recording. It includes the verdict only if this group broke a rule.
+    /// The group's recording. Its `verdict` is set only if this group broke a rule.
     pub run: &'a Run,
     /// The indices of this group's servers that are involved in the failure. These are usually the servers that the
-    /// failed check named, or that the subject's clients reached.
+    /// failed check named, or that received requests from the clients involved.
     pub holders: BTreeSet<usize>,
     pub(super) protocol: &'a dyn Protocol,
-    /// The time at which the subject went wrong. Copied from `Subject::end`.
+    /// When the wrong answer was returned or, if there was none, when the test failed. Copied from `Subject::end`.
     pub(super) end: Micros,
     /// Every message arrival in the recording, sorted by time.
     pub(super) arrivals: Vec<Arrival<'a>>,
@@ -107,8 +107,8 @@ impl<'a> Group<'a> {
         }
         let quote = |cause: &Arrival<'_>| {
             let step = self.message(cause.call, cause.at, weight);
-            // A call is normally quoted at the time it was sent. On a slow network, other steps happen before it
-            // arrives, so add the arrival time unless the delay is short.
+            // The report normally lists a call at the time it was sent. On a slow network, other steps happen while the
+            // message is in flight, so also state when it arrived, unless the delay was short.
             if step.at + 2 * REACTION > cause.at {
                 return step;
             }
@@ -158,7 +158,7 @@ impl<'a> Group<'a> {
         let own = soon.filter(|event| event.server == Some(server)).take_while(is_alone);
 
         let mut states = own.clone().filter(|event| matches!(event.what, EventKind::State(_)));
-        // Report a state change only if the server exposes its state through `view`. Other states are only inferred.
+        // Report a state change only if the server implements `view`. Without `view`, its state is merely inferred.
         if self.run.shows(server)
             && let Some(change) = states.find_map(|event| event.what.describe(server))
         {
@@ -174,7 +174,8 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Returns the servers in a group that the failed check named, or that the subject's clients reached.
+/// Returns the servers in a group that are involved in the failure: those that the failed check named, and those that
+/// received requests from the clients involved.
 fn holders(run: &Run, subject: &Subject<'_>) -> BTreeSet<usize> {
     let mut holders = BTreeSet::new();
     for client in &subject.clients {
@@ -184,13 +185,13 @@ fn holders(run: &Run, subject: &Subject<'_>) -> BTreeSet<usize> {
                     && period.contains(&call.request.sent)
                     && call.request.arrived >= Some(subject.since)
             });
-            // The last server to receive a request is the one that answered. In a liveness or budget failure there may
-            // be no answer, so any server that the client reached may be at fault.
+            // Normally take only the last server that the client reached, which is the one that answered. If the test
+            // failed on liveness or a resource budget, there may be no answer, so any server reached may be at fault.
             let count = if subject.is_gradual() { usize::MAX } else { 1 };
             holders.extend(reached.take(count).map(|call| call.to));
         }
     }
-    // In a run with several groups, only the recording of a group that broke a rule includes the verdict.
+    // If the run has several groups of servers, `verdict` is set only for a group that broke a rule.
     if let Some(verdict) = &run.verdict {
         holders.extend(&verdict.subject.servers);
         if holders.is_empty() {

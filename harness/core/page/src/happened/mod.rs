@@ -39,8 +39,8 @@ pub use self::group::Group;
 pub use self::stop::Stops;
 pub use self::subject::Subject;
 
-/// The name of the timeline track that shows the `happened` lines. The timeline page initially shows the period that
-/// this track covers.
+/// The name of the timeline track that shows the lines of a report's `happened` block. The timeline page opens zoomed
+/// to the period that this track covers.
 pub const TRACK: &str = "happened";
 
 /// The entry in a recording's `gaps` list that says that only the end of the run was recorded. Stored recordings are
@@ -60,7 +60,7 @@ pub const NO_TIMEOUT: &str = " without a timeout";
 /// A clerk or server counts as still active if it made a call within this time before the failure.
 const RECENTLY: Micros = 2_000_000;
 
-/// Maximum number of terminal rows for the quoted steps.
+/// The maximum number of terminal rows that the steps in a report's `happened` block may take.
 const ROWS: usize = 20;
 
 /// Maximum number of terminal rows for steps with `Weight::Context`. These count towards `ROWS`.
@@ -71,12 +71,13 @@ const ROW: usize = WIDTH - 27;
 
 /// Protocol-specific knowledge about steps and messages. Use `()` if there is none.
 pub trait Protocol {
-    /// Returns the steps in which a group's servers acted on the failure's subject.
+    /// Returns the steps in which a group's servers acted on the subject: the entry, term or operation that the failure
+    /// is about.
     fn steps<'a>(&self, _: &Subject<'a>, _: &Group<'a>) -> Vec<Step> {
         Vec::new()
     }
 
-    /// Returns a short description of a request, or `None` unless the protocol recognizes all of its important fields.
+    /// Returns a short description of a request. Returns `None` if any of its important fields is not recognized.
     fn brief(&self, _request: &str) -> Option<String> {
         None
     }
@@ -92,14 +93,15 @@ impl Protocol for () {}
 /// The priority of a step when there is no room to quote them all. Variants are ordered from most to least important.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
-    /// The first step that departs from normal behaviour, or a step in which the subject went wrong.
+    /// The first step that departs from normal behaviour, or a step in which something went wrong with the failure's
+    /// `Subject` (an entry, term or operation).
     Decisive,
     /// A fault in a run that has few faults, such as a shrunk run.
     Fault,
-    /// Any other step in the subject's history.
+    /// An ordinary step in the history of the entry, term or operation that the failure is about.
     History,
-    /// A step taken by a server involved in the failure (a holder). It is demoted to `Context` if it comes before the
-    /// subject's first step.
+    /// A step taken by a *holder*: a server that is involved in the failure. The step is demoted to `Context` if it
+    /// comes before the history of the failure's `Subject` begins.
     Holder,
     /// Background information, which is quoted only if there are rows to spare. Later steps are preferred.
     Context,
@@ -133,7 +135,8 @@ impl Step {
         Step { text: format!("{}; {remark}", self.text), ..self }
     }
 
-    /// Returns `true` if both steps quote the same thing. A call may be selected twice, with different remarks.
+    /// Returns `true` if both steps describe the same event. Two steps about the same call can differ in their text,
+    /// because each may have its own remark appended.
     fn repeats(&self, other: &Step) -> bool {
         let is_same_call = self.call.is_some() && self.call == other.call;
         self.at == other.at && (is_same_call || self.text == other.text)
@@ -151,7 +154,8 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
 
     let injected = faults::injected(&subject, protocol);
-    // A restarted server's first state has the same timestamp as the restart, so put restarts first in the list.
+    // A restart has the same timestamp as the step that shows the restarted server's first state. Put restarts at the
+    // front of the list, so that the stable sort by time keeps each restart before that step.
     let (restarts, others): (Vec<Step>, Vec<Step>) =
         injected.iter().cloned().partition(|fault| faults::starts_a_server(&subject, fault));
     steps.splice(..0, restarts);

@@ -9,7 +9,8 @@ use super::exchange::Exchange;
 pub(super) const WRONG_GROUP: [&str; 6] =
     ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
 
-/// Lowercase substrings of reply names that mean "this server has no result", for reasons other than `WRONG_GROUP`.
+/// Lowercase substrings of reply names that mean "this server has no result". Replies that mean "this group does not
+/// serve the shard" are listed separately, in `WRONG_GROUP`.
 pub(super) const ERRORS: [&str; 9] = [
     "wrongleader",
     "notleader",

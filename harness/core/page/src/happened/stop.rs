@@ -7,7 +7,8 @@ use labrecord::{Stop, Verdict};
 
 use super::Subject;
 
-/// The maximum delay between a server making a decision and the tester observing it, which happens a few steps later.
+/// The maximum delay between a server's decision and the moment at which the tester observes that decision, a few
+/// scheduling steps later.
 const REACTION: Micros = 100;
 
 /// The facts from a recording that are needed to choose where to stop.
@@ -19,7 +20,8 @@ pub struct Stops {
 }
 
 impl Stops {
-    /// Collects the necessary facts from a run's recording. Returns `None` if the run passed.
+    /// Reads a run's recording, and collects the facts needed to choose where a debugger should stop. Returns `None` if
+    /// the run passed.
     pub fn of(run: &Run) -> Option<Stops> {
         let subject = Subject::of(run, &())?;
         let mut arrivals = BTreeMap::<_, Vec<_>>::new();
@@ -31,8 +33,9 @@ impl Stops {
         Some(Stops { at_failure: at_failure(&subject), verdict: subject.verdict.kind, arrivals })
     }
 
-    /// Returns the best place to stop, which is at the first message that may have caused `violation`. If `violation`
-    /// is `None`, the failure is used in its place. For a panic, the place to stop is the panic itself.
+    /// Returns the best place to stop in a debugger: the arrival of the first message that may have caused
+    /// `violation`. If `violation` is `None`, looks for the message that may have caused the test's failure instead.
+    /// If the run panicked, returns the panic itself.
     pub fn best(self, violation: Option<Stop>) -> Option<Stop> {
         if self.verdict == Verdict::Panic {
             return self.at_failure;
@@ -45,8 +48,8 @@ impl Stops {
     }
 }
 
-/// Returns a stop at the time of the failure. It is on the client that the failure is about, if there is one, and
-/// otherwise on the last server that the failure names.
+/// Returns a point at which a debugger can stop, at the time of the failure. Its node is the client that the failure is
+/// about, if there is one, and otherwise the last server that the failure names.
 fn at_failure(subject: &Subject<'_>) -> Option<Stop> {
     let server = || {
         let group = subject.groups.iter().find(|group| !group.holders.is_empty())?;

@@ -1,5 +1,5 @@
-//! Finds the *subject* of a failure: the index, term, budget, operations, clients or tracks that the failed check
-//! named.
+//! Finds the *subject* of a failure: the things that the failed check named. These can be a log index, a term, a
+//! resource budget, clients and their operations, or timeline tracks.
 
 use std::ops::Range;
 
@@ -23,7 +23,8 @@ pub struct Subject<'a> {
     pub verdict: &'a FailureReport,
     /// The start of the relevant period: when the first of `operations` began, or when the test began to wait.
     pub since: Micros,
-    /// The time at which the subject went wrong. For a wrong answer, this can be long before the test noticed it.
+    /// The end of the relevant period: when the operation with the wrong answer returned, or otherwise when the test
+    /// failed. The test may notice a wrong answer long after it was returned.
     pub end: Micros,
     pub(super) groups: Vec<Group<'a>>,
     /// The client operation that went wrong, followed by the operations that it contradicts. Empty if the failure is
@@ -69,13 +70,13 @@ impl<'a> Subject<'a> {
         Some(subject)
     }
 
-    /// Returns `true` if the subject is a client or a client's operation.
+    /// Returns `true` if the failure is about a client or a client's operation.
     pub fn is_about_clients(&self) -> bool {
         !self.clients.is_empty()
     }
 
-    /// Returns the periods in which `client`'s calls are relevant: the duration of each of its operations in the
-    /// subject, or the whole run if there are none.
+    /// Returns the periods in which `client`'s calls are relevant to the failure. There is one period for each of the
+    /// client's operations in `self.operations`. If it has none there, the whole run is relevant.
     pub(super) fn periods_of(&self, client: &str) -> Vec<Range<Micros>> {
         let own = self.operations.iter().filter(|op| op.client == client);
         let mut periods: Vec<_> = own.map(|op| op.from..op.to.unwrap_or(Micros::MAX)).collect();
@@ -131,8 +132,9 @@ fn names<'a>(run: &'a Run, verdict: &FailureReport) -> Vec<&'a str> {
 
 /// Returns the operation that went wrong, followed by those that it contradicts.
 fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<&'a Operation> {
-    // A check on the servers may fail first, even though the client history also has a contradiction. An operation that
-    // the check did not name is therefore used only if the failure names no index, term or client.
+    // The client history may contain a contradiction even if the check that failed was about the servers. So blame only
+    // the operations of clients that the failure names. If it names no index, term or client, any operation may be
+    // blamed.
     let may_be_any = verdict.subject.index.is_none()
         && verdict.subject.term.is_none()
         && !names.iter().any(|name| is_client(name));
@@ -147,12 +149,13 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
         return [culprit].into_iter().chain(contradicted).chain(revived).collect();
     }
 
-    // A check may mark the operation that it was waiting for when it timed out.
+    // If a check timed out while waiting for an operation, it may have marked that operation as the culprit.
     if let Some(pending) = marked(Mark::Culprit).filter(|op| op.to.is_none() && may_be_any) {
         return vec![pending];
     }
 
-    // If no client is named, use the operation that is pending or has just returned, provided that there is only one.
+    // If the failure names no client, suspect the operations that are pending or have just returned. Blame a suspect
+    // only if it is the only one.
     let is_suspect = |op: &&Operation| match op.to {
         None => verdict.kind == Verdict::Liveness && run.extensions.is_empty(),
         Some(to) => to + NOTICED > verdict.at,

@@ -9,7 +9,7 @@ fn quoted(run: &Run) -> Option<String> {
     lines(&of(run, &()))
 }
 
-/// Returns a run that failed after 9 s, with these clients and tracks as its subject.
+/// Returns a run that failed after 9 s. `about` names the clients and timeline rows that the failure involves.
 fn failed(about: &[&str]) -> Run {
     let name = |name: &&str| EventKind::Log { topic: SUBJECT.to_owned(), text: (*name).to_owned() };
     let mut verdict =
@@ -343,7 +343,8 @@ fn a_result_after_nothing_but_errors_is_a_contradiction() {
     );
     assert_eq!(contradiction("get", "None", &[r#"{"Ok":null}"#, unknown]), None);
     assert_eq!(contradiction("get", "Timeout", &[unknown]), None);
-    // The fourth call is sent as the get returns, so it belongs to the next operation.
+    // The calls are one second apart, and the get returns at 4 s. The fourth call, with the `Ok` reply, therefore
+    // belongs to the next operation.
     assert!(contradiction("get", "None", &[unknown, unknown, unknown, r#""Ok""#]).is_some());
     for result in [r#"{"wrong_leader":false}"#, r#"{"Err":"NoKey"}"#, r#"{"Err":"UnknownKey"}"#] {
         assert_eq!(contradiction("get", "None", &[unknown, result]), None, "{result}");

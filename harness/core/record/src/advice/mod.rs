@@ -16,7 +16,8 @@ const SYMPTOMS_PAGE: &str = "book/en/src/debugging/symptoms.md";
 const METHOD: &str = "general: find the first event that you did not expect, and work backwards \
     from there to the code that caused it.\nbook/en/src/debugging/index.md#working-backwards";
 
-/// Returns the advice for a graded test that failed without a hint. Its last line links to a section of the book.
+/// Returns general advice for a graded test whose failure report has no hint. The last line of the advice links to a
+/// section of the book.
 pub(crate) fn of(record: &RunRecord) -> Option<String> {
     let report =
         record.report.as_ref().filter(|report| report.hint.is_empty() && record.points > 0)?;
@@ -44,10 +45,10 @@ fn purpose(part: &str, test: &str, verdict: Verdict) -> Option<String> {
     let Row { section, text, .. } = rows(TESTS).find(|row| row.key == name)?;
     let applies = match part {
         "3A" | "3B" | "3C" | "3D" => true,
-        // The tests in these parts all end with a retry, and those in 4B with a restart. A safety failure may come from
-        // those final steps, and be unrelated to the test's purpose.
+        // Every 4A and 4B test ends by retrying an operation, and 4B tests also end with a restart. A safety failure
+        // may come from those final steps, so advice about the test's purpose could mislead.
         "4A" | "4B" => verdict != Verdict::Safety,
-        // The table does not cover other labs, although some of their tests have the same names.
+        // `tests.tsv` does not cover other parts. If one of their tests matches a row, it only shares the name.
         _ => false,
     };
     applies.then(|| format!("this test checks that {text}\n{section}"))

@@ -3,7 +3,8 @@
 use super::{Event, EventKind, Role, Run};
 
 impl Run {
-    /// Returns `true` if this server's whole state was observed. Otherwise, rules about its state are not checked.
+    /// Returns `true` if the recording shows the whole state of `server`. Rules about a server's state are checked only
+    /// if this is `true`.
     pub fn shows(&self, server: usize) -> bool {
         !self.derived.contains(&server)
     }

@@ -52,7 +52,7 @@ pub struct Change {
     /// Last index applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub applied: Option<u64>,
-    /// A leader's replication progress: the server number, next index and match index of each other server.
+    /// A leader's replication progress, as `(server number, next index, match index)` for each of the other servers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub followers: Option<Vec<(usize, u64, u64)>>,
 }
@@ -89,15 +89,15 @@ pub struct Elected {
 /// server from the same disk, and waits for the copy's first vote request, which reveals where its log ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restart {
-    /// When the server restarted, or the time of the failure if this `Restart` describes the server's disk at that
-    /// moment.
+    /// When the server restarted. A `Restart` can also describe the server's disk at the moment that the run failed, in
+    /// which case this is the time of the failure.
     pub at: Micros,
     /// The server that restarted.
     pub server: usize,
-    /// The term in which the isolated copy of the server started.
+    /// The term that the server restored, as reported by a copy of the server that was started from the same disk.
     pub term: u64,
-    /// The RPC method of the first request that the isolated copy sent.
+    /// The RPC method of `request`.
     pub method: String,
-    /// The contents of the first request that the isolated copy sent.
+    /// The contents of the first request sent by a copy of the server that was started from the same disk.
     pub request: String,
 }

@@ -7,9 +7,9 @@ pub const NEEDLESS_ELECTION: &str = "a needless election";
 pub const TERM_KEEPS_CHANGING: &str = "the term keeps changing";
 /// `start` refused a command on the leader.
 pub const COMMAND_REFUSED: &str = "a leader refused a command";
-/// Commands take longer than necessary.
+/// Agreement on a command takes longer than necessary.
 pub const SLOW_AGREEMENT: &str = "agreement is slow";
-/// Commands take longer than necessary under continuous load.
+/// Agreement on a command takes longer than necessary when commands arrive continuously.
 pub const SLOW_UNDER_LOAD: &str = "agreement is slow under load";
 /// The test reached its virtual time limit.
 pub const TOO_LONG: &str = crate::report::TOO_LONG;

@@ -100,7 +100,8 @@ impl From<RunRecord> for Record {
     }
 }
 
-/// Extracts the fields that are stored as warnings, and infers the cause from the titles used by earlier releases.
+/// Converts a record from version 1. That version stores some fields as warnings, so this moves them back into fields.
+/// It does not store `cause`, which is inferred from the failure's title.
 impl From<Record> for RunRecord {
     fn from(mut old: Record) -> RunRecord {
         let warnings = &mut old.warnings;

@@ -23,7 +23,8 @@ use crate::settings::variables::Values;
 /// The time limit for the child's setup and teardown, which may block on something that this process holds.
 const SETUP: Duration = Duration::from_secs(10);
 
-/// Returns the explained record, or `None` if the caller must explain the failure in this process.
+/// Explains a failure in a child process, and returns the run's record with the explanation added. Returns `None` if
+/// the caller must explain the failure in this process instead.
 pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
     let binary = env::current_exe().ok()?;
     let is_libtest = !worker::is_exclusive()

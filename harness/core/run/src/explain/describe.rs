@@ -75,8 +75,8 @@ impl TestCase {
             let warning = is_explicable.then(|| self.warning_of_chance(seed, &record));
             tell(&record, warning.clone().map(Pending::Explanation));
 
-            // Only one failure gets a full explanation, but the JSON and JUnit formats include a report for every test,
-            // so add the call stack here.
+            // Add the call stack now, because only one failure gets a full explanation later, and it may not be this
+            // one. The JSON and JUnit formats still include a report for every failed test.
             let muted = worker::mute();
             let stack = self.call_stack(seed, options, run);
             drop(muted);
@@ -88,8 +88,10 @@ impl TestCase {
         record
     }
 
-    /// Returns `true` if this process reports only verdicts, and leaves explanations to another process. `cargo test`
-    /// shows only one full report, so once all verdicts are known, it starts another worker to explain that seed.
+    /// Returns `true` if this process reports only verdicts, and leaves explanations to another process.
+    ///
+    /// `cargo test` explains only one failure in full. It waits for all verdicts, and then starts another worker to
+    /// explain the failure that it has chosen.
     pub(crate) fn gives_only_verdicts(&self, settings: &Settings) -> bool {
         let is_asked_for_verdicts =
             worker::session().is_some_and(|(link, _)| link.job.order.seeds.is_empty());
@@ -119,11 +121,11 @@ impl TestCase {
             return;
         }
         let muted = worker::mute();
-        // Check that the failure is reproducible, except under `grade`, where `run_on` has already rerun the test's
-        // first failure.
+        // Decide whether to check that the failure is reproducible. Under `grade` (`supervised`) there is no need,
+        // because `run_on` has already rerun the test's first failure.
         let is_open = !options.settings.supervised && !run.does_not_repeat;
-        // A short nondeterministic run may repeat its steps by chance, so rerun it several times. A long run is not
-        // rerun here, because it is compared with its recording later.
+        // Rerun a short run several times, because a nondeterministic one may take the same steps twice by chance. For
+        // a long run, `tries` is 0. Such a run is repeated later to record it, and the two runs are compared then.
         let tries = RERUNS.min(LONGEST_RECORDED / run.report.switches.max(1));
         if is_open && self.fails_by_chance(seed, options, run, tries) {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
@@ -187,8 +189,8 @@ impl TestCase {
 
     /// Returns the run's CPU time and the reference solution's estimated CPU time, in microseconds.
     fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
-        // Return early if there is no CPU time. A stuck run has none, and may have used up the threads that computing
-        // the estimate needs.
+        // Check `run.cpu` first, because computing the estimate needs threads. A stuck run may have used them all up,
+        // but such a run has no CPU time, so it returns here.
         let spent = run.cpu?;
         let estimate = self.test.estimate?(run.report.virtual_time, &run.measures)?;
         Some((micros(spent), micros(estimate)))

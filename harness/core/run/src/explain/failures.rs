@@ -72,8 +72,9 @@ pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
 }
 
 fn out_of_time(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failure {
-    /// A lock is blamed only if it blocked a task within this time before the limit. The margin is needed because the
-    /// limit may expire just after one slow call has returned, before the next one has blocked anything.
+    /// A lock is blamed for a timeout only if it blocked a task at most this long before the test's time limit. The
+    /// lock need not be blocking a task at the limit itself: one slow call under the lock may have just returned, and
+    /// the next may not have blocked anything yet.
     const RECENTLY: Duration = Duration::from_secs(5);
     let limit = format!("the test ends within {} of virtual time", span(test.time_limit));
     let running = format!("the test was still running {}", at(end.at));
@@ -142,13 +143,14 @@ fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -
     }
     match place.filter(|place| is_in_workspace(place)) {
         Some(place) => !is_in_crates(place, solution),
-        // The panic is outside the workspace, so decide by the node: student code runs on server and client nodes.
+        // The location is unknown or outside the workspace, so decide by the node. The harness runs on `main`, and
+        // student code runs on server and client nodes.
         None => is_on_its_node || task.is_none(),
     }
 }
 
-/// Returns the failure for a panic outside a lab. The same user wrote both the servers and the scenario, so an
-/// `assert!` counts as a check.
+/// Returns the failure for a panic in a test that is not part of a lab. There, the same user wrote both the servers and
+/// the scenario, so a failed `assert!` in either is an ordinary test failure.
 fn outside_a_lab(end: &sim::Failure) -> Failure {
     let node = end.task.as_ref().map_or("main", |task| &task.node);
     let title = match node {
@@ -163,7 +165,8 @@ fn outside_a_lab(end: &sim::Failure) -> Failure {
         .expected("every assertion holds")
         .observed(format!("{place}, {}: {}", at(end.at), end.message))
         .hint(end.place.as_deref().unwrap_or_default());
-    // A scenario's assertions may depend on any of its operations, so shrinking must not remove those.
+    // `always` lets shrinking remove the scenario's operations. Use it only for a panic on a server, because an
+    // assertion in the scenario or in a client may depend on any of those operations.
     if node == "main" || is_client(node) { failure } else { failure.always() }
 }
 
@@ -193,8 +196,8 @@ fn panicked(
     } else {
         (Verdict::Panic, "a server panicked")
     };
-    // If the solution called the code that panicked, point the hint at that call. The caller is known only in builds
-    // with line numbers, so it must not affect the verdict.
+    // The panic message may name the call that led to the panic. If that call is in the solution, point the hint at it.
+    // Only builds with line numbers can identify the call, so it must not affect the verdict.
     let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
         Some((what, caller)) if is_in_crates(caller, solution) => {
             (format!("{what}, at {hint}"), caller)

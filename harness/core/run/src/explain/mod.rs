@@ -49,8 +49,8 @@ impl TestCase {
         run: &Run,
         tries: u64,
     ) -> bool {
-        // A rerun that runs out of stacks or exceeds the time limit for a step proves nothing, because both depend on
-        // the machine and not on the seed.
+        // A run proves nothing if it could not allocate a task or hit a wall-clock timeout. Both outcomes depend on the
+        // machine, not on the seed.
         let is_conclusive =
             |run: &Run| !matches!(run.cause, Some(Cause::TooManyTasks | Cause::StuckTask));
         if !run.is_worth_analysing()
@@ -100,8 +100,8 @@ impl TestCase {
             smaller = guarded(record, |record| shrink(self, seed, options, run, record));
         }
         let stack = self.call_stack(seed, options, run);
-        // Discard the shrunk run if its call stack differs. It panics at the same line, but that line may be in a
-        // helper function that a different bug also reaches.
+        // If the failure is a panic, discard a shrunk run that panics with a different call stack. Both runs panic at
+        // the same line, but that line may be in a helper function that two different bugs reach.
         smaller.take_if(|shrunk| self.call_stack(seed, &shrunk.options, &shrunk.run) != stack);
         if let Some(smaller) = &smaller {
             self.switch_to(seed, smaller, record);
@@ -157,7 +157,8 @@ impl TestCase {
         let replay = record.shrunk.as_ref().map(|shrunk| self.replay_command(shrunk, record));
         let verdict = verdict(run, record, replay);
         let record_run = || self.recording(seed, &recorded, trace, verdict.as_ref());
-        // Include `log` messages in the timeline, unless evaluating their arguments changes the run.
+        // Try to include the `log` crate's messages in the timeline. Evaluating their arguments can have side effects,
+        // so if the trace differs, record the run again without them.
         let forwarding = worker::is_exclusive().then(Forwarding::begin).flatten();
         let with_log = forwarding.map(|_forwarding| record_run());
         let mut recording = with_log
@@ -182,13 +183,14 @@ impl TestCase {
             ));
         }
 
-        // The contradiction check assumes the labs' rules for clients, which other protocols need not follow.
+        // The search for contradictory replies assumes that clients behave as the labs require. Tests of other
+        // protocols skip it, because their clients may behave differently.
         let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
         let contradiction =
             has_lab_rules.then(|| add_contradiction(&mut recording, record)).flatten();
         let exits = has_lab_rules.then(|| exits::first(&recording)).flatten();
 
-        // A stopping point is useful only with `cargo debug`, which only the labs have.
+        // Suggest where to stop in a debugger only for lab tests, because only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();
 
@@ -196,7 +198,8 @@ impl TestCase {
         let mut analysis: Box<dyn Analysis> = if is_whole {
             self.test.kit.analyse(recording, is_same)
         } else {
-            // A run is often long because of a livelock, whose cause usually comes earlier. Check the beginning too.
+            // Only the end of this long run was recorded. Long runs are often livelocks, whose cause usually comes
+            // before the recorded part, so record and check the beginning too.
             let verdict = recording.verdict.clone();
             let beginning = RunOptions { step_limit: Some(LONGEST_RECORDED), ..options.clone() };
             let mut analysis = self.test.kit.analyse_end(recording, is_same);
@@ -211,7 +214,8 @@ impl TestCase {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // Blame exited tasks only if there is no other explanation, because a task may end by design.
+        // Blame the failure on a background task that exited only if there is no other explanation, because a task may
+        // exit by design.
         if let Some(exits) = exits.filter(|_| blame.rule.is_none() && record.earlier.is_none()) {
             record.earlier = Some(earlier(exits.stop.at, exits.text));
             record.stop = stops.and(Some(exits.stop));
@@ -234,7 +238,7 @@ impl TestCase {
 fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
     let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
     let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
-    // For other failures the hint is a source location, which must be kept.
+    // Replace the hint only for safety and liveness failures. Otherwise it is a source location, which must be kept.
     if !matches!(verdict.kind, Verdict::Safety | Verdict::Liveness) {
         return None;
     }
@@ -264,7 +268,8 @@ fn is_recorded(options: &RunOptions, run: &Run) -> bool {
         Timelines::Always => true,
         Timelines::Never => false,
     };
-    // Do not record a failure that would take seconds to reproduce, or that would end differently when recorded.
+    // Recording reruns the seed. Skip it if the rerun would take seconds to fail, as with a stuck task, or might not
+    // fail at the same step.
     let repeats = run.failure.as_ref().is_none_or(budget::repeats);
     is_wanted && repeats && options.settings.engine == Engine::Simulated
 }

@@ -7,8 +7,10 @@ use labsupervisor::worker::{self, say};
 use labworld::Measures;
 use labworld::note::{Flaw, Note};
 
-/// Prints the notes for a passing run, skipping notes that have already been printed. `rerun` returns a command that
-/// reproduces the run and treats violations revealed by `view` as failures.
+/// Prints the notes for a passing run, skipping notes that have already been printed.
+///
+/// `rerun` returns a command that reproduces the run. Under that command, a violation that only a server's `view`
+/// reveals fails the test.
 pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String) {
     let line = |text: &str| wrap(&format!("  {test}: {text}"), 4) + "\n";
     for remark in measures.remarks.lock().iter() {
@@ -37,7 +39,8 @@ pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String)
                 );
             }
             Note::NotChecked(_) => say(&line(&text), Some(&text)),
-            // Print this note for every test that it applies to, so that no pass appears to prove more than it does.
+            // Include the test's name in the deduplication key, so that every affected test prints this note.
+            // Otherwise, a test could appear to have been checked against the specification when it was not.
             Note::NotCheckedBySpec(_) => say(&line(&text), Some(&line(&text))),
         }
     }

@@ -48,7 +48,7 @@ pub(crate) fn shrink(
     let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
     let allowance = allowance(&options.settings)?;
     let options = RunOptions { record: true, ..options.repeating(run) };
-    // Run it again, this time recording its faults.
+    // Rerun the failing seed, this time recording the faults that are injected.
     let best = case.run(seed, &RunOptions { time_limit: None, ..options.clone() });
     if best.failure != run.failure {
         return None;
@@ -113,8 +113,8 @@ impl Search<'_> {
     /// Returns `true` if the scenario may rely on a fault happening, as in `assert!(has_noticed_the_crash)`. Removing
     /// faults from such a scenario could make correct code fail.
     ///
-    /// Lab scenarios check which faults actually happened, so they are safe to shrink. For any other scenario, the only
-    /// way to tell is to run it without faults: if it passes, its assertions do not depend on any fault.
+    /// Lab scenarios check which faults actually happened, so they are safe to shrink. Any other scenario is run once
+    /// without faults. If that run passes, the scenario's assertions do not depend on any fault.
     fn may_presuppose_a_fault(&self) -> bool {
         if self.failure.always
             || self.case.test.is_lab()
@@ -186,8 +186,8 @@ impl Search<'_> {
             subset
         };
 
-        // First try keeping only the last 0, 1, 2, 4, ... events, because often few or none are needed. The final
-        // candidate keeps them all, so that the replay file at least lists them.
+        // First try keeping only the last 0, 1, 2, 4, ... events, because often few or none are needed. Finally try
+        // keeping all of them, so that the replay file lists the events even if none can be removed.
         let count = left.len();
         let sizes = std::iter::once(0)
             .chain((0..).map(|power| 1 << power))
@@ -275,8 +275,8 @@ impl Search<'_> {
     fn save(&self, minimal: bool) -> Option<Shrunk> {
         let (all, left) = (&self.all, &self.best.happened);
         let virtual_seconds = self.best.report.virtual_time.as_secs_f64();
-        // Compare the number of faults first. A run with fewer faults counts as smaller even if that gave its clients
-        // time for more commands.
+        // Compare faults before commands. Removing faults can give clients time to send more commands, but such a run
+        // should still count as smaller.
         let size = |happened: &Happened| {
             (happened.faults.len() + happened.messages.len(), happened.commands.len())
         };

@@ -1,4 +1,4 @@
-//! Captures the call stack of a panic. Failures do not include one, so this takes a separate run.
+//! Captures the call stack of a panic. A failure does not record its call stack, so this module reruns the seed.
 
 use std::backtrace::Backtrace;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 
 use crate::run::{Run, RunOptions, TestCase};
 
-/// An observer that captures the stack of the panic that fails a run. It ignores panics at other locations, which were
-/// either caught or raised during unwinding.
+/// An observer that captures the call stack of the panic that fails a run, which it recognizes by source location. Any
+/// other panic in the run was either caught or raised during unwinding, and is ignored.
 struct FatalPanic {
     /// The location of the panic to capture, as `file:line`.
     place: String,
@@ -28,10 +28,11 @@ impl Observer for FatalPanic {
 }
 
 impl TestCase {
-    /// Returns the call stack to append to a panic's hint, with a newline before each line.
+    /// Reruns a run that panicked, and returns the call stack to append to the failure's hint. Each line of the result
+    /// is preceded by a newline.
     ///
-    /// Returns `None` under `grade`, because a sweep has too many failures to rerun each one, and a graded binary
-    /// cannot read its own debug symbols.
+    /// Returns `None` when the `grade` command runs the test. A sweep has too many failures to rerun each one, and a
+    /// test binary that is being graded cannot read its own debug symbols.
     pub(super) fn call_stack(&self, seed: Seed, options: &RunOptions, run: &Run) -> Option<String> {
         let settings = &options.settings;
         let failure = run.failure.as_ref().filter(|failure| failure.verdict == Verdict::Panic)?;

@@ -80,8 +80,8 @@ fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
     places
 }
 
-/// Lists a part's `todo!`s in one file. If there are none but a comment mentions the part, lists the file itself,
-/// because missing fields cannot be marked with `todo!`.
+/// Lists the `todo!`s for a lab part in one file. If there are none but a comment mentions the part, lists the file
+/// itself. Some work, such as adding a struct field, can only be marked with a comment.
 fn list_file(name: &str, text: &str, part: &str) -> Vec<String> {
     let todos = todos(text).into_iter().filter(|(_, todo, _)| *todo == part);
     let mut places: Vec<_> =

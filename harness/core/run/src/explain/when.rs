@@ -11,15 +11,17 @@ use labsupervisor::worker;
 use crate::run::repeat::{Allowance, in_parallel, workers};
 use crate::run::{Run, RunOptions, TestCase};
 
-/// The number of continuations that are run from each point in time. Every point uses the same branch numbers, so two
-/// samples differ only if a random choice was made between their times.
+/// How many times the run is forked at each sampled time, to estimate the failure rate from that time on.
+///
+/// Every sample uses the same `Fork::branch` values, and thus the same random numbers. Two samples therefore differ
+/// only if the run made a random choice between their times.
 const RUNS: u32 = 30;
 
-/// The minimum number of runs that the step budget (`Allowance`) must cover. With fewer, the analysis is skipped.
+/// The `LAB_WHEN` analysis is skipped unless its budget of simulation steps is enough for this many runs.
 const FEWEST: u32 = 4 * RUNS;
 
-/// Returns `true` if the samples pinpoint when the failure became likely. Like [`risk::of`], it ignores any jump in the
-/// failure rate from the sample at time 0.
+/// Returns `true` if the samples pinpoint when the failure became likely. Like [`risk::of`], this ignores any jump in
+/// the failure rate between the sample at time 0 and the next sample.
 pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     let jumps =
         samples.array_windows().filter_map(|&[from, to]| Some((from.jump_to(to)?, to.at, from.at)));
@@ -27,8 +29,8 @@ pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     later.max().is_some_and(|(_, to, from)| risk::is_narrow(&(from..to + 1)))
 }
 
-/// Samples the failure rate at as many points in time as the step budget permits. Returns no samples if the run passed
-/// or `LAB_WHEN` is off.
+/// Estimates, for several times in a failed run, how likely the failure is from that time on. Takes as many samples as
+/// the budget of simulation steps permits. Returns no samples if the run passed or `LAB_WHEN` is off.
 pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &Run) -> Vec<Sample> {
     let allowance = Allowance::of(options.settings.when.unwrap_or_default());
     if !run.is_worth_analysing() || !allowance.affords(FEWEST, run) {

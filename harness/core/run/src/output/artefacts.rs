@@ -93,7 +93,8 @@ pub fn folder() -> PathBuf {
 
 fn folder_of(program: &Path) -> PathBuf {
     let name = program.file_name().and_then(|name| name.to_str()?.rsplit_once('-'));
-    // The name has no hash if `grade` is running a renamed copy of the binary, which it does in a separate directory.
+    // The file name has no `-<hash>` suffix when `grade` runs a renamed copy of the binary. `grade` runs that copy in a
+    // separate working directory, so use a relative path.
     let Some((name, _hash)) = name else { return "target/lab".into() };
     let is_lab = name.trim_end_matches(|c: char| c.is_ascii_digit()) == "lab";
     let target = profile_of(program).and_then(Path::parent);

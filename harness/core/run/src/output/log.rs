@@ -88,8 +88,9 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
     }
     STATE.servers.store(servers, Ordering::Relaxed);
     put(&format!("{HEADING}{heading}\n"));
-    // If other tests share this process, one of them may be rerunning a seed. Forwarding `log` records can change a
-    // run, so leave it on permanently rather than switching it off between that seed's runs.
+    // Forwarding the `log` crate's records to `tracing` can change a run, and it affects the whole process. If other
+    // tests share the process, leave it on permanently. Otherwise it could be switched off between another test's run
+    // and its rerun of the same seed.
     if !worker::is_exclusive() {
         lines::forward_log();
     }
@@ -207,8 +208,8 @@ impl Listener for Printer {
             return false;
         }
         let (topic, level) = (metadata.target(), Some(*metadata.level()));
-        // The target of an event defaults to its module path. Such an event, or one from `labrt::println!`, may name
-        // its real topic in its text (see `old_style`), so it cannot be filtered until the text is known.
+        // Do not filter an event yet if it has no explicit topic: it comes from `labrt::println!`, or its target is
+        // just a module path (the default). Its text, which is not available here, may name a topic (see `old_style`).
         let may_name_another = topic == PRINT || topic.contains("::");
         may_name_another
             || STATE
@@ -262,7 +263,8 @@ fn message(event: &NetEvent<'_>, kit: &dyn Kit) {
     line(RPC, None, node, &[from, to], &text);
 }
 
-/// Returns the kit's summary of a message, or the start of its contents if the kit does not recognize it.
+/// Returns a message's contents for the log. This is the protocol-specific summary from `kit` if it recognizes the
+/// message, and the start of the raw contents otherwise.
 fn contents(event: &NetEvent<'_>, kit: &dyn Kit) -> String {
     const SHOWN: usize = 80;
     let text = event.content.unwrap_or_default();

@@ -24,7 +24,7 @@ const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the 
 pub(crate) enum Reporter {
     /// Results are sent to the `cargo test` supervisor that started this process.
     Session(&'static Link),
-    /// Results are sent to a `grade` command, which needs only the records.
+    /// Results are sent to the `grade` command that started this process. It gets each seed's record, but no events.
     Order(&'static Link),
     /// Results are printed directly, because there is no supervisor. This is the case under libtest and in examples.
     Plain(Box<RefCell<Outcome>>),
@@ -57,7 +57,8 @@ impl Reporter {
                 link.job.session.as_ref().is_some_and(|session| !session.is_captured)
             }
             Reporter::Order(_) => false,
-            // After a failure, libtest also shows the output of the passing seeds. Many headings would bury the report.
+            // libtest shows a failed test's captured output, including that of the seeds that passed. Omit the headings
+            // if there are many seeds, because they would bury the failure report.
             Reporter::Plain(_) => {
                 let is_captured = Arguments::parse(&arguments::words())
                     .is_ok_and(|arguments| arguments.captures());
@@ -112,8 +113,8 @@ fn print(outcome: &mut Outcome) {
     let Some(failed) = &outcome.failed else { return };
     let Rendered { evidence, conclusion } = report::of(failed, None);
     let report = report::paint(&(evidence + &conclusion));
-    // With a heap limit, labheap may have stopped the task inside a `println!`. The task would then still hold the
-    // output lock and libtest would wait for it forever, so print the report and exit instead.
+    // If there is a heap limit, labheap may have stopped the stuck task inside a `println!`. That task would still hold
+    // the output lock, and libtest would wait for the lock forever. So print the report here and exit the process.
     let is_heap_limited = labrt::budget::heap::held() != 0;
     if failed.record.cause == Some(Cause::StuckTask) && is_heap_limited {
         terminal::err(&(report + &terminal::fit(STUCK_UNDER_LIBTEST)));

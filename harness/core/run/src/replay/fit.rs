@@ -16,7 +16,10 @@ use crate::run::Run;
 
 impl Replay {
     /// Compares a replayed run with its replay file, whose contents are `text`. Returns warnings if the run did not end
-    /// as the file describes. Also clears the run's failure if it may be due only to steps that the file omits.
+    /// as the file describes.
+    ///
+    /// A replay file may omit steps that the scenario relies on. If that alone could explain the run's failure, this
+    /// also clears the failure.
     pub(crate) fn review(&self, text: &str, run: &mut Run) -> Vec<String> {
         let void = run.failure.take_if(|failure| self.causes(failure)).map(|failure| {
             run.signature = None;
@@ -30,15 +33,16 @@ impl Replay {
         self.remark(text, &run.happened, failure).into_iter().chain(void).collect()
     }
 
-    /// Returns `true` if replaying this file could make a correct server fail in this way.
+    /// Returns `true` if replaying this file could cause `failure` even with correct servers.
     ///
-    /// If the violated rule is an invariant, shrinking removes commands as well as faults. Once the bug is fixed, the
-    /// replayed scenario gets further than before, and may expect results from commands that were never submitted.
+    /// This can happen if the original failure violated an invariant, because shrinking then removes commands as well
+    /// as faults. Once the bug is fixed, the replayed scenario gets further than before, and may expect results from
+    /// commands that were never submitted.
     fn causes(&self, failure: &Failure) -> bool {
         if failure.title == FAULT_IS_MISSING {
             return true;
         }
-        // With shortened waits, whatever the scenario expects may not have had time to happen.
+        // If the file shortens the scenario's waits, an expectation may fail just because it was checked too soon.
         if self.lists(ScenarioFault::SHORT_WAIT) {
             return !holds_at_any_pace(failure) && !is_same_failure(&self.fails, &failure.title);
         }
@@ -92,8 +96,8 @@ impl Replay {
 struct Listed {
     /// The event's name, such as `crash 17`.
     name: String,
-    /// The file's comment on how the event originally happened, such as `S2, at 3.214 s`. `None` if the line has no
-    /// comment that ends with a time.
+    /// The comment on the event's line in the file, such as `S2, at 3.214 s`. It describes the event as it happened in
+    /// the original run. `None` unless the line has a comment that ends with a time.
     then: Option<String>,
 }
 
@@ -110,9 +114,10 @@ impl Listed {
         let Some(now) = happened.get(name) else {
             return Some(format!("`{name}` did not happen"));
         };
-        // Compare only the time and the servers: the rest of the comment is worded differently in each release.
+        // `then` describes the event in the file, and `now` describes it in this run. Compare only their times and
+        // servers, because the rest of the wording differs between releases.
         let then = self.then.as_ref()?;
-        // Earlier releases did not list the servers in a partition, so a comment without servers matches any.
+        // Files from earlier releases do not list the servers in a partition, so skip this check if `then` names none.
         let has_same_servers = servers(then).next().is_none() || servers(then).eq(servers(now));
         let is_same = time(then) == time(now) && has_same_servers;
         let then = labrecord::excerpt(then);

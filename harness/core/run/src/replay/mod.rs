@@ -39,7 +39,8 @@ use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
 
-/// The maximum length of a line in bytes, excluding its comment. It is limited because warnings quote lines.
+/// The maximum length in bytes of a line in a replay file, excluding its comment. Warnings quote these lines, so the
+/// limit keeps the warnings short.
 const MAX_LINE: usize = 1000;
 
 /// The contents of a replay file: everything needed to reproduce a run.
@@ -98,7 +99,8 @@ impl FromStr for Replay {
     }
 }
 
-/// Returns `true` if a correct server can never fail in this way, no matter how short the scenario's waits are.
+/// Returns `true` if `failure` indicates a bug even when the scenario's waits have been shortened. A correct server can
+/// never fail in this way, no matter how little time it is given.
 pub(crate) fn holds_at_any_pace(failure: &Failure) -> bool {
     failure.always
         && matches!(failure.verdict, Verdict::Safety | Verdict::Panic | Verdict::Deadlock)
@@ -138,7 +140,7 @@ impl Line<'_> {
     fn event(&self) -> Option<String> {
         Some(match self.key.as_str() {
             "fault" | "command" => {
-                // A shortened wait does not appear among a run's events.
+                // A `short-wait` fault only shortens one of the scenario's waits. Runs do not record it as an event.
                 self.value
                     .parse::<Step>()
                     .ok()
@@ -225,9 +227,10 @@ impl Replay {
         Some(())
     }
 
-    /// Formats the file with explanatory comments. A header gives the observed failure and the numbers of faults,
-    /// commands and messages in the original run (`all`). Each listed event is described as it happened in the shrunk
-    /// run (`left`).
+    /// Formats the replay file with explanatory comments.
+    ///
+    /// A header gives the observed failure, and counts the faults, commands and messages in `all`, the events of the
+    /// original run. Each event's line gets a description from `left`, the events that remain after shrinking.
     pub(crate) fn annotated(&self, observed: &str, all: &Happened, left: &Happened) -> String {
         let mut text = format!("# {}\n", self.fails);
         for line in observed.lines() {
@@ -247,7 +250,8 @@ impl Replay {
         text + &self.noted(notes)
     }
 
-    /// Formats the file with a comment on each forced choice. `points` holds the run's choice points.
+    /// Formats the replay file with a comment on each forced choice. `points` describes the moments in the run at which
+    /// a choice could be forced.
     pub(crate) fn with_points(&self, points: &[Point]) -> String {
         self.noted(choice_notes(points))
     }

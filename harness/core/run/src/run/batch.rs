@@ -17,12 +17,13 @@ const FURTHER_RUNS: u64 = 19;
 const FURTHER: &str = "runs-for-a-premise";
 
 impl TestCase {
-    /// Runs the batch for `seed`. If a run fails, stops and returns that run, along with the seed that it used.
+    /// Runs the batch of runs that `seed` expands into. Returns one run, along with the seed that it used:
     ///
-    /// If all runs pass, returns the first run, with the statistics of the other runs added to it. If they pass but a
-    /// coverage condition was never met, returns the first run, marked as failed.
+    /// - If a run fails, the batch stops and that run is returned.
+    /// - If all runs pass, the first run is returned, normally with the statistics of the others added to it.
+    /// - If all runs pass but a coverage condition was never met, the first run is returned, marked as failed.
     ///
-    /// The first run of a batch uses `seed` unchanged, so passing in a failing run's seed reproduces that run first.
+    /// The first run uses `seed` itself. A batch that is given a failing run's seed therefore begins with that run.
     pub(crate) fn run_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
         let mut total = self.run_alone(seed, options);
         if total.failure.is_some() {
@@ -41,8 +42,8 @@ impl TestCase {
         let mut runs = 1;
         while runs < planned || !unmet.is_empty() {
             if runs >= planned + FURTHER_RUNS {
-                // `total` includes the other runs, so it would not match the first run's timeline. Repeat the first run
-                // and report that instead.
+                // Report the first run as the failure. `total` has had the later runs' statistics added, so it would
+                // not match that run's timeline. Repeat the first run to get an unmodified result.
                 let first = self.run_alone(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
@@ -57,8 +58,8 @@ impl TestCase {
             }
             unmet.retain(|premise| !run.measures.has_witnessed(*premise));
             runs += 1;
-            // With `LAB_TRACE=always`, the first run is replayed for its timeline, and the replay's trace hash is
-            // checked against `total`. Adding the other runs would change that hash.
+            // With `LAB_TRACE=always`, `total` must describe only the first run. That run is later replayed to draw its
+            // timeline, and the replay's trace hash must equal the one in `total`, which `add` would change.
             if options.settings.timelines != Timelines::Always {
                 total.add(run);
             }

@@ -27,7 +27,8 @@ const STEPS_PER_SECOND: u64 = 100_000;
 /// The number of extra steps allowed per client operation. A cluster of seven correct servers uses a fifth of this.
 const STEPS_PER_OPERATION: u64 = 500;
 
-/// The number of steps that a run in progress may take beyond what `STEPS_PER_SECOND` and `STEPS_PER_OPERATION` allow.
+/// The number of extra steps allowed while a run is in progress, on top of `STEPS_PER_SECOND` and
+/// `STEPS_PER_OPERATION`. The check at the end of the run does not include this margin.
 const STEPS_IN_ADVANCE: u64 = 1_000_000;
 
 /// The limit on the total size of a run's messages, in bytes. A correct server that eagerly resends 1 MB commands can
@@ -41,8 +42,8 @@ const MEMORY: u64 = 512 << 20;
 /// in the middle of its step.
 const SURGE: u64 = 384 << 20;
 
-/// When a run is this many steps away from its step limit, steps start being counted per task, so that the report can
-/// name the busiest tasks.
+/// Counting steps per task starts when a run has this many steps left before its limit. The counts let the failure
+/// report name the busiest tasks.
 const TALLIED: u64 = 20_000;
 
 const TOO_MANY_STEPS: &str = "too many steps";
@@ -100,8 +101,8 @@ fn steps_for(elapsed: Duration, measures: &Measures) -> u64 {
     STEPS_PER_SECOND * seconds + STEPS_PER_OPERATION * measures.operations.load(Relaxed)
 }
 
-/// Returns a failure if a completed run had far too many task switches. The simulator charges one microsecond per
-/// switch, so the cause must be a loop that polls without waiting.
+/// Returns a failure if a completed run had far too many task switches for its duration. A switch takes only one
+/// microsecond of virtual time, so such a high rate means that a loop is polling without waiting.
 pub(crate) fn too_busy(report: &sim::Summary, measures: &Measures) -> Option<Failure> {
     let operations = measures.operations.load(Relaxed);
     let seconds = report.virtual_time.as_secs() + 1;
@@ -163,7 +164,7 @@ fn busiest(shares: &[Share]) -> String {
     list("recent task switches, by task", shares, |share| 100 * share.steps / all, "%")
 }
 
-/// Lists the three spawn locations with the largest `amount`, one per line.
+/// Groups tasks by the source line that spawned them, and lists the three groups with the largest `amount`.
 fn list(heading: &str, shares: &[Share], amount: impl Fn(&Share) -> u64, unit: &str) -> String {
     let mut shares: Vec<&Share> = shares.iter().filter(|share| amount(share) > 0).collect();
     shares.sort_by_key(|share| Reverse(amount(share)));

@@ -1,7 +1,7 @@
 //! Implements `LAB_STOP`, which stops a run in the debugger started by `cargo debug`.
 //!
-//! A debugger cannot go backwards, so the seed runs twice. The first run lists the steps that execute solution code. If
-//! there is no such step at the requested time, the second run can then stop at the last one *before* that time.
+//! If no solution code executes at the requested time, the run stops at the last step *before* that time that does
+//! execute some. A debugger cannot go backwards, so the seed runs twice: once to list those steps, and once to stop.
 
 mod arrival;
 
@@ -20,7 +20,8 @@ use crate::explain::failures::RESERVED_CALL;
 use crate::explain::record::is_under_test;
 use crate::run::{Run, RunOptions, TestCase};
 
-/// A simulation step in which a node executes solution code. `point` is the first labrt call to return in that step.
+/// A simulation step in which a node executes solution code. `point` identifies the first labrt call that returned to
+/// the solution during the step.
 #[derive(Clone, Copy)]
 struct Step {
     at: Micros,
@@ -73,7 +74,7 @@ impl TestCase {
         Ok(case.run_alone(seed, &stopped))
     }
 
-    /// Runs the seed, and returns the run along with each node's steps.
+    /// Runs the seed without stopping. Returns the run, and the steps that executed solution code, keyed by node name.
     fn steps(&self, seed: Seed, options: &RunOptions) -> (Run, BTreeMap<Arc<str>, Vec<Step>>) {
         let all = Arc::new(Mutex::new(BTreeMap::<_, Vec<Step>>::new()));
         let seen = Arc::clone(&all);
@@ -134,7 +135,8 @@ impl<F: Fn(&Arc<str>, Step) + Send + Sync> Observer for Watcher<F> {
 fn times_from(stop: &Stop, steps: &[Step]) -> Vec<Micros> {
     let during = stop.at..stop.at.saturating_add(1000);
     // A visit is a step in which another node's task runs this node's code. Most visits are just the tester polling a
-    // server's state, so skip them, unless the node has no other steps or the visit is at exactly the requested time.
+    // server's state, so skip them. Keep a visit only if it is at exactly the requested time, or if all of this node's
+    // steps are visits.
     let has_tasks = steps.iter().any(|step| !step.point.is_visit);
     let counts = |step: &&Step| !step.point.is_visit || !has_tasks || step.at == stop.at;
     let mut times: Vec<Micros> = steps.iter().filter(counts).map(|step| step.at).collect();

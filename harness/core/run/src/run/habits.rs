@@ -18,27 +18,28 @@ use labworld::text::span;
 use crate::explain::record::is_under_test;
 use crate::run::TestCase;
 
-/// The sampling period, measured in labrt's periodic resource audits. Counting steps per task is expensive, so it is
-/// done in only one out of this many intervals between audits.
+/// Counting steps per task is expensive, so it is done in only one out of every `SAMPLED` intervals. An interval is the
+/// time between two of labrt's periodic resource audits.
 const SAMPLED: u64 = 32;
 
 /// The threshold for busy polling: a task that waits longer than this between steps does not count as polling.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// The number of busy-polling steps at which a warning is printed. They take about a tenth of a second.
+/// The number of busy-polling steps that triggers a warning. Simulating this many takes about a tenth of a second.
 const MANY_TURNS: u64 = 100_000;
 
-/// The number of steps added to `MANY_TURNS` per command or client operation, since a task with work to do has no
-/// reason to pause.
+/// Each command or client operation raises the busy-polling threshold, `MANY_TURNS`, by this many steps. A task that
+/// has work to do is not expected to pause.
 const TURNS_FOR_WORK: u64 = 100;
 
-/// The number of bytes saved to disk at which a warning is printed. If they are short log entries, just encoding them
-/// takes a good fraction of a second.
+/// The number of bytes saved to disk that triggers a warning. Just encoding this many bytes of short log entries takes
+/// a good fraction of a second.
 const MANY_BYTES: u64 = 75_000_000;
 
 type Place = &'static Location<'static>;
 
-/// Statistics on slow patterns, collected from labrt's periodic audits of a run's resource usage.
+/// Statistics on patterns that make a solution slow, such as busy polling. They are collected from labrt's periodic
+/// audits of a run's resource usage.
 #[derive(Default)]
 pub(crate) struct Habits {
     audits: u64,
@@ -57,10 +58,11 @@ struct Loop {
 }
 
 impl Habits {
-    /// Records an audit. Returns `true` to request a sample, in which steps are counted per task until the next audit.
+    /// Records one of labrt's periodic reports of resource usage (an *audit*). Returns `true` to ask labrt to count
+    /// steps per task until the next audit.
     ///
-    /// `is_tallied` means that the run is close to a limit, so the budget is already counting steps per task. No sample
-    /// starts then, because those counts accumulate over many audits.
+    /// `is_tallied` means that steps are already being counted per task, because the run is close to a limit. Those
+    /// counts span many audits and cannot be used here, so the result is then `false`.
     pub(crate) fn audit(&mut self, usage: Usage, shares: &[Share], is_tallied: bool) -> bool {
         (self.saved, self.saved_at) = (usage.saved, usage.saved_at);
         if let Some(since) = self.sampled_since.take() {
@@ -108,7 +110,8 @@ impl Habits {
 
         let polls = self.loops.iter().filter_map(|(spawned_at, Loop { turns, waited_at })| {
             // When a loop polls by RPC, the handler runs as often as the loop does, but the loop is what needs fixing.
-            // So give more weight to tasks that wait in the solution's code than to those that it only spawned.
+            // So give full weight to a task that last waited in the solution's code, as such a loop does. Give half
+            // weight to a task that was only spawned there.
             let (verb, place, weight) = match waited_at.filter(is_own) {
                 Some(waited_at) => ("that wait", waited_at, 100),
                 None => ("spawned", Some(*spawned_at).filter(is_own)?, 50),

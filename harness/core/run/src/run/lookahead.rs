@@ -1,8 +1,10 @@
 //! Runs the upcoming seeds of a test on spare cores.
 //!
-//! The test still consumes the results in seed order, and reruns a failing seed with no others in parallel. Its report,
-//! including the output that the report quotes, therefore does not depend on the number of cores. Nor does its verdict,
-//! because `labmain` offers spare cores only to code without statics, and a failure counts even if the rerun passes.
+//! The number of cores does not affect a test's report, or the output that the report quotes. The test consumes the
+//! results in seed order, and reruns a failing seed while no other seed is running.
+//!
+//! The number of cores does not affect the verdict either. Parallel runs would share statics, so `labmain` offers spare
+//! cores only if the tests and the solution have none. Also, a failure counts even if its rerun passes.
 
 #![expect(clippy::disallowed_methods, reason = "threads outside the runs")]
 
@@ -20,7 +22,8 @@ use crate::settings::{Settings, Timelines};
 /// How many results each thread may buffer. This smooths out differences in run length.
 const BUFFERED: usize = 4;
 
-/// A pool of threads that are assigned seeds round-robin. The receiver at the front yields the next seed's result.
+/// A pool of threads that are assigned seeds round-robin. `results` has one receiver per thread, and is rotated so that
+/// its first receiver always yields the next seed's result.
 #[derive(Default)]
 pub(super) struct Lookahead {
     results: VecDeque<Receiver<(Seed, Run)>>,
@@ -69,7 +72,8 @@ impl Lookahead {
                 self.threads.drain(..).for_each(|thread| drop(thread.join()));
                 let alone = run_here();
                 match received {
-                    // The parallel runs may have used up the space for task stacks, so trust the rerun.
+                    // Other seeds running in parallel may have used up the space for task stacks, so use the result of
+                    // running this seed alone.
                     Ok((seed, run)) if run.cause == Some(Cause::TooManyTasks) => {
                         if alone.1.failure.is_none() {
                             let warning = format!(
@@ -80,9 +84,10 @@ impl Lookahead {
                         alone
                     }
                     Ok((seed, run)) if !alone.1.repeats_failure_of(&run) => {
-                        // The report must not quote the output of the rerun.
+                        // The report will show the original failure, so it must not quote the rerun's output.
                         worker::separate_output();
-                        // A rerun that stalled on a busy machine is not evidence of nondeterminism.
+                        // Flag the failure as not reproducible, unless the rerun got stuck. A busy machine can cause
+                        // that, so it is not evidence of nondeterminism.
                         let does_not_repeat = alone.1.cause != Some(Cause::StuckTask);
                         (seed, Run { does_not_repeat, ..run })
                     }

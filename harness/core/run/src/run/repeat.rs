@@ -12,7 +12,7 @@ use crate::run::Run;
 /// How much virtual time a rerun may take beyond the length of the original run.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
 
-/// How many steps a rerun may take beyond 1.5 times the original run's step count.
+/// The slack in a rerun's step limit. The limit is 1.5 times the original run's step count, plus this value.
 pub(crate) const GRACE_STEPS: u64 = 20_000;
 
 /// The rate at which an analysis's time budget is converted to steps. One core executes about this many per second.

@@ -28,9 +28,9 @@ impl TestCase {
     /// Under `LAB_CLOCK=real`, the seed determines only part of a run, so the rerun may pass.
     pub(crate) fn rerun(&self, which: &str, record: &RunRecord, values: &Values) -> String {
         let mut variables = values.to_repeat();
-        // The determinism and specification checks are slow, so enable each only if it detected this failure. The
-        // failure's signature shows whether it did. The environment does not, because a supervisor or a hunt can
-        // enable a check without setting its variable.
+        // The determinism and specification checks are slow, so enable each only if it detected this failure. Decide
+        // that from the failure's signature, not from the environment: a supervisor or a hunt can enable a check
+        // without setting its variable.
         let is_compared = record.signature.as_deref() == Some(failures::NONDETERMINISTIC);
         if is_compared {
             variables.push_str("LAB_CHECK=determinism ");

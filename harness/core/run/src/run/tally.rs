@@ -107,7 +107,8 @@ impl Test {
             scenario: Arc::new(move |world: &World, _| scenario(world)),
         };
         let mut settings = case.settings(&values).unwrap_or_else(|error| panic!("{error}"));
-        // `Test::run` skips such a test under `LAB_CLOCK=real`. Here the caller needs a result, so simulate it anyway.
+        // Under `LAB_CLOCK=real`, `Test::run` skips a test that needs virtual time. Here the caller needs a result, so
+        // run the test in the simulator instead.
         if self.virtual_time_only {
             settings.engine = Engine::Simulated;
         }

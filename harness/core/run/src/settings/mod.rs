@@ -75,7 +75,7 @@ pub struct Settings {
 pub enum Seeds {
     /// A single seed (`LAB_SEED`).
     One(Seed),
-    /// This number of seeds, derived from the test's name (`LAB_RUNS`).
+    /// The given number of seeds (`LAB_RUNS`), each derived from the test's name.
     Derived(u64),
 }
 
@@ -173,8 +173,8 @@ impl Settings {
         let file = path("LAB_LOG_FILE");
         let topics = values.parse("LAB_LOG")?.or_else(|| file.is_some().then(Topics::all));
 
-        // Shrinking and the `LAB_WHEN` analysis are slow. They are off by default if any of these variables is set,
-        // because the user is then sweeping many seeds or examining a single run.
+        // Shrinking and the search for a failure's trigger (`LAB_WHEN`) are slow. They are off by default if any
+        // variable in `busy` is set, because the user is then sweeping many seeds or examining a single run.
         let busy =
             ["LAB_RUNS", "LAB_RECORDS", "LAB_LOG", "LAB_LOG_FILE", "LAB_CHECK", "LAB_REPLAY"];
         let by_default = busy.iter().all(|name| values.get(name).is_none());
@@ -203,7 +203,8 @@ impl Settings {
                 _ => Guide::Both,
             },
             schedule: match values.get("LAB_SCHEDULE") {
-                // Runs vary widely in length, so think of this as a rate: one priority change per 2,000 operations.
+                // `length` estimates the number of operations in a run. Runs vary widely in length, so what matters is
+                // the ratio: one priority change per 2,000 operations.
                 Some("pct") => Schedule::Pct { changes: 100, length: 200_000 },
                 Some("pos") => Schedule::Pos,
                 _ => Schedule::Random,
@@ -230,9 +231,10 @@ impl Settings {
         })
     }
 
-    /// Returns `true` if the user set neither `variable` nor `LAB_SEED`. The analysis controlled by `variable` must
-    /// then be quick, so that a failing test does not take much longer than a passing one. A report's `rerun` command
-    /// sets `LAB_SEED`, so running that command gives the analysis its full time budget.
+    /// Returns `true` if the failure analysis controlled by `variable`, such as `LAB_WHEN`, must be quick.
+    ///
+    /// This is the case if the user set neither `variable` nor `LAB_SEED`, so that a failing test does not take much
+    /// longer than a passing one. A report's `rerun` command sets `LAB_SEED`, and so gets the full time budget.
     pub(crate) fn is_hurried(&self, variable: &str) -> bool {
         matches!(self.seeds, Seeds::Derived(_)) && Values::from_env().get(variable).is_none()
     }

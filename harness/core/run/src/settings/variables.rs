@@ -137,7 +137,7 @@ impl Values {
         value.parse().map(Some).map_err(|_| variable.refuse(value))
     }
 
-    /// Returns the assignments that the `rerun` command needs, each followed by a space.
+    /// Returns the variables that a report's `rerun` command must set, as `NAME=value` pairs, each followed by a space.
     pub(crate) fn to_repeat(&self) -> String {
         let repeated = VARIABLES.iter().filter(|variable| variable.is_repeated);
         repeated

@@ -43,8 +43,8 @@ impl Collector {
         });
     }
 
-    /// Records any facts about the identifier `key` in an attribute. `rest` holds the tokens after it, which may start
-    /// with `= value`.
+    /// Examines the identifier `key` in an attribute, and records a fact if it matters to the scan, as `path` and
+    /// `no_mangle` do. `rest` holds the tokens after `key`, which may start with `= value`.
     pub(super) fn attribute_key(&mut self, key: &Ident, rest: ParseStream) {
         let name = name_of(key);
         let rest = rest.fork();
@@ -66,7 +66,8 @@ impl Collector {
     }
 
     fn code_in_string(&mut self, key: &Ident, code: Option<String>) {
-        // Do not follow strings within strings, which would bypass the nesting limit.
+        // If we are already scanning the code in a string, do not parse another string inside it. Nested strings would
+        // bypass the tokenizer's limit on nesting depth.
         let Some(code) = code.filter(|_| self.string_line.is_none()) else {
             return self.add(key.span(), Code::Unparsed(format!("the string after {key}")));
         };

@@ -14,7 +14,8 @@ use syn::{Attribute, Ident, LitStr, Meta, Token, parenthesized, token};
 use super::Gate;
 use crate::syntax::name_of;
 
-/// The options that are usually set: the output of `rustc --print cfg --target x86_64-unknown-linux-gnu`.
+/// The `cfg` options that a grading build is assumed to have. This is the output of
+/// `rustc --print cfg --target x86_64-unknown-linux-gnu`.
 const USUAL: &str = r#"debug_assertions panic="unwind" target_abi="" target_arch="x86_64" target_endian="little"
     target_env="gnu" target_family="unix" target_feature="fxsr" target_feature="sse" target_feature="sse2"
     target_has_atomic="16" target_has_atomic="32" target_has_atomic="64" target_has_atomic="8" target_has_atomic="ptr"
@@ -70,8 +71,8 @@ impl Parse for Truth {
         if !input.peek(token::Paren) {
             return Ok(match &*name {
                 "test" | "doc" | "doctest" | "false" => Truth::False,
-                // `_` is the catch-all arm of `cfg_select!`. Compare `word` rather than `name`, because `r#true` is an
-                // ordinary option and not the literal.
+                // `_` is the catch-all arm of `cfg_select!`. Compare `word`, because `name` has lost any `r#` prefix,
+                // and `r#true` is an ordinary option rather than the literal `true`.
                 _ if word == "true" || word == "_" => Truth::True,
                 _ => Truth::of_option(&name),
             });
@@ -120,7 +121,7 @@ pub(super) fn is_off(call: &syn::Macro) -> bool {
     call.path.is_ident("cfg") && matches!(call.parse_body(), Ok(Truth::False | Truth::Unlikely))
 }
 
-/// Returns whether grading compiles code with these attributes.
+/// Returns whether an item with these attributes is included in the grading build.
 pub(super) fn is_compiled(attributes: &[Attribute]) -> Truth {
     keep_code(attributes.iter().map(|attribute| &attribute.meta))
 }

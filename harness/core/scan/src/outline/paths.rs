@@ -36,7 +36,8 @@ pub(crate) enum Usage {
     ExternCrate,
     Call,
     MacroCall,
-    /// The name in a method call inside a macro. It is a path only if the macro removes the dot before it.
+    /// The `name` of a method call `x.name(..)` inside a macro. It is recorded as a path because the macro could remove
+    /// the dot, which would turn the name into one.
     Method,
     Other,
 }
@@ -73,8 +74,8 @@ impl Collector {
         let mut rest = &segments[..segments.len().min(MAX_SEGMENTS)];
         while let Some(position) = rest.iter().position(|name| *name == METAVARIABLE) {
             let span = rest[position].span();
-            // A call such as `tracing::$level!(..)` can only refer to a macro. Forbidden macros are detected by name
-            // and not by module, so the rest of the path does not need to be recorded.
+            // In a call such as `tracing::$level!(..)`, the metavariable can only be the name of a macro. Record only
+            // that any macro may be called. The module does not matter, because macros are forbidden by name alone.
             if usage == Usage::MacroCall && position + 1 == rest.len() {
                 return self.add(span, Code::Ability(Ability::CallAnyMacro));
             }

@@ -72,7 +72,8 @@ impl Collector {
         Ok(())
     }
 
-    /// Reads the code up to `end`, marking the facts in it with `gate`.
+    /// Reads the code up to `end`. Every fact collected from it is tagged with `gate`, which says whether a `cfg`
+    /// excludes the code from the grading build.
     fn gated(
         &mut self,
         gate: Gate,
@@ -89,7 +90,8 @@ impl Collector {
         })
     }
 
-    /// Returns the gate for code whose `cfg` is false.
+    /// Returns the `Gate` for code that a false `cfg` condition should exclude from the grading build. The exclusion is
+    /// unclear if a macro may rewrite the `cfg` attribute.
     fn removed(&self, context: Context) -> Gate {
         if context.may_be_rewritten {
             Gate::Unclear
@@ -141,8 +143,9 @@ impl Collector {
         }
     }
 
-    /// Reads the next group, if there is one, as the possible arguments of an unknown macro. The tokens before the
-    /// group could expand to `name!`, and that macro could rewrite the group's attributes.
+    /// Reads the next bracketed group, if there is one, assuming that a macro may rewrite the attributes inside it.
+    ///
+    /// The preceding tokens could expand to `name!`, which would make the group the arguments of an unknown macro.
     fn rewritable_group(&mut self, input: ParseStream, context: Context) -> Result<()> {
         if !is_group(input.cursor()) {
             return Ok(());
@@ -169,8 +172,8 @@ impl Collector {
         if arguments.is_none() {
             self.previous = Place::Field(name_of(&name));
         }
-        // A macro could remove the dot and turn the method name into a path, so record it as a path too. Use
-        // `Usage::Method`, so that it does not count as a function call.
+        // A macro could remove the dot from `x.name(..)`, which would turn `name` into a path. So record `name` as a
+        // path too, but with `Usage::Method`, so that it does not count as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
             self.path(&[&name], End::Nothing, Usage::Method);
             skip(input)?;
@@ -178,7 +181,8 @@ impl Collector {
         Ok(())
     }
 
-    /// Reads consecutive attributes. If they may remove the code that they apply to, reads that code as well.
+    /// Reads consecutive attributes. If a `cfg` among them may exclude the annotated code from the build, also reads
+    /// that code.
     fn attributed(&mut self, input: ParseStream, context: Context) -> Result<()> {
         let is_inner = input.peek2(Token![!]);
         let parse = if is_inner { Attribute::parse_inner } else { Attribute::parse_outer };
@@ -349,7 +353,8 @@ impl Collector {
 /// The statement, item or list element to which attributes apply.
 struct MarkedCode<'a> {
     end: Cursor<'a>,
-    /// `false` if the code contains a metavariable whose expansion could make it end before `end`.
+    /// `true` if the attributes certainly apply all the way to `end`. A metavariable in the code can make this
+    /// uncertain: its expansion could end the statement early, and the attributes would not cover the rest.
     is_certain: bool,
 }
 
@@ -378,8 +383,8 @@ fn marked_code<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<MarkedCode<'a>
     Some(MarkedCode { end, is_certain: ends_with_body || !has_metavariable })
 }
 
-/// If `input` starts with `if cfg!(..) { .. }` and the condition is probably false in grading, returns the position
-/// after the block.
+/// If `input` starts with `if cfg!(..) { .. }` and the condition is probably false in the grading build, returns the
+/// position after the block.
 fn end_of_dead_branch<'a>(input: &syn::parse::ParseBuffer<'a>) -> Option<Cursor<'a>> {
     let ahead = input.fork();
     skip(&ahead).ok()?;
@@ -461,7 +466,8 @@ fn replace_metavariables(tokens: TokenStream, mut in_definition: bool) -> TokenS
     for mut token in tokens {
         match (&mut token, replaced.last()) {
             (TokenTree::Ident(name), Some(TokenTree::Punct(sign))) if sign.as_char() == '$' => {
-                // Keep the keyword in `$static`: if no metavariable has that name, the macro passes it on unchanged.
+                // Treat `$static` as the keyword `static`. Unless the macro has a metavariable of that name, the
+                // keyword appears unchanged in the expansion.
                 if in_definition && name != "crate" && name != "static" {
                     *name = Ident::new(METAVARIABLE, name.span());
                 }

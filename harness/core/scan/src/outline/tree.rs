@@ -142,8 +142,8 @@ impl VisitMut for Collector {
         self.visit_attributes_mut(&mut branch.attrs);
         self.visit_expr_mut(&mut branch.cond);
         self.scoped(|this| {
-            // The body of `if cfg!(test)` never runs, but it cannot be skipped: it is still compiled, so an `impl` in
-            // it takes effect.
+            // The body of `if cfg!(test)` never runs during grading, but the scan cannot skip it. The body is still
+            // compiled, so an `impl` inside it takes effect.
             if let Expr::Macro(condition) = &*branch.cond
                 && is_off(&condition.mac)
             {
@@ -183,7 +183,8 @@ impl VisitMut for Collector {
 
     fn visit_expr_path_mut(&mut self, expression: &mut syn::ExprPath) {
         visit_mut::visit_expr_path_mut(self, expression);
-        // In `<Type>::method`, `syn`'s path is just `method`, which looks like a variable. Record it as a method too.
+        // For `<Type>::method`, `syn` gives just `method` as the path, so the visit above cannot tell it from a
+        // variable. Record the name as a method too.
         if let (Some(_), Some(method)) = (&expression.qself, expression.path.segments.last()) {
             self.member(&method.ident, false, Some(Place::Unknown));
         }
@@ -201,7 +202,8 @@ impl VisitMut for Collector {
 
     fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
         let Some(name) = call.path.segments.last().map(|last| name_of(&last.ident)) else { return };
-        // A macro called at module level generates items, and may well rewrite their attributes.
+        // A macro called at module level generates items, and may rewrite their attributes. A `#[cfg(test)]` in its
+        // arguments therefore does not prove that the code is excluded from the build.
         let may_be_rewritten =
             !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local" | CFG_SELECT);
         if !is_harmless_call(&name, call) {
@@ -216,7 +218,7 @@ impl VisitMut for Collector {
 
     /// Handles syntax that `syn` keeps as raw tokens because it has no node type for it.
     fn visit_token_stream_mut(&mut self, tokens: &mut TokenStream) {
-        // An empty statement has no tokens.
+        // `syn` represents an empty statement (a lone `;`) as an empty token stream. Do not report that as unparsed.
         if !tokens.is_empty() {
             self.unparsed(tokens.span());
             self.tokens(tokens.clone(), Context::default());
@@ -295,8 +297,8 @@ fn is_harmless_call(name: &str, call: &syn::Macro) -> bool {
         || name == "env" && names_package_variable(call.tokens.clone())
 }
 
-/// Returns `true` if `cfg` probably removes this thread-local, or if it is an immutable scalar such as a debug flag or
-/// a log level. Even then, the declaration is checked like any other `static`.
+/// Returns `true` if this thread-local is probably removed by `cfg`, or is an immutable scalar such as a debug flag or
+/// a log level. A harmless thread-local is still subject to the checks that apply to every `static`.
 fn is_harmless_thread_local(item: &syn::Item) -> bool {
     const SCALARS: [&str; 8] = ["bool", "i32", "i64", "u8", "u16", "u32", "u64", "usize"];
     let syn::Item::Static(item) = item else { return false };

@@ -11,8 +11,8 @@ use crate::syntax::name_of;
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TypeNames {
     pub(crate) paths: BTreeSet<Path>,
-    /// `true` if the value also contains a type that only the compiler knows: a trait object, an associated type, a
-    /// macro, or a field that grading is unlikely to compile.
+    /// `true` if `paths` may be incomplete, because the value contains something that only the compiler can resolve.
+    /// That can be a trait object, an associated type, a macro, or a field whose `cfg` is probably off during grading.
     pub(crate) has_opaque: bool,
 }
 
@@ -27,7 +27,8 @@ impl TypeNames {
         found
     }
 
-    /// Returns the types contained in a struct, an enum or a type alias. For any other item, the result is opaque.
+    /// Returns the types contained in a struct, an enum or a type alias. For any other item, the result lists no types
+    /// and has `has_opaque` set.
     pub(super) fn of_item(item: &Item) -> TypeNames {
         match item {
             Item::Struct(it) => {
@@ -50,7 +51,8 @@ impl TypeNames {
         let mut found = TypeNames::default();
         let mut parameters = BTreeSet::new();
         for parameter in generics.type_params() {
-            // An attribute may be a `cfg` that removes the parameter, in which case its name refers to a real type.
+            // A `#[cfg]` attribute could remove this type parameter. Its name would then refer to an ordinary type,
+            // which would be missing from the list.
             found.has_opaque |= !parameter.attrs.is_empty();
             parameters.insert(name_of(&parameter.ident));
             types.extend(parameter.default.as_ref().map(|(_, default)| (default, Truth::True)));

@@ -26,7 +26,8 @@ pub(crate) enum Place {
 pub(crate) enum Origin {
     /// The path of the declared type, or of the function whose result initializes the variable.
     Path(Path),
-    /// The type is the same as that of another variable or field. `Place::Unknown` means that nothing is known.
+    /// The type is the same as that of another variable or field, as in `let a = b.clone()`. `Copy(Place::Unknown)`
+    /// means that the declaration says nothing about the type.
     Copy(Place),
 }
 
@@ -81,8 +82,9 @@ impl Collector {
     }
 
     fn bind(&mut self, pattern: &mut Pat, origin: Origin) {
-        // Both variables in `let (tx, rx) = bounded(1)` get the origin of the whole value, so that they are recognized
-        // as channels. Other patterns also destructure the value, but their variables' types are left unknown.
+        // Each variable in a tuple pattern gets the origin of the whole tuple, so that both `tx` and `rx` in
+        // `let (tx, rx) = bounded(1)` are recognized as channels. In any other destructuring pattern, the variables'
+        // types are left unknown.
         let is_whole = matches!(pattern, Pat::Ident(_) | Pat::Tuple(_));
         let origin = if is_whole { origin } else { Origin::default() };
         let outer = mem::replace(&mut self.origin, Arc::new(origin));

@@ -23,7 +23,7 @@ pub(super) struct Checks<'a> {
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
     pub(super) statics: &'a Statics<'a>,
-    /// The forbidden items that are used, and not merely imported.
+    /// The forbidden library items that the code actually uses, as opposed to only importing them.
     pub(super) used: &'a BTreeSet<String>,
     pub(super) objections: &'a mut Vec<Objection>,
 }
@@ -49,8 +49,8 @@ impl Checks<'_> {
                 let certainty = Certainty::of(self.macros.can(Ability::NameFiles));
                 self.found(Kind::Outside, "mod in a macro", certainty);
             }
-            // Even a `#[path]` to a local file is reported, though as unsure. The file is scanned, but under the wrong
-            // module path, so its imports may be resolved incorrectly.
+            // A `#[path]` that names a local file is reported too, but only as `Unsure`. The scan reads that file under
+            // the wrong module path, and so may resolve its imports incorrectly.
             Code::PathAttribute { is_local } => {
                 self.found(Kind::Outside, "#[path]", Certainty::of(!is_local));
             }
@@ -77,7 +77,8 @@ impl Checks<'_> {
         self.macros.enclose(&self.site.fact.scope)
     }
 
-    /// Returns `Sure` unless the submission defines an item with this name.
+    /// Returns how certain it is that `name` comes from outside the submission: `Unsure` if the submission defines an
+    /// item with this name, and `Sure` otherwise.
     fn is_foreign(&self, name: &str) -> Certainty {
         Certainty::of(!self.names.defined.contains(name))
     }
@@ -135,7 +136,7 @@ impl Checks<'_> {
             }
         }
         match &path.names[..] {
-            // The enclosing macro could complete this name to a path into a library's `harness` module.
+            // The enclosing macro could prepend a crate name, and so build a path such as `labrpc::harness`.
             [name] if name == "harness" && self.in_macro() => {
                 let can_complete = self.macros.can(Ability::BuildPaths);
                 self.foreign(
@@ -181,8 +182,8 @@ impl Checks<'_> {
         let in_macro = self.in_macro();
         let meanings = &self.site.meanings;
         let is_forbidden = |meaning: &Meaning| match meaning {
-            // A path through the submission's own `mod core` also resolves to the `core` crate. That crate has no
-            // forbidden items, so this extra meaning must not make a finding unsure.
+            // If the submission has its own `mod core`, paths through it also resolve to the `core` crate. That crate
+            // has no forbidden items, but return `true` anyway, so that the path's other meanings decide the certainty.
             Meaning::Library(item) if item.starts_with("core::") => true,
             Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
@@ -201,8 +202,8 @@ impl Checks<'_> {
             match rule {
                 Rule::Forbidden { is_module: true, .. } | Rule::Flagged { is_module: true, .. }
                     if is_alone && !may_be_extended => {}
-                // The path also has another meaning, such as one of the submission's items, and no rule confirms that
-                // the library has an item with this name. Do not report it.
+                // Do not report an ambiguous path if no rule confirms that the library has such an item. The path may
+                // mean something else, such as one of the submission's own items.
                 Rule::Forbidden { .. } | Rule::Unknown
                     if meanings.len() > 1 && !self.rules.has(what) && certainty == Unsure => {}
                 Rule::Forbidden { .. } if usage.is_import() && !self.used.contains(what) => {
@@ -210,7 +211,8 @@ impl Checks<'_> {
                 }
                 Rule::Forbidden { advice, .. } => self.foreign(what, certainty, advice),
                 Rule::Flagged { advice, .. } => self.foreign(what, Unsure, advice),
-                // The name belongs to a library that only another lab uses, so this lab may use it for something else.
+                // `what` is the bare name of a library that only another lab uses. In this lab, a student may use the
+                // same name for something else.
                 Rule::Unknown if !what.contains("::") => {}
                 Rule::Unknown => {
                     let advice = "The scan does not recognize this item. You can keep it if it is pure \

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A finding, plus the details that are not stored with a grade.
+/// A `Finding` of the source scan, together with its certainty and advice. Only the `Finding` is stored with a grade.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Objection {
     pub certainty: Certainty,

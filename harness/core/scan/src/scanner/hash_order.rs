@@ -1,4 +1,5 @@
-//! Finds uses of std's randomly keyed hashers. They cost no points, but the seed controls their keys only on Linux.
+//! Finds uses of std's randomly keyed hashers. Using them costs no points. However, the seed controls their keys only
+//! on Linux, so a failure may not be reproducible on other systems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -35,7 +36,8 @@ impl HashOrder {
         }
     }
 
-    /// Returns a note with one line for each type, or `None` if there are no uses.
+    /// Returns a note that advises the student to replace std's randomly keyed types, with one line for each type
+    /// used. Returns `None` if the code uses none of them.
     pub fn note(&self) -> Option<String> {
         let mut note = "note: the seed decides std's hash order only on Linux, so on macOS and Windows a failure may \
                         not be reproducible. This costs no points."
@@ -81,8 +83,8 @@ fn random_type(item: &str, path: &Path) -> Option<&'static str> {
         // An extra type argument specifies the hasher.
         None => path.arguments <= parameters,
         Some("new" | "with_capacity" | "from") => true,
-        // The other functions work with any hasher. Unless the type arguments are given here, the compiler infers the
-        // hasher from a type that is written elsewhere.
+        // Any other function, such as `default`, works with any hasher. The call selects the random hasher only if it
+        // gives type arguments and omits the hasher. With no type arguments, the hasher is inferred from elsewhere.
         Some(_) => path.arguments == parameters,
     };
     is_random.then_some(name)

@@ -1,8 +1,8 @@
 //! Determines which forbidden imports are actually used. Editors add imports automatically, and an unused one is
 //! harmless.
 //!
-//! This analysis can miss a use, such as one that a macro assembles. Staff still see such code, because an import that
-//! seems unused is flagged for manual review.
+//! This analysis can miss a use, for example if a macro builds the path from pieces. To cover that case, a forbidden
+//! import that seems unused is flagged for manual review.
 
 use std::collections::BTreeSet;
 
@@ -80,14 +80,17 @@ fn used_by_path(
         let is_use = match usage {
             Usage::Import | Usage::ExternCrate => works_unnamed(path, what),
             _ if !is_word => true,
-            // Neither `write!` nor `.write()` is `std::fs::write`.
+            // A macro or method only shares the item's name. For example, neither `write!` nor `.write()` calls
+            // `std::fs::write`.
             Usage::MacroCall | Usage::Method => false,
-            // The identifier is just the module's name. It can lead to a use only inside a macro, which could extend it
-            // to an item's path.
+            // The identifier is the forbidden module's own name, such as `fs`. That counts as a use only inside a
+            // macro, which could extend it to a path such as `fs::write`.
             _ if is_module && last_name(item) == path.last() && item == what => in_macro,
-            // In a macro, the scan cannot distinguish a function passed as a value from a field or a variable.
+            // Inside a macro, a bare identifier could be a field or a variable rather than the forbidden function. The
+            // scan cannot tell which, so it does not count this as a use.
             Usage::Other if !scope.macros.is_empty() => false,
-            // The identifier is a function from a glob import, unless one of the submission's functions shadows it.
+            // The identifier may be a function from a glob import of the forbidden module. That counts as a use, unless
+            // one of the submission's own functions shadows it.
             _ if is_module && item == what => !meanings.iter().any(Meaning::is_value),
             Usage::Call | Usage::Other => true,
         };
@@ -96,8 +99,8 @@ fn used_by_path(
     used
 }
 
-/// Returns `true` if code could use this import from the forbidden path `what` without the scan noticing. That is the
-/// case if the import may bring in names or trait methods that the scan does not know.
+/// Returns `true` if `import` may bring names or trait methods into scope that the scan does not know about. Code could
+/// then use the import without being noticed. `what` is the forbidden path that it imports from.
 fn works_unnamed(import: &Path, what: &str) -> bool {
     let may_have_traits = what.ends_with("::harness") || !is_built_in(what);
     match import.end {

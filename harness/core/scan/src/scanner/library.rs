@@ -1,9 +1,10 @@
-//! Lists the allowed library items that the checks for statics, timed waits and hash order need to recognize.
+//! Lists the library items that solutions may use, but that some of the scan's checks must recognize. Those checks look
+//! for statics, timed waits and reliance on hash table order.
 //!
-//! Items are matched by their last name, because libraries re-export them under several paths. That is enough, since
-//! the paths being looked up have already been resolved to a library.
+//! Items are matched by the last segment of their path, because libraries re-export them under several paths. The last
+//! segment is enough, since the scan has already established that the path leads into a library.
 
-/// Whether the values of a type can change behind a shared reference.
+/// Whether a type has interior mutability, which lets its values change behind a shared reference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Contents {
     Plain,
@@ -21,7 +22,8 @@ const PLAIN: &str = "bool char str f32 f64 i8 i16 i32 i64 i128 isize u8 u16 u32 
     BTreeMap BTreeSet Box Cow Duration NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range RangeInclusive Result
     String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
 
-/// The names that the checks for statics, timed waits and hash order look for, in addition to the mutable types.
+/// The names that the scan looks for in addition to those in `MUTABLE` and the atomic types. They are used to check
+/// statics, timed waits and reliance on hash table order.
 const TRACKED: &str =
     "HashMap HashSet LazyLock OnceLock RandomState atomic bounded channel hash_map hash_set mpsc
     sync_channel unbounded";
@@ -29,7 +31,8 @@ const TRACKED: &str =
 /// Classifies the library type with this name, if the scan knows it.
 pub(super) fn contents(name: &str) -> Option<Contents> {
     match name {
-        // A `LazyLock` may hold a harmless lookup table, or a random number that all servers would then share.
+        // The type alone does not show whether a `LazyLock` is harmless. It may hold a lookup table, or a random number
+        // that all servers would then share.
         "LazyLock" => Some(Contents::Unknown),
         "OnceLock" => Some(Contents::SetOnce),
         _ if is_mutable(name) => Some(Contents::Mutable),
@@ -37,7 +40,8 @@ pub(super) fn contents(name: &str) -> Option<Contents> {
     }
 }
 
-/// Returns `true` if a check looks for this name, so that it must be resolved even when it comes from a glob import.
+/// Returns `true` if one of the scan's checks looks for this name. The scan must resolve such a name even if it comes
+/// from a glob import.
 pub(super) fn is_tracked(name: &str) -> bool {
     is_mutable(name) || is_listed(TRACKED, name)
 }

@@ -17,11 +17,12 @@ pub(super) struct Macros {
     names: BTreeSet<String>,
     /// The names that imports introduce with `as`.
     aliases: BTreeSet<String>,
-    /// `true` if a macro defines another macro or renames an import using a metavariable, so that the scan cannot know
-    /// every macro's name.
+    /// `true` if the scan cannot know every macro's name. This happens when a macro uses a metavariable to name another
+    /// macro or to rename an import.
     has_unnamed: bool,
     abilities: BTreeSet<Ability>,
-    /// The modules in which compiled code expands each macro, directly or through other macros.
+    /// Maps each macro's name to the modules that expand it, directly or through other macros. Only code that grading
+    /// compiles is counted.
     expansions: BTreeMap<String, BTreeSet<Arc<str>>>,
 }
 

@@ -39,10 +39,11 @@ pub(super) enum Meaning {
     Associated,
     /// The submission's function, constant or static with this path.
     Value(String),
-    /// The library item with this path, or anything inside it, reached through an import that is itself a finding. Its
-    /// uses are not reported again.
+    /// The library item with this path, or anything inside it, where the scan already reports the item's import. Uses
+    /// of the item are not reported again.
     Reported(String),
-    /// The item with this name, from an import that cannot be followed, such as one from a crate without rules.
+    /// An item of which only the name is known, because its import could not be resolved. For example, the item may
+    /// come from a crate that the scan has no rules for.
     Unresolved(String),
 }
 
@@ -86,7 +87,8 @@ struct Module {
     globs: Meanings,
     /// The names that shadow a glob-imported type or module throughout this module.
     hiding: BTreeSet<String>,
-    /// `true` if a block in this module has a glob import. Such an import can shadow even the names in `hiding`.
+    /// `true` if a block in this module, such as a function body, has a glob import. Inside the block, that import
+    /// takes precedence over the module's own names, so `hiding` cannot be relied on.
     has_glob_in_block: bool,
 }
 
@@ -128,8 +130,8 @@ impl<'a> Names<'a> {
             names.modules.entry(import.module.to_owned()).or_default().has_glob_in_block = true;
         }
         names.follow(&imports);
-        // Record the imports that could not be resolved. Such an import could bring in any type under the name of a
-        // plain data type, such as `Vec`, and the check for mutable statics must not trust that name.
+        // Mark the names whose imports could not be resolved. The check for mutable statics trusts names such as `Vec`
+        // to mean plain data, but an unresolved import could bind such a name to any type.
         for import in &imports {
             names.mark_unresolved(import);
         }
@@ -210,13 +212,15 @@ impl<'a> Names<'a> {
             }
             _ => false,
         };
-        // In `use std::*; use fs;`, the second import must not shadow the item that it imports.
+        // Ignore a one-segment import of an item that the scan reports. In `use std::*; use fs;`, the second import
+        // gets `std::fs` from the glob, and must not then shadow it.
         let has_reported = meanings.iter().any(is_reported);
         if has_reported && path.names.len() == 1 && path.end == End::Nothing {
             return false;
         }
-        // Only an imported type or module shadows a glob-imported type; a function does not. Compare the original name
-        // too, because a chain of imports could give a function the name of a type.
+        // An import shadows a glob-imported type only if it imports a type or a module, not a function. An imported
+        // type counts only if it still has its original name. Through a chain of renaming imports, a function could
+        // otherwise pass for a type.
         let is_type = |meaning: &Meaning| match meaning {
             Meaning::Library(path) | Meaning::Type(path) => last_name(path) == last,
             Meaning::Module(_) => true,
@@ -244,8 +248,8 @@ impl<'a> Names<'a> {
         known.len() > before
     }
 
-    /// Returns the items that a path written in `module` may refer to. The result is empty for a variable, and for a
-    /// path into a crate that has no rules.
+    /// Returns the items that `path` may refer to when it is written in `module`. The result is empty if `path` is a
+    /// variable, or leads into a crate that the scan has no rules for.
     pub(super) fn resolve(&self, module: &str, in_macro: bool, path: &Path) -> Meanings {
         // A macro can be expanded in any module.
         let mut meanings: Meanings = if in_macro && !self.is_exhausted() {
@@ -255,7 +259,8 @@ impl<'a> Names<'a> {
         };
         for (position, name) in path.names.iter().enumerate() {
             meanings = meanings.iter().flat_map(|owner| self.member(owner, name)).collect();
-            // A segment that resolves inside the previous one is not a crate: in `crate::raft`, `raft` is a module.
+            // If `name` was found inside the previous segment, it does not refer to a crate of the same name. For
+            // example, in `crate::raft`, `raft` is a module and not the `raft` crate.
             let is_member = position > 0 && !in_macro && !meanings.is_empty();
             // A crate name can appear after the first segment too. In a macro's tokens, `return ::std::fs` is read as
             // the path `return::std::fs`.

@@ -1,4 +1,5 @@
-//! Holds all of a submission's facts with their paths resolved. This is the input to checks that span several files.
+//! Gathers the *facts* of a whole submission: what each file declares, imports and refers to. Each Rust path in a fact
+//! is resolved to the items that it may name. The result is the input to checks that span several files.
 
 use super::Source;
 use super::macros::Macros;
@@ -9,7 +10,7 @@ pub(super) struct Program<'a> {
     pub(super) sources: &'a [Source<'a>],
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
-    /// The facts of all sources, in order.
+    /// Everything that the files in `sources` declare, import and refer to, file by file.
     pub(super) sites: Vec<Site<'a>>,
 }
 

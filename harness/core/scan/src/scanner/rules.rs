@@ -27,8 +27,8 @@ pub(super) enum Rule {
 #[derive(Default)]
 pub(super) struct Rules {
     by_path: BTreeMap<String, Rule>,
-    /// The partly allowed (`Rule::Passage`) modules whose forbidden items are not listed by name. After a glob import
-    /// from such a module, the scan could not recognize a use of those items.
+    /// The partly allowed modules (`Rule::Passage`) for which the scan knows only the names of the allowed items. After
+    /// a glob import from such a module, the scan would be unable to recognize a use of a forbidden item.
     opaque: BTreeSet<String>,
     /// The names and methods that a manifest forbids wherever they appear.
     pub(super) words: BTreeSet<String>,
@@ -87,7 +87,8 @@ impl Rules {
     fn add_passage(&mut self, module: &str, is_opaque: bool) {
         match self.by_path.get(module) {
             Some(Rule::Allowed | Rule::Passage) => return,
-            // A lab allows a part of a forbidden module. The rest stays forbidden.
+            // A lab is allowing an item inside this forbidden or flagged module. Add the module to `opaque`, so that
+            // its other items are forbidden.
             Some(Rule::Forbidden { .. } | Rule::Flagged { .. }) => {
                 _ = self.opaque.insert(module.to_owned());
             }
@@ -96,7 +97,7 @@ impl Rules {
         self.by_path.insert(module.to_owned(), Rule::Passage);
     }
 
-    /// Returns `true` if this exact path has a rule. The crate name of every known library does.
+    /// Returns `true` if this exact path has a rule. Every known library has a rule for its bare crate name.
     pub(super) fn has(&self, path: &str) -> bool {
         self.by_path.contains_key(path)
     }
@@ -105,7 +106,8 @@ impl Rules {
         self.opaque.contains(module)
     }
 
-    /// Returns the rule for a path, and the prefix of the path that the rule applies to.
+    /// Returns the rule for `path`, which may be inherited from a parent module. Also returns the prefix of `path` that
+    /// the rule applies to, such as `std::fs` for `std::fs::read`.
     pub(super) fn find<'a>(&self, path: &'a str) -> (Rule, &'a str) {
         let mut item = path;
         for start in ancestors(path) {

@@ -15,11 +15,11 @@ pub(super) struct Statics<'a> {
     /// The definitions of the submission's types and aliases, keyed by path. A path can have several definitions, in
     /// different blocks or under different `cfg` conditions.
     types: BTreeMap<String, Vec<(&'a Scope, &'a TypeNames)>>,
-    /// `true` if the submission reads the environment anywhere. Any `OnceLock` may then just cache a debug flag, and
-    /// the scan cannot track values to find out.
+    /// `true` if the submission reads environment variables or arguments anywhere. Any `OnceLock` might then be a
+    /// harmless cache for a debug flag. The scan does not track values, so it cannot tell.
     ///
-    /// Reads in code that is probably not compiled count too, because students often remove the last call to a logging
-    /// macro but leave its flag behind.
+    /// Even a read in code that is probably not compiled counts. Students often remove the last call to a logging macro
+    /// but leave behind the `static` that holds its flag.
     pub(super) may_be_settings: bool,
 }
 
@@ -49,8 +49,8 @@ impl<'a> Statics<'a> {
             return Contents::Mutable;
         }
         let contents = self.contents(scope, &declaration.types, &mut Search::default());
-        // Macros make the result uncertain. A macro can use the word `static` for another kind of declaration, or
-        // define an arbitrary type under the name of a plain data type.
+        // Macros make the result uncertain in two ways. An enclosing macro may give the word `static` another meaning.
+        // A macro may also define a mutable type that has the same name as a plain data type.
         let is_opaque = !scope.macros.is_empty()
             || self.program.macros.can(Ability::DefineTypes) && !declaration.has_literal_value;
         if is_opaque { contents.max(Contents::Unknown) } else { contents }
@@ -80,8 +80,8 @@ impl<'a> Statics<'a> {
             match meaning {
                 Meaning::Type(own) => _ = possible.insert(self.of_own(own, search)),
                 Meaning::Library(item) | Meaning::Reported(item) => {
-                    // If the submission has a `mod log`, its `log::Entry` also resolves to the `log` crate. That extra
-                    // meaning must not count as an unknown library type.
+                    // A path can resolve to both the submission's own type and a library item: with a local `mod log`,
+                    // `log::Entry` also resolves to the `log` crate. Do not count that item as an unknown type.
                     let name = last_name(item);
                     let unknown = (!is_own(name)).then_some(Contents::Unknown);
                     possible.extend(library::contents(name).or(unknown));
@@ -110,8 +110,11 @@ impl<'a> Statics<'a> {
         contents
     }
 
-    /// Classifies a type from the prelude or from a crate without rules. If the submission defines the same name, the
-    /// result is unknown: the scan may have lost track of its modules, as it does with `#[path]`.
+    /// Classifies a type by its name alone. This is for types from the prelude, or from a crate that the scan has no
+    /// rules for.
+    ///
+    /// Returns `Unknown` if the submission also defines a type with this name. The name may refer to that type, because
+    /// the scan can lose track of the submission's modules, for example with `#[path]`.
     fn of_unresolved(&self, name: &str) -> Contents {
         let contents = library::contents(name).filter(|_| !self.program.names.types.contains(name));
         contents.unwrap_or(Contents::Unknown)

@@ -32,10 +32,11 @@ pub(super) fn compiled<'a>(
     compiled
 }
 
-/// Follows the `mod` declarations to determine whether each file is compiled. A file that no `mod` declares gets the
-/// status `undeclared`.
+/// Follows the `mod` declarations to determine whether each file is compiled. The argument `undeclared` is the status
+/// to assume for a file that no `mod` declares.
 ///
-/// Returns each file's status, and the set of statuses of any code that could load arbitrary files.
+/// Returns two things. The map gives each file's status. The set has the statuses of all code that could load an
+/// arbitrary file, such as `include!`.
 fn follow_modules<'a>(
     files: &'a Files,
     undeclared: Compiled,

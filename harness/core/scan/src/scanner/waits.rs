@@ -1,8 +1,13 @@
-//! Finds the timed waits in `std::sync`. They wait in real time, which blocks the whole simulation.
+//! Finds calls to the timed waits in `std::sync`. They wait in real time, which blocks the whole simulation.
 //!
-//! The waits are methods, and the scan does no type inference. It therefore reports any call with a matching name,
-//! provided that compiled code uses the std type with that method and the receiver is not declared as a labrt channel.
-//! The finding is only a guess, and its wording must not claim more.
+//! The waits are methods, and the scan does no type inference, so it cannot be sure which method a call refers to. It
+//! reports a call if all of these hold:
+//!
+//! - The method has the name of a timed wait, such as `recv_timeout`.
+//! - The submission's compiled code uses the std type that has this method.
+//! - The receiver is not declared as a labrt channel.
+//!
+//! Such a finding is only a guess, so its message must not sound certain.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,15 +69,16 @@ fn is_from(source: &str, item: &str) -> bool {
     rest.is_some_and(|rest| rest.starts_with(source) && !rest.contains("Error"))
 }
 
-/// Returns the name of the method that the code at `site` may call. Returns `None` if it is not a method call, or if
-/// the method is known not to be std's.
+/// If the code at `site` could be a call to one of std's methods, returns the method's name. Returns `None` if the code
+/// is not a method call, or if the method is known not to be std's.
 fn method_at<'a>(program: &Program, site: &'a Site, channels: &BTreeSet<Key>) -> Option<&'a str> {
     match &site.fact.code {
         Code::Member { name, receiver: Some(place), .. } => {
             (!channels.contains(&key(place, site))).then_some(name)
         }
         Code::Path(path, usage) if !usage.is_import() && !is_labrt_channel(&site.meanings) => {
-            // A single name is a variable or a function, unless a macro turns it into a method.
+            // A path such as `Type::name` can refer to a method. A bare `name` is a variable or a function, except
+            // inside a macro, which could turn it into a method call.
             let is_method = path.names.len() > 1 && !is_function(&site.meanings)
                 || *usage != Usage::Method && program.macros.enclose(&site.fact.scope);
             is_method.then(|| path.last())
@@ -81,8 +87,10 @@ fn method_at<'a>(program: &Program, site: &'a Site, channels: &BTreeSet<Key>) ->
     }
 }
 
-/// Returns the variables and fields that are known to be labrt channels. Every declaration with that name must either
-/// name a channel's type or constructor, or copy another such variable or field.
+/// Returns the variables and fields that are known to be labrt channels.
+///
+/// Several declarations can share a name, so all of them must qualify. A declaration qualifies if it names a labrt
+/// channel type or constructor, or takes its value from a variable or field that is known to be such a channel.
 fn labrt_channels<'a>(program: &'a Program) -> BTreeSet<Key<'a>> {
     let mut places = BTreeMap::new();
     let mut copies = Vec::new();
@@ -97,7 +105,8 @@ fn labrt_channels<'a>(program: &'a Program) -> BTreeSet<Key<'a>> {
         };
         *places.entry(key(place, site)).or_insert(true) &= is_channel;
     }
-    // Resolve copies last, because a field may be declared after the code that copies it.
+    // A variable or field that takes its value from another has the same type. Handle these cases last, because the
+    // original may be a field that is declared further down.
     for (copy, original) in copies {
         let is_channel = places.get(&original) == Some(&true);
         *places.entry(copy).or_insert(true) &= is_channel;

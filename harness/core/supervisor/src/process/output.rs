@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 
 use crate::{system, terminal};
 
-/// A sender on the answer channel, which each thread that reads a worker's output holds without using it. The channel
-/// therefore disconnects only once all output has been read.
+/// A handle that a thread holds while it reads a worker's output. It is a sender on the channel on which the supervisor
+/// waits for the worker. The thread never sends anything, but keeps the channel open until all output has been read.
 type Reading = SyncSender<Vec<u8>>;
 
 #[derive(Default)]

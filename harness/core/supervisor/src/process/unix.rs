@@ -23,8 +23,8 @@ static GROUPS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
 pub(crate) const NOWHERE: &str = "/dev/null";
 
-/// Sets up `command` so that the worker is connected to this process. Returns the supervisor's streams for writing the
-/// order and reading the answers.
+/// Sets up `command` so that the worker is connected to this process, its supervisor. Returns two streams: one for
+/// sending the worker its instructions, and one for reading its replies.
 pub(crate) fn connect(
     command: &mut Command,
 ) -> io::Result<(impl Write + use<>, impl Read + use<>)> {
@@ -33,8 +33,9 @@ pub(crate) fn connect(
     Ok((ours.try_clone()?, ours))
 }
 
-/// Returns the worker's streams for reading the order and writing the answers. Standard input is redirected to
-/// `/dev/null`, so that it no longer gives access to them.
+/// Takes over the worker's connection to its supervisor, which arrives as standard input. Returns two streams: one for
+/// reading the supervisor's instructions, and one for sending replies. Standard input is redirected to `/dev/null`, so
+/// that other code cannot reach the connection through it.
 pub(crate) fn accept() -> io::Result<(File, File)> {
     // A worker is in a background process group, so with `stty tostop` set, SIGTTOU would stop it when it prints.
     // SAFETY: ignoring a signal installs no handler.
@@ -77,9 +78,10 @@ pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
     static FORWARDING: Once = Once::new();
     // If this fails, the only effect is that workers keep running while this process is suspended.
     FORWARDING.call_once(|| _ = forward_suspensions());
-    // Avoid `Command::process_group`, which uses `posix_spawn`. If Ctrl-Z arrived just before such a child left our
-    // group, the child would stop in its new group, where `fg` would never resume it. `pre_exec` forces a fork instead,
-    // and a forked child keeps our signal handler until after it has left the group.
+    // Use `pre_exec` rather than `Command::process_group`, to avoid a race with Ctrl-Z. `process_group` starts the
+    // child with `posix_spawn`. A Ctrl-Z just before that child leaves our group would stop it in its new group, where
+    // `fg` would never resume it. `pre_exec` forces a fork instead. A forked child does not stop, because it keeps our
+    // signal handler until after it has left the group.
     let leave_group = || {
         // SAFETY: the call takes no pointer.
         if unsafe { libc::setpgid(0, 0) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
@@ -141,7 +143,8 @@ pub(crate) fn kill(child: &mut Child) {
 /// Kills the current process and its whole process group, as [`kill`] does for a child.
 pub(crate) fn die() -> ! {
     signal_group(process::id(), libc::SIGKILL);
-    // In the sandbox this process is not the group leader, so the signal does not reach it.
+    // This line is reached in the grader's sandbox. There, this process does not lead its group, so the signal above
+    // misses it.
     process::exit(1)
 }
 

@@ -18,8 +18,8 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, GetProcessTimes};
 
 pub(crate) const NOWHERE: &str = "NUL";
 
-/// Sets up `command` so that the worker is connected to this process. Returns the supervisor's streams for writing the
-/// order and reading the answers.
+/// Connects the standard input and output of the worker `command` to this process. Returns the supervisor's ends of the
+/// pipes: one for sending the worker its job, and one for reading the worker's answers.
 pub(crate) fn connect(
     command: &mut Command,
 ) -> io::Result<(impl Write + use<>, impl Read + use<>)> {

@@ -23,7 +23,8 @@ pub const PATIENCE: Duration = Duration::from_secs(10);
 /// clerk that tries servers at random and pauses briefly after each rejected request.
 const FIRST: Duration = Duration::from_secs(2);
 
-/// The operation timeout in tests ported from the Go lab, which limits only the test as a whole.
+/// The operation timeout in tests ported from MIT's Go labs. The Go tests limit only the duration of the whole test,
+/// not that of each operation.
 const AS_IN_GO: Duration = Duration::from_mins(2);
 
 pub(super) struct Deadlines {
@@ -111,8 +112,8 @@ impl Deadlines {
 
 impl World {
     pub(super) fn miss_deadline(&self, overdue: Overdue) -> ! {
-        // A client that is restricted to some of the servers depends on the scenario's faults to put the leader among
-        // them. If shrinking has omitted a fault, the timeout therefore proves nothing.
+        // A client that can reach only some servers makes progress only if the leader is one of them, which the
+        // scenario's faults arrange. If shrinking has removed any fault, the missed deadline therefore proves nothing.
         if overdue.is_confined {
             self.rely_on_all_faults();
         }

@@ -42,8 +42,8 @@ pub fn up_to(length: Duration, rng: &mut Rng) -> Duration {
 pub struct Split {
     /// The side that each server is on (0 or 1), indexed by server id.
     pub sides: Vec<usize>,
-    /// The target server that this partition cuts off, either alone or with a few others. `None` if the sides were
-    /// chosen at random.
+    /// The driver's target, if this partition was chosen to cut that server off, alone or with a few others. `None` if
+    /// the sides were chosen at random.
     pub cut_off: Option<ServerId>,
 }
 
@@ -95,11 +95,10 @@ impl Driver {
         (self.target)().filter(|_| is_aimed).unwrap_or(anybody)
     }
 
-    /// Chooses a partition, which isolates the target with probability `aim` and is random
-    /// otherwise.
+    /// Chooses a partition. With probability `aim`, the partition cuts off the driver's target server. Otherwise, the
+    /// sides are random.
     ///
-    /// When the target is isolated, its side has at most `largest` servers, but always includes the
-    /// target itself.
+    /// If the target is cut off, its side has at most `largest` servers. If `largest` is 0, the target is alone.
     pub fn split(&self, aim: f64, largest: usize, rng: &mut Rng) -> Split {
         let all = self.group.len();
         let mut sides: Vec<usize> = (0..all).map(|_| rng.random_range(0..2)).collect();

@@ -77,8 +77,8 @@ impl Drop for Change<'_> {
 pub(super) struct Incarnation {
     node: Node,
     running: Arc<dyn Running>,
-    /// The server's RPC handlers. Holding them here keeps their destructors from running during a crash until the
-    /// server has been cut off from its disk.
+    /// The server's RPC handlers. A crash removes them from the network first. This extra reference delays their
+    /// destructors until the server has also been cut off from its disk.
     service: Service,
 }
 
@@ -162,7 +162,8 @@ impl Group {
         self.restart_as(server, Verb::Restart);
     }
 
-    /// Like [`restart`](Self::restart), but if the server is up, shrinking sees the restart as a fault of kind `verb`.
+    /// Like [`restart`](Self::restart). Restarting a server that is up counts as a fault, which shrinking may omit, and
+    /// `verb` sets the kind of that fault.
     pub(super) fn restart_as(&self, server: ServerId, verb: Verb) {
         let never_crashed = self.shared.skipped_crashes.set(server, false);
         let is_fault = self.shared.running.has(server) && !never_crashed;
@@ -198,8 +199,8 @@ impl Group {
         self.connect(server);
     }
 
-    /// Like [`restart`](Self::restart), but does not count as a new fault, so shrinking never omits it. Use this after
-    /// a fault that has already been counted has killed the server's node.
+    /// Like [`restart`](Self::restart), but does not count as a fault, so shrinking never omits it. Use this when the
+    /// server's node was killed by a fault that has already been counted.
     #[doc(hidden)]
     pub fn revive(&self, server: ServerId) {
         self.revive_if(server, || true);
@@ -252,7 +253,7 @@ impl Group {
             let service = running.service();
             (running, service)
         });
-        // The server may save during startup, and a nemesis may crash it at that save.
+        // Startup can be cut short: if the server saves its state while it starts, a `Nemesis` may crash it there.
         let Ok((running, service)) = started else { return false };
 
         shared.monitor.runs(server, &running);

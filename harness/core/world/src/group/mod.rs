@@ -79,12 +79,12 @@ pub trait Monitor: Send + Sync {
     fn starts(&self, server: ServerId, node: &Node, persister: &Persister) {}
     /// Called after a server has started, before it receives requests.
     fn runs(&self, server: ServerId, running: &Arc<dyn Running>) {}
-    /// Called once a server is up and can be crashed again.
+    /// Called once a start or restart is complete. From then on, the server can be crashed.
     fn is_up(&self, server: ServerId) {}
     /// Called during a crash, after the server is cut off from the network and its disk, and before
     /// its tasks stop.
     fn crashes(&self, server: ServerId) {}
-    /// Called before a server's `kill` method is invoked without a crash.
+    /// Called before `Group::kill_by_its_api` invokes a server's `kill` method. It is not called for a crash.
     fn killed(&self, server: ServerId) {}
     /// Called before a server is paused.
     fn paused(&self, server: ServerId) {}

@@ -106,8 +106,8 @@ impl Group {
         });
     }
 
-    /// Spawns a task that restarts servers, and returns a channel for sending it their ids. If a server is connected,
-    /// the task calls `restart` on it and reconnects it.
+    /// Spawns a task that restarts servers, and returns a channel on which to send it server ids. For each id, the task
+    /// calls `restart` and then reconnects the server. It skips servers that are disconnected.
     fn start_restarter(&self, restart: fn(&Group, ServerId)) -> Sender<ServerId> {
         let (victims, next_victim) = channel::unbounded::<ServerId>();
         let group = self.clone();
@@ -142,8 +142,8 @@ impl Group {
     }
 }
 
-/// Crashes the calling task's server at the point of the call. `then` runs immediately afterwards,
-/// and receives `true` if the server did crash.
+/// Crashes the calling task's server at the point of the call. `then` runs immediately afterwards. Its argument is
+/// `true` if the server crashed, which it does unless `make dead-faults` has disabled this fault.
 pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     let node = Node::current();
     let crashed = node.clone();

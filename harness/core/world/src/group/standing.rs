@@ -44,23 +44,23 @@ pub(super) struct Belief {
 
 /// # Server state
 impl Group {
-    /// Returns the servers that are connected.
+    /// Returns the servers that the scenario considers connected. This assumes that shrinking omitted no faults.
     pub fn connected(&self) -> Vec<ServerId> {
         let servers = self.shared.servers.lock();
         self.servers().filter(|server| servers[server.0].belief.connected).collect()
     }
 
-    /// Returns whether this server is connected.
+    /// Returns whether the scenario considers this server connected. This assumes that shrinking omitted no faults.
     pub fn is_connected(&self, server: ServerId) -> bool {
         self.shared.servers.lock()[server.0].belief.connected
     }
 
-    /// Returns whether this server is up.
+    /// Returns whether the scenario considers this server up. This assumes that shrinking omitted no faults.
     pub fn is_up(&self, server: ServerId) -> bool {
         self.shared.servers.lock()[server.0].belief.up
     }
 
-    /// Returns how many servers are up.
+    /// Returns how many servers the scenario considers up. This assumes that shrinking omitted no faults.
     pub fn count_up(&self) -> usize {
         self.shared.servers.lock().iter().filter(|server| server.belief.up).count()
     }
@@ -72,7 +72,8 @@ impl Group {
         self.servers().filter(|server| servers[server.0].connected).collect()
     }
 
-    /// Returns whether the server is actually connected; see [`reachable`](Self::reachable).
+    /// Returns whether the server is actually connected. A server whose disconnection was omitted by shrinking is still
+    /// connected; see [`reachable`](Self::reachable).
     pub fn is_reachable(&self, server: ServerId) -> bool {
         self.shared.servers.lock()[server.0].connected
     }

@@ -46,7 +46,8 @@ impl Calls {
                     reply.fate = Fate::Usual;
                 }
             }
-            // Discarding the reply to a duplicate request must not change the fate of a reply that has already arrived.
+            // A duplicated request can get a second reply, which is discarded. If one reply has already arrived, do not
+            // mark the call's reply as discarded.
             (NetEventKind::ReplyDiscarded, Some(reply)) if reply.arrived.is_none() => {
                 reply.fate = Fate::Discarded;
             }

@@ -16,7 +16,7 @@ type Addition = Box<dyn FnOnce(&mut Run) + Send>;
 
 /// The recording of one run.
 pub struct Recording {
-    /// The main tape, which holds the scenario's own events and those of the group that has no name, if there is one.
+    /// The scenario's own events. If the run has an unnamed group of servers, that group's events are here too.
     main: Tape,
     groups: Mutex<Vec<Tape>>,
     /// The named group whose servers broke a rule, if any.
@@ -84,9 +84,9 @@ impl Recording {
 
     /// Assembles the recording after the run has ended.
     ///
-    /// `complete` is called once for each tape, with the group's name (empty for the scenario's tape) and its
-    /// recording, before any other callback adds data. The verdict is then removed from every named group except the
-    /// one that was blamed for the failure.
+    /// `complete` is called once for the scenario itself and once for each named group, before any other callback adds
+    /// data. It receives the group's name (empty for the scenario) and the corresponding recording. Afterwards, the
+    /// verdict is removed from every named group except the one that was blamed for the failure.
     pub fn finish(&self, complete: impl Fn(&str, &mut Run)) -> Run {
         let mut whole = self.main.finish(|run| complete("", run));
         let blamed = self.blamed.lock().take();

@@ -94,8 +94,8 @@ impl Tape {
 
     /// Records a network event.
     pub fn add_message(&self, event: &NetEvent<'_>) {
-        // If recording starts partway through the run, the network begins to include message contents only after the
-        // first event. Skip a request that was sent without its contents.
+        // If recording starts partway through the run, the first network event after that point turns on message
+        // contents, and so has none itself. Skip a request that was sent without its contents.
         let is_blank = self.0.first_step > 0
             && event.kind == NetEventKind::RequestSent
             && event.content.is_none();
@@ -115,8 +115,8 @@ impl Tape {
         group.observe_messages(move |event| tape.add_message(event));
         for server in group.servers() {
             let tape = self.clone();
-            // `persister` takes the group's lock, which an unrecorded run does not do here. Call it inside `observe`,
-            // so that recorded and unrecorded runs are scheduled identically.
+            // `persister` takes the group's lock, and a run without recording never makes this call. Make it inside
+            // `observe`, so that recorded and unrecorded runs are scheduled identically.
             let persister = sim::observe(|| group.persister(server)).expect("the group is new");
             persister.on_save(move |disk| {
                 let (bytes, snapshot) = (disk.raft_state_size(), disk.snapshot_size());

@@ -27,7 +27,7 @@ pub(super) struct Saves {
     /// Each server's latest snapshot. Snapshots rarely change, so consecutive saves share one copy.
     snapshots: BTreeMap<ServerId, Arc<Vec<u8>>>,
     bytes: usize,
-    /// The first restarts in the run, each with its time and the save that the server started from.
+    /// The run's restarts, up to a limit of `RESTARTS`. Each has its time, and the save that the server started from.
     restarts: Vec<(Micros, Save)>,
 }
 
@@ -43,8 +43,8 @@ pub(super) struct Save {
 /// are closest to a failure.
 const MOST: usize = 64 << 20;
 
-/// The maximum number of bytes to decode if the run passed. Every save contains the whole log, so without this limit a
-/// few runs with long logs would take longer than all the others combined.
+/// The maximum number of bytes of saved state to decode for a run that passed. Every save contains the whole log.
+/// Without this limit, decoding a few runs with long logs would take longer than decoding all the others.
 const MOST_IF_PASSED: usize = 4 << 20;
 
 impl Tape {
@@ -93,11 +93,11 @@ impl Saves {
         self.restarts.extend(last.map(|last| (at, last.clone())));
     }
 
-    /// Replays the restarts to find out what state each server recovered. This is needed when the servers' views are
-    /// missing or do not include the log.
+    /// Replays each recorded restart on an isolated copy of the server, to find out what state the server recovered.
+    /// This is needed for a solution whose `Raft::view` is not implemented or does not show the log.
     pub(super) fn repeat_restarts(&mut self, system: System, run: &mut Run) {
-        // The tester can also detect a safety violation by checking copies of the disks, without crashing any server.
-        // To cover that case, replay a restart of each server at the time of the failure too.
+        // The tester may have found a safety violation by checking copies of the disks, in which case no server had to
+        // restart. To cover that case, add a restart of each server at the time of the failure.
         if let Some(verdict) =
             run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Safety)
         {
@@ -119,8 +119,8 @@ impl Saves {
         let (wanted, servers) = (saves.len(), run.servers);
         let views = Arc::new(Mutex::new(Vec::new()));
         let read = Arc::clone(&views);
-        // Ignore a failure of this simulation, since it says nothing about the recorded run. The saves that were
-        // decoded before the failure are still used.
+        // Decode the saves in a separate simulation. If it fails, that says nothing about the recorded run, so ignore
+        // the failure and use the saves that were decoded before it.
         let _ = sim::run(Config::with_seed(0), move || {
             sim::seed_std_hashers();
             for Save { server, state, snapshot, .. } in saves {

@@ -97,8 +97,8 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     else {
         return;
     };
-    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. It still erases the
-    // key's value, so ignore the writes that were called before it.
+    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. Such a put does erase
+    // the key's value, so ignore the writes that were called before that put.
     let is_reset =
         |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
     let before = history

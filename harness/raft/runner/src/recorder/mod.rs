@@ -28,7 +28,7 @@ use disks::Saves;
 use service::Deliveries;
 use views::Views;
 
-/// Returns a recorder that writes to the given tape.
+/// Returns a recorder that adds Raft's events to `group`, the recording of one group of servers.
 pub(crate) fn on(world: &World, group: recording::Tape, system: System) -> Arc<dyn Recorder> {
     let servers = group.run().servers;
     let tape = Arc::new(Tape {
@@ -57,7 +57,7 @@ pub(crate) fn on(world: &World, group: recording::Tape, system: System) -> Arc<d
 
 struct TapeRecorder(Arc<Tape>);
 
-/// A group's tape, together with the Raft-specific state collected for it.
+/// The recording of one group of servers, together with the Raft-specific state collected for it.
 struct Tape {
     group: recording::Tape,
     views: Mutex<Views>,
@@ -189,8 +189,8 @@ impl Tape {
         let Some(view) = sim::observe(|| labtester::views::of(&*raft)) else {
             return self.views.lock().is_closed(server, micros(sim::elapsed()));
         };
-        // A view whose log starts with a sentinel (a dummy entry from term 0) probably has all its indexes off by one.
-        // Ignore all later views too, because after a snapshot a sentinel is indistinguishable from a real entry.
+        // Ignore a view whose log starts with a sentinel (a dummy entry from term 0), since its indexes are probably
+        // all off by one. Ignore all later views too, because after a snapshot a sentinel looks like a real entry.
         let is_wrong = view.as_ref().is_some_and(labtester::views::has_sentinel);
         let view = view.filter(|_| !is_wrong && !self.views.lock().hidden);
         if view.is_none() {

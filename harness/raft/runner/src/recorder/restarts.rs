@@ -12,7 +12,8 @@ use parking_lot::Mutex;
 use raftapi::ServerId;
 use timeline::model::{Micros, Restart};
 
-/// How long to wait for the copy's first request. An isolated server starts an election within this time.
+/// How long to wait for an isolated copy of a restarted server to send its first request. An isolated server starts an
+/// election within this time.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Replays the restart at time `at` by starting an isolated copy of the server from the `saved` disk. Returns the

@@ -8,8 +8,10 @@ use labrecord::model::{Event, EventKind, Operation, Run};
 
 use super::service::Commands;
 
-/// Looks for the first write that was acknowledged before it was applied, and adds an event for it to the recording of
-/// `group`. Does nothing unless the run failed with a safety violation.
+/// Finds the first write that the service acknowledged before any server of `group` had applied it. Adds an event that
+/// describes this write to the group's recording in `whole`.
+///
+/// Does nothing unless the run failed with a safety violation.
 pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     if whole.verdict.as_ref().is_none_or(|verdict| verdict.kind != Verdict::Safety) {
         return;
@@ -24,8 +26,8 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
         return;
     }
     let is_in_a_command = |text: &str| commands.values().any(|command| contains(command, text));
-    // A service may encode its commands so that the value cannot be found in their bytes. To avoid a false report,
-    // require that at least the key appears in some command.
+    // A write counts as applied if its value appears in the bytes of an applied command. A service's encoding could
+    // hide the value and cause a false report, so report a write only if its key can be found in some command.
     let is_readable = |write: &Operation| is_in_a_command(&write.key);
     let first = writes.iter().find_map(|write| {
         let (from, to) = (write.from, write.to?);
@@ -61,7 +63,8 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     }
 }
 
-/// The maximum time, in microseconds, between a clerk receiving the reply that it was waiting for and returning.
+/// A reply is taken to be the one that completed a clerk's operation if the operation returned at most this many
+/// microseconds after the reply arrived.
 const AT_ONCE: u64 = 100;
 
 fn has_succeeded(operation: &Operation) -> bool {

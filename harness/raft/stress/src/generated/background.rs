@@ -17,14 +17,15 @@ pub struct Background(FaultInjector);
 impl Background {
     /// Starts injecting the faults that the seed selects.
     ///
-    /// If `has_random_faults` is `true`, partitions, pauses and crashes also occur at random times. This method
-    /// installs hooks on the cluster, which take snapshots and relax the cluster's deadlines.
+    /// If `has_random_faults` is `true`, the faults include partitions, pauses and crashes at random times.
+    ///
+    /// This method also installs hooks that make the servers take snapshots, and that relax the cluster's deadlines.
     pub fn begin(cluster: &Cluster, has_random_faults: bool) -> Background {
         Background::of(cluster, background(seed(), cluster.len(), has_random_faults))
     }
 
-    /// Like [`begin`](Self::begin), but adapted to a [`Chain`](super::Chain): the sender of a late request keeps
-    /// waiting for the reply, and a server may also crash between two back-to-back saves.
+    /// Like [`begin`](Self::begin), but for running a [`Chain`](super::Chain) of scenes. The sender of a late request
+    /// always waits for the reply, and a server may crash between two back-to-back saves.
     pub fn of_a_chain(cluster: &Cluster) -> Background {
         let usual = background(seed(), cluster.len(), false);
         let lateness = Lateness { is_awaited: 1.0, ..usual.lateness };

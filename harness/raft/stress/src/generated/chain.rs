@@ -23,7 +23,7 @@ pub trait Requests {
     /// Submits a command to a leader, or makes another request that extends its log or ends its term.
     fn give(&mut self, leader: ServerId, rng: &mut Rng);
 
-    /// Gives the lab a chance to make a request that involves `server`, which need not be the leader. May do nothing.
+    /// Optionally makes a client request that involves `server`, which need not be the leader.
     fn visit(&mut self, server: ServerId, rng: &mut Rng);
 
     /// Tries to make `server` take over from a leader that is still working.

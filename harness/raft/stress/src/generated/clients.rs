@@ -23,7 +23,8 @@ const PROGRESS: Duration = Duration::from_secs(20);
 /// The maximum number of concurrent clients.
 const CLIENTS: usize = 8;
 
-/// The key for appends whose replies are lost. It is never overwritten by a put, which could hide a duplicate append.
+/// The key for appends whose replies are lost. No put ever writes this key, because overwriting the value could hide an
+/// append that was executed twice.
 const RETRIED: &str = "retried";
 
 /// A key that is written only at the start of a burst of operations, so that its value soon exists only in snapshots.
@@ -74,7 +75,8 @@ pub(super) struct Clients {
     /// The fraction of operations that are gets. Some runs use 0 or 1, so that reads or writes are absent for a long
     /// time.
     gets: f64,
-    /// The fraction of writes that are puts. Some runs use 0 or 1, so that puts or appends are absent for a long time.
+    /// The fraction of writes that are puts; the rest are appends. Some runs use 0 or 1, to test long periods with only
+    /// one kind of write.
     puts: f64,
 }
 
@@ -123,8 +125,8 @@ impl Clients {
     }
 
     fn operations(&mut self, count: u64, rng: &mut Rng) -> Vec<Operation> {
-        // In a run with many entries, use a new clerk for every operation. This checks that the service still remembers
-        // a client after many newer ones have appeared.
+        // In a `Payload::Many` run, which has many operations, use a new clerk for each operation. This checks that the
+        // service still remembers an old client after many newer ones have appeared.
         let new_clerks = if matches!(self.payload, Payload::Many(_)) { 1.0 } else { 0.05 };
         let mut operations = Vec::new();
         for _ in 0..count {
@@ -218,7 +220,7 @@ impl Load for Clients {
         for client in 0..clients {
             let mut operations = self.operations(count / clients, rng);
             if client == 0 && count >= BURST && self.gets < 1.0 {
-                // Usually make the value long, so that it triggers a snapshot.
+                // Two times out of three, pad the value with 1,000 bytes, so that the put triggers a snapshot.
                 let value = self.value(rng) + &".".repeat(pick(rng, &[(1, 0), (2, 1000)]));
                 operations.insert(0, Operation::Put { key: COLD.to_owned(), value });
             }
@@ -227,7 +229,8 @@ impl Load for Clients {
     }
 
     fn wait(&mut self, patience: Duration) {
-        // Allow extra time for each new clerk to find the only server that it can reach.
+        // Each client is connected to only one server, and a new clerk needs time to find it. Allow much more time in a
+        // `Payload::Many` run, in which every operation uses a new clerk.
         let search = if matches!(self.payload, Payload::Many(_)) { 30 * TIMEOUT } else { TIMEOUT };
         let deadline = Instant::now() + patience + search;
         while self.last.iter().any(|n| self.workers[*n].is_busy()) && Instant::now() < deadline {

@@ -20,8 +20,8 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     stage.cluster.connect_all();
 
     let (all, mut servers) = (stage.all(), stage.cluster.shuffled(rng));
-    // Skip the extra checks below for these kinds of runs, whose scenes have already tested bare majorities and many
-    // different leaders.
+    // The rest of this function tests bare majorities and different leaders. The scenes of these two kinds of run have
+    // already done that, so only check that the cluster recovers.
     if matches!(stage.setting.kind, Kind::Interrupted(_) | Kind::Stepped) {
         return expect_recovery(stage, &all, rng);
     }
@@ -39,8 +39,8 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
     if stage.setting.keeps_logs_short() && rng.random_bool(0.1) {
         restart_often(stage, rng);
-        // Keep snapshots enabled here, unlike in `expect_recovery`. Skipping a snapshot would double the length of a
-        // log, and the size of the saved state is checked below.
+        // Do not call `expect_recovery` here, because it suppresses snapshots. Missing a snapshot would double the
+        // length of a server's log, and `expect_small_states` checks the size of the saved state.
         stage.cluster.expect_quiet_recovery();
         stage.load.expect_progress(&all, rng);
         stage.cluster.expect_small_states();
@@ -55,11 +55,11 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
 }
 
-/// Moves the leader to the front of `servers`, so that it is part of the majority that `only_a_majority` keeps. Then
-/// makes the other members of that majority miss a command and time out.
+/// Prepares for `only_a_majority`, which keeps only a majority taken from the front of `servers`. Moves the leader to
+/// the front, and cuts off the other members of that majority until they have missed a command and timed out.
 ///
-/// When that majority is later left on its own, the lagging members depose the leader, although it is the only member
-/// that can win an election.
+/// When the majority is later left on its own, the lagging members' elections depose the leader. But the deposed leader
+/// is the only member that can win an election, because the others lack the command.
 fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], rng: &mut Rng) {
     let leader = stage.cluster.expect_quiet_recovery();
     servers.sort_by_key(|server| *server != leader);
@@ -89,8 +89,8 @@ fn only_a_majority(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
     stage.cluster.connect_each(others);
 }
 
-/// Commits more commands than a log is allowed to hold, while restarting servers so often that each incarnation sees
-/// only a few of them.
+/// Commits so many commands that the servers must take snapshots to stay within the log size limit. Meanwhile, restarts
+/// the servers so often that each incarnation sees only a few of the commands.
 fn restart_often(stage: &Stage, rng: &mut Rng) {
     let cluster = &stage.cluster;
     for &absent in cluster.shuffled(rng).iter().cycle().take(15) {
@@ -107,8 +107,8 @@ fn restart_often(stage: &Stage, rng: &mut Rng) {
 }
 
 fn expect_recovery(stage: &mut Stage, servers: &[ServerId], rng: &mut Rng) {
-    // Suppress snapshots, because a new one would unblock a follower that is stuck on the previous one and hide the
-    // bug.
+    // Suppress new snapshots during this check. If a bug has left a follower stuck on an earlier snapshot, a new one
+    // would unblock the follower and hide the bug.
     let _no_snapshots = stage.injector.shared.no_snapshots.hold();
     stage.cluster.expect_quiet_recovery();
     stage.load.expect_progress(servers, rng);

@@ -24,15 +24,15 @@ pub(super) enum Kind {
     Ordinary,
 }
 
-/// The faults that a run injects in addition to its interruptions.
+/// The extra faults in a `Kind::Interrupted` run, whose scenes already interrupt message exchanges between servers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OtherFaults {
-    /// There are no other faults, so the run can require every majority to make progress.
+    /// No faults besides the interrupted exchanges. The run can therefore require every majority to make progress.
     None,
     /// The usual background faults, except that no task is paused.
     Usual,
-    /// The usual background faults, but on a reliable network. The interruptions pause tasks instead of delaying
-    /// messages.
+    /// The usual background faults, but on a reliable network. Scenes interrupt an exchange by pausing tasks instead of
+    /// delaying messages.
     StoppedTasks,
 }
 
@@ -40,7 +40,7 @@ impl Kind {
     /// Picks the kind of a Lab 3 run. `raft/mutants/RULES.md` lists the bugs that need each kind.
     pub(super) fn of_raft(part: Part, rng: &mut Rng) -> Kind {
         let [stepped, calm, faulty, stopped, chain, heavy, long, ordinary] = match part {
-            // 3A needs no runs with paused tasks, because its enumerated races cover them.
+            // 3A needs no `StoppedTasks` runs, because its election scenarios already pause tasks to look for races.
             Part::Elections => [0, 0, 0, 0, 1, 0, 0, 4],
             Part::Log => [9, 4, 1, 21, 4, 9, 1, 7],
             Part::Snapshots => [8, 8, 6, 18, 7, 4, 1, 8],
@@ -69,7 +69,7 @@ impl Kind {
         }
     }
 
-    /// Returns `true` if the run has interruptions, and no other faults.
+    /// Returns `true` if the run's only faults are the interruptions of message exchanges that its scenes cause.
     pub(super) fn is_calm(self) -> bool {
         self == Kind::Interrupted(OtherFaults::None)
     }

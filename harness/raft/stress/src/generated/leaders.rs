@@ -38,8 +38,8 @@ impl Stage {
         let mut leads = self.wait_for_leader(&[server], TIMEOUT).is_some();
         drop(deaf);
         if !leads {
-            // In some solutions, a server refuses to vote while it hears from a leader, so drop the requests of all the
-            // other servers.
+            // In some solutions, a server refuses to vote while it hears from a leader. Drop all requests except those
+            // that `server` sends, so that nobody hears from the current leader.
             let _mute = self.cluster.lose_requests_of(&self.cluster.all_but(&[server]));
             leads = self.wait_for_leader(&[server], 2 * TIMEOUT).is_some();
         }
@@ -47,16 +47,19 @@ impl Stage {
         leads
     }
 
-    /// Returns a leader among these servers, or `None` if none is elected in time. If an election is needed and the run
-    /// has clock jumps, the servers campaign in the given order until one wins.
+    /// Returns a leader among these servers, or `None` if none is elected in time.
+    ///
+    /// If there is no leader yet and this run allows clock jumps, advances the servers' clocks one at a time, in the
+    /// given order, so that each starts an election until one wins.
     pub(super) fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         self.wait_for_leader(among, Duration::ZERO)
             .or_else(|| among.iter().copied().find(|server| self.urge(*server, among)))
             .or_else(|| self.wait_for_leader(among, 2 * TIMEOUT))
     }
 
-    /// Makes a server campaign immediately, and returns whether it then leads the newest term that any server in
-    /// `among` is in. In a run without clock jumps, does nothing and returns `false`.
+    /// Advances a server's clock so that it starts an election immediately. Returns `true` if it is then the leader,
+    /// and no server in `among` has a newer term. If this run does not allow clock jumps, does nothing and returns
+    /// `false`.
     pub(super) fn urge(&self, server: ServerId, among: &[ServerId]) -> bool {
         // Try twice, because a server whose term is stale may only learn the newest term from its first attempt.
         self.setting.kind.is_hurried()

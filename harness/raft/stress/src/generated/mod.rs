@@ -6,16 +6,16 @@
 //!           payload     (mostly safety is checked)                                  a majority, all, chosen leaders
 //! ```
 //!
-//! A scene is not a script for one bug. It steers the cluster towards a kind of situation, and simply has no effect if
+//! A *scene* steers the cluster towards a kind of situation, rather than scripting one bug. It simply has no effect if
 //! the servers behave differently. The most common scene is an *interruption*, which changes a server's term or role in
-//! the middle of a message exchange, and may also check for progress. Most scenes start by healing the cluster, but
-//! those in a *chain* do not.
+//! the middle of a message exchange, and may also check for progress. Most scenes start by healing the cluster. Scenes
+//! in a *chain* do not, so each starts from the state that the previous one left.
 //!
-//! While the scenes run, the stress tests' injector adds background faults at saves, messages and locks. These are
-//! limited to the features that the [`Part`] has introduced.
+//! While the scenes run, the stress tests' fault injector adds background faults when servers save, exchange messages
+//! or use locks. These faults involve only the features that the lab has introduced by this [`Part`].
 //!
-//! Some Lab 3 runs are enumerated rather than chosen at random. These are the *directed scenarios*, each of which tests
-//! one safety rule (`stepped/rules`), and the election races of 3A (`election`).
+//! Some Lab 3 runs come from a fixed list instead of being chosen at random. These are the election races of 3A
+//! (`election`), and the *directed scenarios*, each of which tests one safety rule (`stepped/rules`).
 
 mod background;
 mod chain;
@@ -66,9 +66,9 @@ const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// Configures a test to consist of `runs` generated runs per seed.
 ///
-/// The test's scenario must call [`raft`] or [`kv`] with the same part. In Lab 3, the test also runs the part's
-/// directed scenarios, each of which tests one safety rule. For [`Part::Elections`], it runs the enumerated election
-/// races too.
+/// The test's scenario must call [`raft`] or [`kv`], and pass it the same `part`. In Lab 3, the test also runs the
+/// part's *directed scenarios*, each of which tests one safety rule. For [`Part::Elections`], it also runs a fixed list
+/// of scenarios that look for races in elections.
 pub fn setup(lab: Lab, part: Part, runs: u64) -> Lab {
     let lab = lab.virtual_time_only().time_limit(TIME_LIMIT).runs_per_seed(runs);
     let lab = if part.is_service() { lab.kv(None) } else { lab };

@@ -11,8 +11,10 @@ use super::{Load, play};
 pub struct OtherService(Setting);
 
 impl OtherService {
-    /// Derives the run's configuration from the current seed. The run never pauses tasks between locks, so the caller
-    /// may inject such pauses itself.
+    /// Derives the run's configuration from the current seed.
+    ///
+    /// One fault is always disabled: pausing a task between two critical sections. The caller is therefore free to
+    /// inject such pauses itself.
     pub fn draw() -> OtherService {
         let mut setting = Setting::draw(seed(), Part::CompactService);
         setting.environment.stopping_gaps = 0.0;

@@ -17,7 +17,8 @@ use super::stepped::Case;
 use crate::torture::environment::{Environment, KV, RAFT};
 use crate::torture::injector::Lateness;
 
-/// A part of a lab. Its runs use only the features that it and the earlier parts of the same lab have introduced.
+/// A part of a lab. A part's generated runs use only the features that the lab has introduced up to and including that
+/// part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     /// Part 3A: elections only, without commands or crashes.
@@ -49,10 +50,11 @@ impl Part {
         matches!(self, Part::Service | Part::CompactService)
     }
 
-    /// Returns the probability that a task is paused when it wakes up, while a scene is pausing its server's tasks.
+    /// Returns the probability of pausing a task as it wakes up. This applies while a scene is pausing tasks on that
+    /// task's server.
     ///
-    /// The scene needs the server to keep working during the pause. Snapshots and services add tasks that the server
-    /// cannot work without, so the probability is lower in those parts.
+    /// The scene needs the rest of the server to keep working. With snapshots or a service, a server has more tasks
+    /// that it cannot work without, so the probability is lower in those parts.
     pub(super) fn trapped_wakeups(self) -> f64 {
         if matches!(self, Part::Log | Part::Persistence) { 0.4 } else { 0.08 }
     }
@@ -100,7 +102,7 @@ pub(super) enum Payload {
 pub(super) enum Cuts {
     /// Drops all messages, including those already in flight.
     Hard,
-    /// Drops new messages only.
+    /// Drops messages that are sent during the cut. Those already in flight still arrive.
     Lossy,
     /// Delays new messages for longer than most elections take.
     Slow,
@@ -180,7 +182,8 @@ impl Setting {
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), rng);
         choose_snapshots(&mut environment, part, rng);
         if matches!(payload, Payload::Large(_)) {
-            // If a server retries immediately, duplicating its large requests would exhaust the run's memory.
+            // Do not duplicate messages. If a server retries immediately, copies of its large requests would exhaust
+            // the run's memory.
             environment.conditions.duplicate = 0.0;
         }
         if is_costly || kind.is_calm() {
@@ -212,7 +215,8 @@ impl Setting {
         }
     }
 
-    /// Returns `true` if commands are as small, and snapshots as frequent, as in the other 3D tests.
+    /// Returns `true` if commands are small, and every server takes an up-to-date snapshot at least every 10 entries.
+    /// These are the conditions in the other 3D tests.
     pub(super) fn keeps_logs_short(&self) -> bool {
         let Environment { snapshots, snapshot_lags, .. } = &self.environment;
         self.payload == Payload::Plain
@@ -271,7 +275,8 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
     limit_faults(&mut environment, part, has_random_faults, rng);
     choose_snapshots(&mut environment, part, rng);
     choose_delays(&mut environment, part, rng);
-    // Disable disk probes: they start copies of the servers, which would lack the calling lab's configuration.
+    // Disable durability probes. They start new servers from copies of the disks, and those servers would lack the
+    // configuration of the lab that uses the `Background`.
     environment.tried_on_disks = 0.0;
     environment
 }
@@ -356,7 +361,7 @@ fn network(part: Part, is_long: bool, rng: &mut Rng) -> Conditions {
     conditions
 }
 
-/// Removes the faults that the part has not introduced yet. Also removes many of the remaining faults, because one
+/// Removes the faults that the lab introduces only after `part`. Also removes many of the remaining faults, because one
 /// fault can mask the effect of another.
 fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bool, rng: &mut Rng) {
     let is_taught = |what: Situation| match what {
@@ -370,7 +375,8 @@ fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bo
     let share = if has_random_faults { 1.0 } else { pick(rng, &[(1, 0.0), (1, 0.4)]) };
     environment.chances.retain(|what, _| is_taught(*what) && rng.random_bool(share));
     environment.length /= 2;
-    // Services need no disk probes, because Lab 3 has already tested the underlying Raft.
+    // A durability probe restarts a majority from copies of its disks. Service runs need no probes, because Lab 3 has
+    // already tested the underlying Raft.
     environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.03 } else { 0.0 };
     if !part.has_commands() {
         environment.commands = 0;
@@ -385,7 +391,8 @@ fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
     let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
     if part.has_crashes() && rng.random_bool(slow_disks) {
         environment.chances.insert(Situation::SlowDisk, rng.random_range(0.1..0.9));
-        // Run more disk probes, because a slow disk can let a reply be sent before the state behind it has been saved.
+        // With a slow disk, a buggy server may reply before it has saved its state. Run more durability probes, which
+        // restart a majority from copies of its disks, to catch this.
         environment.tried_on_disks *= 5.0;
     }
     if part.has_commands() && rng.random_bool(0.2) {
@@ -408,14 +415,16 @@ fn choose_snapshots(environment: &mut Environment, part: Part, rng: &mut Rng) {
 
 /// Removes or reduces the background faults that would interfere with the interruption scenes.
 fn suit_interruptions(environment: &mut Environment, kind: Kind, rng: &mut Rng) {
-    // An exchange whose messages are lost seldom gets far enough to be interrupted.
+    // The scenes interrupt a message exchange midway. On a lossy network, an exchange seldom gets that far.
     if matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::StoppedTasks)) {
         environment.conditions = Conditions::reliable();
     }
-    // In a run that pauses tasks, the scene chooses which tasks to pause, so keep random pauses rare.
+    // The scenes either hold back messages or pause tasks of their own choosing. Disable random task pauses in the
+    // first case, and keep them rare in the second.
     let holds_messages = matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::Usual));
     environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
-    // With a snapshot after every entry, the scene can control where each log begins by stalling services.
+    // Usually take a snapshot after every applied entry. A scene can then control where a server's log begins by
+    // stalling that server's service.
     if holds_messages
         && let Some(intervals) = &mut environment.snapshots
         && rng.random_bool(0.8)

@@ -54,7 +54,8 @@ pub(super) struct Stage {
     pub(super) injector: FaultInjector,
     pub(super) setting: Setting,
     pub(super) load: Box<dyn Load>,
-    /// The links that currently drop or delay messages.
+    /// The guard for the links that are currently cut, which lose or delay their messages. Dropping the guard restores
+    /// the links.
     pub(super) cut: Option<LinkConditions>,
     /// The leader that each `Scene::Reign` so far has elected, oldest first.
     pub(super) reigns: Vec<ServerId>,

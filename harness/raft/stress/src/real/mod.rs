@@ -112,7 +112,8 @@ impl RealTest {
         Some((self.simulated(lab, &schedule).default_runs(100), schedule))
     }
 
-    /// Returns the simulated test in which to [`follow`] this schedule.
+    /// Configures `lab` as a simulated test in which [`follow`] can replay `schedule`, which was recorded in a real
+    /// run.
     pub fn simulated(self, lab: Lab, schedule: &Schedule) -> Lab {
         // A busy machine can stretch a real run to any length, so add the schedule's length to the time limit.
         let length = Duration::from_millis(schedule.0.last().map_or(0, |(at, _)| *at));
@@ -123,7 +124,8 @@ impl RealTest {
     /// Returns `true` if a test filter names the module. These tests are opt-in, so that a plain `cargo test` stays
     /// fast and deterministic.
     fn is_requested(self, module: &str) -> bool {
-        // Nextest passes every test's name as a filter, so its filters do not count as a request.
+        // Nextest runs each test by passing its name as a filter. Under nextest, a matching filter therefore does not
+        // show that the user asked for this test.
         let is_requested = env::var_os("NEXTEST").is_none()
             && filters().iter().any(|filter| filter.starts_with(module));
         if !is_requested {

@@ -1,4 +1,5 @@
-//! Replays the schedule of a real run in the simulation, where a failure is reproducible and can be shrunk.
+//! Replays the faults and commands from a run on real processes. The replay is simulated, so a failure in it is
+//! reproducible and can be shrunk.
 
 use labrpc::{Conditions, DelayRange};
 use labrt::channel::{self, Sender};
@@ -68,7 +69,8 @@ impl Run<'_> {
             Step::FindLeader => self.leader = kv.leader_now().map_or(leader, |(_, leader)| leader),
             Step::Command(rank, client, op) => {
                 let (commands, client) = &self.clients[server(rank).0 * CLIENTS + client];
-                // Number the commands here, because the order in which clients execute them changes during shrinking.
+                // Shrinking identifies a command by its number. Assign the number here rather than in the client,
+                // because the order in which clients execute commands changes during shrinking.
                 if let Some(name) = kv.choices().command(Verb::Operation)
                     && commands.try_send(op.clone()).is_ok()
                 {

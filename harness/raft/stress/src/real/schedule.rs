@@ -11,10 +11,11 @@ use serde::{Deserialize, Serialize};
 /// The keys that commands use. There are only a few, so that clients share them.
 pub const KEYS: [&str; 3] = ["x", "y", "z"];
 
-/// Identifies a server by its offset from the leader at the last [`Step::FindLeader`].
+/// Identifies a server relative to the leader that the last [`Step::FindLeader`] found: 0 is that leader, 1 is the next
+/// server, and so on.
 ///
-/// 0 is that leader, and 1 is the next server. Different runs elect different servers, so a fault has the same effect
-/// only if it targets the same role.
+/// Different runs elect different leaders. Using ranks instead of server IDs makes a fault hit a server with the same
+/// role in every run.
 pub type Rank = usize;
 
 /// The condition of the link from one server to another. It affects requests and replies that travel in that direction.
@@ -52,8 +53,8 @@ pub const CLIENTS: usize = 3;
 /// One action in a schedule, such as a fault or a client command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Looks up the current leader, if there is one, and makes it rank 0 for the following steps. No server is paused
-    /// when this step runs.
+    /// Looks up the current leader, if there is one, and makes it rank 0 for the following steps. A schedule has this
+    /// step only at times when no server is paused.
     FindLeader,
     /// Queues a command for a client, which is identified by its server and its index among that server's clients. Does
     /// nothing if the client already has a command queued.
@@ -119,7 +120,7 @@ enum Kind {
     Delays,
     Pause,
     KilledMinority,
-    /// All links to the leader fail, and a follower is killed at the same time.
+    /// The leader stops receiving messages, though it can still send them. A follower is killed at the same time.
     DeafLeader,
     PowerLoss,
 }

@@ -1,6 +1,7 @@
-//! Extra checks on the servers' views, which run only in hunts.
+//! Extra checks on the internal state that servers report through `Raft::view`. They run only during hunts (fuzzing).
 //!
-//! Graded tests detect the same bugs only by their consequences, which take additional faults to bring about.
+//! Graded tests can detect the bugs that these checks find only once a bug has a visible effect, which takes additional
+//! faults.
 
 use labrt::time::Duration;
 use labtester::Quorum;

@@ -1,4 +1,7 @@
-//! Hooks into a run to offer a choice at each event, and injects the faults that are forced.
+//! Injects the faults of a search or a hunt into a run.
+//!
+//! At each event, such as a message or a save, the explorer *offers choices*: it lists the faults that could be
+//! injected there. If the run is set up to force one of them at that event, the explorer injects it.
 
 use std::sync::Arc;
 
@@ -45,7 +48,7 @@ pub(super) struct Explorer {
 }
 
 impl Explorer {
-    /// Creates an explorer, which starts offering choices immediately.
+    /// Creates an explorer and hooks it into `cluster`. From then on, faults can be forced at the cluster's events.
     pub(super) fn begin(cluster: &Cluster, scope: Scope) -> Explorer {
         cluster.fail_on_views();
         let (crashed, next) = channel::unbounded();
@@ -79,7 +82,7 @@ impl Explorer {
         explorer
     }
 
-    /// Stops offering choices, and lets deafened servers receive requests again.
+    /// Stops forcing faults. Servers whose incoming requests were being dropped (`Choice::Deafen`) receive them again.
     pub(super) fn end(&self) {
         let mut run = self.run.lock();
         run.over = true;
@@ -134,7 +137,8 @@ impl Explorer {
         self.run.lock().down = Some(victim);
     }
 
-    /// Decides what happens to a message that is about to be sent. Offers a choice if the message is new.
+    /// Decides what happens to a message that is about to be sent. Between servers, a fault can be forced only on a
+    /// *new* message, not on a repeat of the previous one (see `RunState::record_message`).
     fn sends(&self, message: &Outgoing<'_>) -> Decision {
         let Outgoing { kind, method, bytes, .. } = *message;
         let (Some(from), Some(to)) = (server(message.from), server(message.to)) else {
@@ -148,7 +152,7 @@ impl Explorer {
         if run.over {
             return Decision::Default;
         }
-        // A deafened server receives requests again once it starts an election.
+        // `Choice::Deafen` drops all requests to a server to make it time out. Stop once it starts an election.
         if kind == MessageKind::Request && purpose == Some(Purpose::Vote) {
             run.servers[from.0].deaf = None;
         }
@@ -187,7 +191,8 @@ impl Explorer {
         decide(what, self.offer(what))
     }
 
-    /// Keeps track of new messages in flight, and offers a choice when a new reply has arrived.
+    /// Tracks the messages that are in flight, except for repeats of earlier ones. When a tracked reply is delivered,
+    /// a fault can be forced on the server that sent it.
     fn sees(&self, event: &NetEvent<'_>) {
         let message = {
             let mut run = self.run.lock();
@@ -240,8 +245,8 @@ impl Explorer {
         }
     }
 
-    /// Offers to preempt the running task at a gap between critical sections, if its server's state could change while
-    /// the task is preempted.
+    /// Called when the running task is between two critical sections. Offers the choice of preempting the task there,
+    /// provided that its server's state could change in the meantime.
     fn is_at(&self, gap: Gap) {
         let mut run = self.run.lock();
         if run.over || run.last_change_at + PREEMPTED < sim::elapsed() {
@@ -261,8 +266,11 @@ impl Explorer {
         }
     }
 
-    /// Offers the choices for this event, and returns the one that is forced, if any. The caller must carry out a
-    /// choice that affects the running task or the current message. All other choices are carried out here.
+    /// Lists the faults (choices) that are possible at the event `what`, and returns the one that this run forces
+    /// there, if any.
+    ///
+    /// If that fault affects the running task or the current message, the caller must inject it. This method injects
+    /// all other faults itself.
     fn offer(&self, what: Trigger) -> Option<Choice> {
         let cluster = self.cluster.upgrade()?;
         let mut run = self.run.lock();

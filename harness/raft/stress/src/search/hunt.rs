@@ -36,8 +36,8 @@ const SHORTEST: Duration = Duration::from_secs(2);
 /// The maximum duration of the workload.
 const LONGEST: Duration = Duration::from_secs(30);
 
-/// How long the workload continues after the last fault. A hunt can therefore extend a run from any point by forcing
-/// another choice.
+/// How long the workload continues after the last fault. Each fault that a hunt adds at the end of a run therefore
+/// makes the run longer.
 const AFTERMATH: Duration = Duration::from_millis(800);
 
 const KEY: &str = "k";
@@ -91,7 +91,8 @@ pub fn raft(cluster: &Cluster) {
     cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
 }
 
-/// Runs a hunt for another lab, calling `request` for every server that believes it is the leader.
+/// Runs the hunt scenario with a custom workload, such as Lab 6's. It repeatedly calls `request` for every server that
+/// believes it is the leader.
 ///
 /// On return, the faults have ended and all servers are up. The caller makes the final checks.
 pub fn with_requests(cluster: &Cluster, request: impl Fn(ServerId, &mut Rng)) {

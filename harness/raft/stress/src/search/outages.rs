@@ -7,8 +7,8 @@ use raftapi::ServerId;
 
 use super::scope;
 
-/// The speed-up with which held messages are delivered once a hold ends. They arrive in order, this many times faster
-/// than they were sent.
+/// The factor by which the gaps between held-back messages shrink. When the outage ends, these messages arrive in
+/// order, this many times closer together than they were sent.
 const CATCH_UP: u32 = 32;
 
 #[derive(Default)]
@@ -28,7 +28,8 @@ enum Kind {
 }
 
 impl Outages {
-    /// Carries out a choice, if it begins or ends an outage.
+    /// Begins or ends an outage, as the forced fault `choice` requests. `what` is the event that triggered the fault.
+    /// Other kinds of fault are ignored.
     pub(super) fn choose(&mut self, choice: Choice, what: Trigger, now: Duration) {
         let isolated = Kind::Isolated(what.server());
         let kind = match (choice, what) {

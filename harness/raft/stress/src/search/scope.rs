@@ -66,7 +66,8 @@ impl Scope {
     pub(super) fn observe(&self, cluster: &Cluster, what: Trigger, run: &mut RunState) {
         for (server, known) in cluster.servers().zip(&mut run.servers) {
             let is_wanted = match what {
-                // Skip a server that is saving: it holds its lock, and a failed observation is expensive.
+                // Skip the server that is saving. It holds its lock, so an attempt to observe it would fail, and failed
+                // attempts are expensive.
                 Trigger::Saved { server: saver, .. } => !self.is_hunt() && server != saver,
                 Trigger::Message { .. } | Trigger::Applied { .. } => {
                     !self.is_hunt() || server == what.server()
@@ -83,10 +84,11 @@ impl Scope {
                 if stream("hunt/new leaders").at(known.term.0).random_bool(0.7) {
                     self.propose();
                 }
-                // Some views omit votes or report the wrong term. Check the election only if the leader's view shows
-                // that it voted for itself in this term.
+                // In some solutions, `Raft::view` omits votes or reports the wrong term. So count the new leader's
+                // votes only if its own view shows that it voted for itself in this term.
                 let vote = seen.view.as_ref().map(|view| (view.current_term, view.voted_for));
-                // With membership changes, the views do not show which set of voters the candidate counted.
+                // Skip the election check if membership can change. The servers' views do not show which set of voters
+                // the winner needed a majority of.
                 if vote == Some((known.term, Some(server)))
                     && !cluster.allows(Extension::Membership)
                 {
@@ -159,8 +161,8 @@ pub(super) fn execute(server: ServerId, index: LogIndex) {
     }
 }
 
-/// Returns the number of entries between a server's snapshots. Some intervals are long, because a snapshot would rescue
-/// a follower that log replication fails to repair, and so hide the bug.
+/// Returns the number of entries between a server's snapshots. Some intervals are long, because frequent snapshots can
+/// hide replication bugs: a follower that log replication fails to repair would catch up from a snapshot instead.
 pub(super) fn snapshot_interval(server: ServerId) -> u64 {
     [1, 2, 3, 5, 8, 100][stream("hunt/snapshots").at(server.0 as u64).random_range(0..6)]
 }

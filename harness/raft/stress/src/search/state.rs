@@ -13,7 +13,8 @@ use raftapi::{EntryId, FollowerView, RaftView, RoleView, ServerId, Term};
 use super::outages::Outages;
 use super::shape::Log;
 
-/// How long a deafened server stays deaf if it does not start an election.
+/// How long a server stays *deaf* (all requests to it are dropped) after `Choice::Deafen`. It recovers sooner if it
+/// starts an election.
 const DEAF: Duration = Duration::from_secs(3);
 
 /// The current state of the run. Its lock is held only briefly, and never while a task waits.
@@ -21,23 +22,26 @@ const DEAF: Duration = Duration::from_secs(3);
 pub(super) struct RunState {
     pub(super) over: bool,
     pub(super) points: u32,
-    /// The time of the last choice point, not counting those at gaps between critical sections.
+    /// The time of the last *choice point*: an event at which the search can force a fault. Opportunities to preempt a
+    /// task between critical sections do not count.
     pub(super) last_change_at: Duration,
-    /// The gaps between critical sections at which preemption has been offered since `last_change_at`.
+    /// The gaps between critical sections where the search has already had the option of preempting a task since
+    /// `last_change_at`.
     pub(super) gaps: Vec<(ServerId, Gap)>,
     /// The hash of the last message for each sender, receiver, message kind and method.
     pub(super) last: BTreeMap<(ServerId, ServerId, MessageKind, &'static str), u64>,
-    /// The caller, callee and method of each new request that has not been replied to yet.
+    /// The caller, callee and method of each request that awaits a reply. Repeats of the previous request are not
+    /// recorded.
     pub(super) unanswered: BTreeSet<(ServerId, ServerId, &'static str)>,
-    /// The message that is being sent, if it is new.
+    /// The message that is being sent, unless `record_message` classed it as a repeat.
     pub(super) leaving: Option<Message>,
-    /// The new messages that are in flight, keyed by call number.
+    /// The messages in flight, keyed by call number. Omits those that `record_message` classed as repeats.
     pub(super) flying: BTreeMap<u64, Message>,
     pub(super) down: Option<ServerId>,
     pub(super) outages: Outages,
     /// When the last choice was forced.
     pub(super) forced_at: Duration,
-    /// The cached shape of the logs, or `None` if it may have changed.
+    /// A cached summary of how the servers' logs differ from each other, or `None` if it must be recomputed.
     pub(super) shape: Option<u64>,
     /// The number of commands that the scenario has submitted.
     pub(super) given: u32,
@@ -79,7 +83,7 @@ pub(super) struct Server {
     pub(super) log: Log,
     /// The last entry that the server's current incarnation has applied.
     pub(super) applied: EntryId,
-    /// The last new message that the server's current incarnation has received, if any.
+    /// The last message that the server's current incarnation has received, not counting repeats of earlier messages.
     pub(super) received: Option<Message>,
 }
 
@@ -98,8 +102,8 @@ impl RunState {
         differs
     }
 
-    /// Returns what an earlier choice does to this message, because its receiver is deaf or its link has an outage.
-    /// Returns `None` if no earlier choice affects it.
+    /// Returns the fate of this message if a fault that was forced earlier affects it, and `None` otherwise. Two faults
+    /// can do so: a deaf receiver, which loses all requests, and an outage on the link.
     pub(super) fn blocking_fault(&mut self, sent: &Sent, now: Duration) -> Option<Decision> {
         let deaf = &mut self.servers[sent.to.0].deaf;
         deaf.take_if(|since| *since + DEAF < now);
@@ -141,10 +145,11 @@ impl RunState {
         hash_of(&(servers, flying, self.down, self.given, what.unnumbered(), content))
     }
 
-    /// Returns the *outline*: a coarse hash of the event, the servers involved in it, and a few facts about the others.
+    /// Returns the *outline* of the current state. This is a coarse hash of the event `what`, the servers involved in
+    /// it, and a few facts about the other servers.
     ///
-    /// It omits server IDs, and uses only comparisons between terms and between indexes. That keeps the number of
-    /// outlines small, so that a new one is significant.
+    /// It omits server IDs, and records only how terms and indexes compare, not their values. That keeps the number of
+    /// distinct outlines small, so that reaching a new one is significant.
     pub(super) fn outline(&self, what: Trigger) -> u64 {
         let (event, peer) = match what {
             Trigger::Message { kind, method, to, .. } => (hash_of(&(kind, method)), Some(to)),

@@ -1,14 +1,17 @@
 //! Checks durability: any majority that restarts from its disks must still have every applied entry, and must not elect
 //! a second leader for a term.
 //!
-//! A *probe* starts a majority from copies of its disks, without the other servers, in a separate run that does not
-//! affect the current one. These servers must elect a leader and agree on a command. Any two majorities overlap, so at
-//! least one of them has each committed entry, and only such a server can win the election (Raft 5.4.1). Likewise, one
-//! of them has voted for each past leader (5.2). If a probe loses an entry or elects a second leader, a real crash at
-//! that moment would have done the same, so the test fails whatever happens later in the run.
+//! A *probe* copies the disks of a majority of the servers, and starts only those servers from the copies. It is a
+//! separate simulation, which does not affect the current run. The restarted servers must elect a leader and agree on a
+//! command.
 //!
-//! Probes do not inspect messages or the servers' views. Most are made at random moments, but [`suspects`] also
-//! triggers them when an entry seems to be at risk.
+//! Any two majorities overlap. So at least one restarted server has each committed entry, and only a server with that
+//! entry can win the election (Raft 5.4.1). Likewise, each past leader has the vote of at least one restarted server
+//! (5.2). If a probe loses an entry or elects a second leader for a term, a real crash at that moment would have done
+//! the same. The test therefore fails, regardless of what happens later in the run.
+//!
+//! Probes do not inspect messages or call `Raft::view`. Most probes happen at random moments, but [`suspects`] also
+//! starts one when an entry seems to be at risk.
 
 pub(crate) mod suspects;
 
@@ -34,8 +37,8 @@ const TRIALS: u64 = 24;
 /// The command that a probe submits to the restarted servers. It differs from every command that a test submits.
 const PROBE: &[u8] = b"torture: is anything lost?";
 
-/// Checks that a random majority, restarted from its disks, still has an applied entry. The majority excludes
-/// `server`, which has just applied the entry and is therefore known to have it.
+/// Checks that a random majority, restarted from its disks, still has the entry `id`, which `server` has just applied.
+/// The majority excludes `server`, because that server is known to have the entry.
 pub(crate) fn try_disks(
     cluster: &Cluster,
     coverage: &Coverage,
@@ -121,7 +124,7 @@ fn try_majority(
         Some((term, found)) if found != PROBE => {
             format!("replaced it with {} from {term}", show(&Bytes::from(found.clone())))
         }
-        // The leader applied later entries but not this one, so a snapshot covers the index.
+        // The probe's leader skipped this index but applied later ones, so it has the entry in a snapshot.
         None if applied.keys().any(|index| *index > id.index) => return,
         _ => "gone on without that entry".to_owned(),
     };
@@ -156,7 +159,8 @@ impl Probe {
         candidates: &[ServerId],
         seed: u64,
     ) -> Option<Probe> {
-        // There may be too few candidates: in a cluster of two, one server is not a majority.
+        // Skip the probe if there are too few candidates for a majority. This happens in a cluster of two if the caller
+        // has excluded one server.
         let mut majority = cluster.first_majority(candidates)?;
         if !sim::active() || coverage.count(Situation::DiskTrials) >= TRIALS {
             return None;

@@ -18,8 +18,12 @@ pub(crate) struct Effects {
     last: Mutex<Last>,
 }
 
-/// The sequence numbers of the most recent network events: the last event of any kind, the last message lost on each
-/// link, and the last request received and last message sent by each server.
+/// The sequence numbers of the most recent network events.
+///
+/// - `event`: the last event of any kind.
+/// - `lost`: the last message lost on each link.
+/// - `asked`: the last request that each server received.
+/// - `sent`: the last message that each server sent.
 #[derive(Default)]
 struct Last {
     event: u64,
@@ -58,7 +62,8 @@ impl Effects {
         self.coverage.record(met, u64::from(had_effect));
     }
 
-    /// Counts a pause if the server has received a request since event `since`, but has sent nothing.
+    /// Counts a pause of `victim` if the pause left a request unanswered. That is the case if, after the network event
+    /// numbered `since`, the server received a request but sent nothing.
     pub(crate) fn count_pause(&self, met: Situation, since: u64, victim: ServerId) {
         let last = self.last.lock();
         let later = |events: &BTreeMap<_, u64>| events.get(&victim).is_some_and(|at| *at > since);

@@ -46,7 +46,8 @@ pub(crate) struct Environment {
     /// The probability that a partition leaves the leader alone or on the smaller side. One-way link faults target the
     /// leader with the same probability.
     pub(crate) isolate_leader: f64,
-    /// The fraction of gaps between critical sections at which tasks may be paused. Zero disables these pauses.
+    /// The fraction of gaps at which tasks may be paused, where a gap is a place in the solution's code between two
+    /// critical sections. Zero disables these pauses.
     pub(crate) stopping_gaps: f64,
     pub(crate) slow_applies: bool,
     /// The longest delay when a service is occasionally slow to handle an apply message. Zero disables these delays.
@@ -66,7 +67,7 @@ pub(crate) struct Environment {
     /// The probability that a server crashes between two back-to-back saves. This is the initial value: the crash
     /// becomes less likely with each such pair of saves.
     pub(crate) crash_between_saves: f64,
-    /// `true` if the scenario itself pauses servers or advances their clocks.
+    /// `true` if the scenario pauses servers or advances their clocks directly, rather than through the fault injector.
     pub(crate) has_pauses: bool,
     /// The size limit for the saved Raft state, in bytes, or `None` for no limit (Lab 4 only).
     pub(crate) max_raft_state: Option<usize>,
@@ -88,8 +89,9 @@ impl Environment {
     /// Derives the environment from the seed.
     ///
     /// The settings are drawn from one random stream, so reordering the draws changes the run of every seed. Draw any
-    /// new setting from a separate stream, as is done for `slow_applies`. The graded generated runs inherit every
-    /// setting that they do not override.
+    /// new setting from a separate stream, as is done for `slow_applies`.
+    ///
+    /// The graded tests' generated runs also start from this environment, and override only some of its settings.
     pub(crate) fn draw(seed: u64, campaign: &str) -> Environment {
         let rng = &mut Stream::new(seed, &format!("torture/{campaign}/environment")).fixed_rng();
         let mut drawn = Environment {
@@ -131,7 +133,8 @@ impl Environment {
         drawn.command_bytes = [0, 0, 40, 400, 4000][rng.random_range(0..5)];
         let is_kv = campaign == KV;
         if is_kv {
-            // The service decides what is in a command and when to take a snapshot, and the tester cannot stall it.
+            // Here the student's key/value service, not the tester, builds the commands and takes the snapshots. The
+            // tester also cannot stall that service.
             drawn.snapshots = None;
             drawn.command_bytes = 0;
             drawn.recurring.remove(&Situation::Stalls);
@@ -160,8 +163,8 @@ impl Environment {
         if is_kv {
             drawn.suit_clients(rng);
         }
-        // Only the key/value stress test has slow applies. The Raft stress test stalls services instead, which causes
-        // longer delays.
+        // Only the key/value stress test sets `slow_applies`. The Raft stress test has `Situation::Stalls` instead,
+        // which holds up the service for longer.
         let applies = &mut Stream::new(seed, &format!("torture/{campaign}/applies")).fixed_rng();
         drawn.slow_applies = is_kv && applies.random_bool(0.3);
         drawn

@@ -13,7 +13,7 @@ use super::injector::FaultInjector;
 use super::raft::{OLD_MESSAGES, announce, conclude};
 use super::task_leaks;
 
-/// The time allowed for an operation once a majority is up and connected, whatever was blocking it before.
+/// The time within which an operation must complete once a majority is up and connected, regardless of earlier faults.
 const PROGRESS: Duration = Duration::from_secs(20);
 
 /// The number of keys, which is small so that clients share them.

@@ -1,9 +1,11 @@
 //! Detects leaked tasks: an idle server should have few, and none should keep running after `kill()`.
 //!
 //! `kill()` must stop a server's background activity. Calls in flight, sleeps and deliveries may finish first, so the
-//! check waits for them. A task that is blocked forever costs only memory, so a server may leave behind as many as a
-//! typical design has: about one per peer and a few more. (Solutions to the Go labs leave such threads behind too.) A
-//! loop that keeps running is a bug, because it sends, saves or wakes up forever.
+//! check waits for them.
+//!
+//! A task that is blocked forever costs only memory, so a killed server may leave some behind, as solutions to the Go
+//! labs do. The limit allows for a typical design, which has about one task per peer and a few more. A loop that keeps
+//! running is a bug, because it sends, saves or wakes up forever.
 
 use labrt::node::LiveTask;
 use labrt::sim;

@@ -69,16 +69,16 @@ impl Cluster {
         if let Ok(id) = answer {
             tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));
             self.shared.recorder.command(server, id, command);
-            // Use the observed term, but ignore the observed role. The server may have stepped down since `start`
-            // returned, even without a change of term.
+            // Check the accepted entry against the server's current term, but assume that the server was the leader. It
+            // may have stepped down since `start` returned, even without a change of term.
             let shown = self.observe_state(server).map(|(term, _)| (term, true));
             self.checker().tell(|history, now| {
                 history.elections.took((server, id), shown, now)?;
                 if is_running {
                     history.applied.accepted(call, server, id)?;
                 } else {
-                    // A result returned after the crash is not binding, because the server's saves no longer reach its
-                    // disk.
+                    // The server crashed during the call, so its saves no longer reach its disk. Do not hold it to the
+                    // entry id that it returned.
                     history.applied.cut_short(call);
                 }
                 let mut majorities = self.checker().majorities.lock();

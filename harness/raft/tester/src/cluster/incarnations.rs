@@ -135,8 +135,8 @@ impl Monitor for Owner {
         let cluster = self.cluster();
         cluster.checker().tell(|history, now| {
             history.applied.crashed(server);
-            // After a crash, a server must remember any term that it reported well before the crash. Skip this rule if
-            // the test can pause servers, because a paused server may have had no chance to save the term.
+            // Tell the election checker, which requires the restarted server to remember any term that it reported well
+            // before the crash. Skip this if the test can pause servers, because a pause may have delayed the save.
             if !cluster.relaxes_deadlines() {
                 history.elections.crashed(server, now);
             }

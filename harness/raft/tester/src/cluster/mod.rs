@@ -114,8 +114,8 @@ struct Shared {
     choices: Arc<Choices>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
-    /// One lock per server, held while the tester queries that server. It contains the server's last `get_state`
-    /// result.
+    /// One lock per server, held while the tester queries that server. Each lock guards its server's last `get_state`
+    /// result: the term, and whether the server is leader.
     looking: Vec<Mutex<(Term, bool)>>,
     stalls: Arc<Stalls>,
     /// The node on which the tester's own tasks run.
@@ -197,7 +197,8 @@ impl Cluster {
         let cluster = Cluster { shared };
 
         match setup.service {
-            // Long delays would be unfair to a service under test, whose clerks may call servers sequentially.
+            // With the tester's own service, calls over a broken link take seconds to fail. Such delays would be unfair
+            // to a student's service, whose clerks may call the servers one at a time.
             ServiceKind::Tester { .. } => world.set_long_delays(true),
             ServiceKind::Kv { .. } => {
                 service::observe_student_service(&cluster);
@@ -261,8 +262,10 @@ impl Cluster {
     }
 
     /// Crashes a server, with the given probability, just after it replies to a `method` request. The server restarts
-    /// and reconnects immediately. A method name from the handout matches any method with the same
-    /// [purpose](crate::purpose).
+    /// and reconnects immediately.
+    ///
+    /// If `method` is an RPC name from the handout, it matches any RPC with the same [purpose](crate::purpose),
+    /// regardless of what the solution calls that RPC.
     pub fn crash_after_replies(&self, method: &'static str, probability: f64) -> Nemesis {
         let cluster = self.downgrade();
         self.crash_after_replies_to(method, probability, move |reply| {
@@ -319,8 +322,8 @@ impl Cluster {
         self.shared.following.lock()
     }
 
-    /// Records that a server's clock has jumped, which allows it to start an election just after hearing from its
-    /// leader.
+    /// Tells the tester that a server's clock has jumped. The tester then allows that server to start an election even
+    /// if it has just heard from its leader.
     #[doc(hidden)]
     pub fn note_clock_jump(&self, server: ServerId) {
         self.following().forget_answer(server);
@@ -376,7 +379,7 @@ impl Cluster {
             let highest = self.checker().ask(|history| history.applied.highest());
             self.shared.measures.commands.store(highest.0, Ordering::Relaxed);
         }
-        // Count inside an observation if possible, so that counting does not affect scheduling.
+        // Compute the coverage inside `sim::observe` if possible, so that doing so does not affect scheduling.
         let count = || Arc::new(Coverage::at_the_end_of(self));
         let counted = sim::observe(count).unwrap_or_else(count);
         let own = self.shared.measures.coverage.lock().clone();
@@ -388,12 +391,13 @@ impl Cluster {
         if !sim::active() || self.len() == 1 {
             return;
         }
-        // If no leader was ever elected, the servers may have sent nothing at all. Their design is then not the reason
-        // for any skipped check.
+        // If no leader was ever elected, the servers may have sent no messages at all. Checks are then skipped whatever
+        // the solution's design, so report nothing.
         if self.checker().ask(|history| history.elections.leaders().is_empty()) {
             return;
         }
-        // A run can end before the first heartbeat has been classified, which says nothing about the design.
+        // The run may have ended before the tester had time to work out which RPC carries heartbeats. That is not
+        // caused by the solution's design, so do not report it.
         let is_undecided = self.purposes().has_pending();
         if !is_undecided && !self.purposes().knows(Purpose::Append) {
             self.not_checked(

@@ -26,8 +26,8 @@ const ROUND_TRIP: Duration = Duration::from_millis(10);
 /// The average round-trip time on a network that loses and delays messages.
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(500);
 
-/// The time allowed for a majority to agree on a command after its faults end. It covers twice the time that a call
-/// made during the faults can hang, plus an election or two.
+/// The time allowed for a majority to agree on a command once the faults that affect it have ended. A call made during
+/// the faults can keep hanging afterwards. This limit allows twice the longest such hang, plus an election or two.
 pub const PROGRESS: Duration = Duration::from_secs(30);
 
 impl Cluster {
@@ -136,12 +136,12 @@ impl Cluster {
         Err(self.no_agreement(command, servers, began, &tried, &deadline))
     }
 
-    /// Checks that a healthy majority makes progress while the other servers are still faulty.
+    /// Checks that a healthy majority makes progress while the other servers are still faulty. Ending the faults for
+    /// all servers instead could hide a majority that is stuck.
     ///
     /// Picks a random majority, brings it up, and connects it by a reliable network. The other servers stay down,
     /// disconnected or on the lossy network. The majority must elect a leader and agree on a command within
-    /// [`PROGRESS`], plus the time for log [`repairs`](Self::repairs) because the leader may be one of the other
-    /// servers. If the faults simply ended for all servers, a majority that is stuck could go unnoticed.
+    /// [`PROGRESS`]. Time for log [`repairs`](Self::repairs) is added, because the leader may be outside the majority.
     ///
     /// Afterwards the previous network conditions are restored, and the majority stays up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {

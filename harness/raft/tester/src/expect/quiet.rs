@@ -67,8 +67,8 @@ impl Cluster {
         self.checker().ask(|history| {
             let applied = &history.applied;
             let index = applied.delivered(leader);
-            // A leader that resumes its term after a restart may have accepted commands that are already in its
-            // snapshot. Count them as applied, even though it has not delivered them since the restart.
+            // A leader may restart and keep leading the same term. Commands that it accepted earlier may then be in its
+            // snapshot, so it never sends them on its new apply channel. Count those commands as applied.
             let done = applied.known_progress(leader).unwrap_or(applied.highest());
             if let Some(accepted) = applied.last_accepted(term).filter(|last| *last > done) {
                 return Err(Unrest::Uncommitted { leader, term, index: accepted });

@@ -90,7 +90,8 @@ impl Campaign {
         Campaign { partitions: true, ..self }
     }
 
-    /// Injects only the faults that the Go tests do: clients are never paused, and servers only crash all at once.
+    /// Limits the faults to those in MIT's Go tests. Clients are never paused, and servers crash all at once rather
+    /// than one at a time.
     pub const fn as_in_go(self) -> Campaign {
         Campaign { as_in_go: true, ..self }
     }
@@ -189,7 +190,8 @@ impl Workload for Appends {
         mut rng: Rng,
     ) -> Begun<String> {
         let campaign = self.campaign;
-        // Tests that use the Go tests' limits require no minimum number of operations, so clients can pause for longer.
+        // A test that uses the deadlines of MIT's Go tests does not require a minimum number of operations. Its clients
+        // can therefore pause for longer.
         let longest_pause = if kv.world().has_deadlines_of_go() { 2 * PAUSE } else { PAUSE };
         kv.client().begin(move |client| {
             if campaign.own_keys {

@@ -148,8 +148,8 @@ impl KvCluster {
     /// Crashes a server; see [`Cluster::crash`].
     pub fn crash(&self, server: ServerId) {
         self.cluster.crash(server);
-        // The result is unused, but the query affects scheduling. Removing it would change the runs of the seeds stored
-        // in replay files and tables.
+        // The result is unused, but calling `is_up` affects scheduling. Without this line, the seeds stored in replay
+        // files and tables would produce different runs.
         _ = self.servers().any(|server| self.is_up(server));
     }
 

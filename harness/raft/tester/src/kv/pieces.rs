@@ -10,7 +10,10 @@ use labrt::time::Duration;
 use linearize::{History, KvOp, KvOutput, Moment, Operation as Op};
 
 /// Explains the first incorrect result among the gets that `wanted` selects. Returns the explanation and a hint, which
-/// may be empty. Returns `None` if there is no such result, or if values cannot be split into pieces unambiguously.
+/// may be empty.
+///
+/// Returns `None` if it finds no incorrect result. A key is skipped if its values cannot be split unambiguously into
+/// the strings that clients appended.
 pub(super) fn find(
     history: &History,
     wanted: &dyn Fn(&Op) -> bool,
@@ -32,7 +35,7 @@ struct Key<'a> {
     /// The appends, keyed by their piece.
     appends: BTreeMap<&'a str, &'a Op>,
     puts: Vec<(&'a str, &'a Op)>,
-    /// The pieces that were written to other keys but never to this one, each with the operation that wrote it.
+    /// The strings that clients wrote to other keys but never to this key, each with the operation that wrote it.
     foreign: BTreeMap<&'a str, &'a Op>,
     /// Completed gets, with their results split into pieces, in order of completion.
     gets: Vec<Get<'a>>,
@@ -42,7 +45,7 @@ struct Get<'a> {
     op: &'a Op,
     returned: Moment,
     answer: &'a str,
-    /// The put value that the result starts with, if any.
+    /// The prefix of `answer` that a put wrote, if any.
     base: Option<&'a str>,
     /// The appended pieces that follow `base`.
     pieces: Vec<&'a str>,
@@ -223,7 +226,8 @@ impl<'a> Key<'a> {
     }
 }
 
-/// Describes a repeated piece by quoting its last two occurrences in the result.
+/// Describes an appended string, `piece`, that appears more than once in a get's result. The description quotes the
+/// last two occurrences.
 fn twice(get: &Get, piece: &str, writer: &str) -> String {
     let answer = get.answer;
     let mut places = Vec::new();

@@ -77,7 +77,7 @@ pub const CANDIDATE_ASKED: Premise = Premise::new(
 pub const LEADS_AGAIN: Premise =
     Premise::that("a leader that was replaced leads again, and serves a client");
 
-/// An old leader, unaware that it had been replaced, was asked for a value that the new leader had changed.
+/// A get has reached a deposed leader that still believed it was the leader, after the new leader had changed the key.
 pub const OLD_LEADER_ASKED: Premise = Premise::new(
     "a get reaches an old leader after a new one has completed a write",
     "that a clerk sends each get to a server",

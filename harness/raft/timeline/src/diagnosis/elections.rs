@@ -81,7 +81,8 @@ pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
 
 /// Checks whether this server keeps sending requests in an old term after it has received a newer one.
 fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
-    // A leader may ignore a vote request, so only the terms in replies and in leaders' requests must be adopted.
+    // A server must adopt a newer term from a reply or from a leader's request. The terms in vote requests do not count
+    // here, because a leader may ignore a vote request.
     let is_binding =
         |learned: &Learned| learned.call.from == server || learned.call.method.is_of_leader();
     let mut learned: Vec<Learned> = evidence.learned(server).filter(is_binding).collect();

@@ -40,13 +40,13 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    /// Returns the claim that a request makes about its sender.
+    /// Returns the sender and the term of the call's request, or `None` if the term is unknown.
     pub(super) fn of(call: &Exchange) -> Option<Claim> {
         Some(Claim { term: call.request.term()?, server: call.from })
     }
 }
 
-/// A term that a server learned of, with the time and the call in whose request or reply it arrived.
+/// A term that a server received in a request or a reply. `at` is when that message arrived, and `call` is its RPC.
 #[derive(Clone, Copy)]
 pub(super) struct Learned<'a> {
     pub(super) at: Micros,
@@ -137,8 +137,8 @@ impl<'a> Evidence<'a> {
         let saved = |event: &Event| matches!(event.what, EventKind::Saved { snapshot: 1.., .. });
         let since_start =
             self.events_of(server).rev().take_while(|event| event.what != EventKind::Started);
-        // A server that has delivered nothing is at index 0, unless it has saved a snapshot. After a restart, the
-        // service reads that snapshot directly, so its index is unknown.
+        // If the server has delivered nothing since it started, its applied index is 0. The exception is a server that
+        // has saved a snapshot. Its service reads the snapshot directly after a restart, so the index is unknown.
         let nothing = (is_recorded && !self.events_of(server).any(saved)).then_some(LogIndex(0));
         since_start.filter_map(delivered).max().or(nothing)
     }

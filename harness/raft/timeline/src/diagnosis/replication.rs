@@ -98,7 +98,8 @@ impl<'a> Pair<'a> {
         if prev.index.0 == 0 {
             return Some(Cause::Rejects.shown_by(Role::Follower, Act::Append, text));
         }
-        // A leader need not back up past an index that the follower has confirmed, so do not blame the leader here.
+        // Do not blame the leader if the follower has a snapshot that covers `prev.index`, or has already accepted
+        // entries up to that index. The leader has no need to back up any further.
         let confirms = |call: &&Exchange| call.was_accepted() && call.request.reach() >= prev.index;
         if snapshot(follower).is_some() || self.calls.iter().any(confirms) {
             return None;
@@ -149,7 +150,8 @@ impl<'a> Pair<'a> {
         Some(Cause::Advances.shown_by(Role::Leader, Act::Progress, text))
     }
 
-    /// Finds a leader or follower that has not applied up to a commit index that the follower accepted long ago.
+    /// Checks whether the leader or the follower has failed to apply committed entries. An entry counts if the follower
+    /// was told long ago, in a request that it accepted, that the entry is committed.
     fn not_applied(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
         let told = self.answered().rfind(|call| {
@@ -172,7 +174,7 @@ impl<'a> Pair<'a> {
         })
     }
 
-    /// Finds entries or a snapshot that never arrived, and were not sent again.
+    /// Checks whether a request with entries or a snapshot was lost, and the leader never resent its contents.
     fn lost_call(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, since, .. } = *self;
         let last = self.calls.iter().rfind(|call| call.request.has_entries())?;

@@ -88,7 +88,8 @@ fn executed_twice(run: &Run) -> Option<Finding> {
         run.events.iter().filter(|event| event.server == Some(server) && event.at <= answered);
     let mut backwards = own.rev();
     let second = backwards.find(|event| index_of(event) > Some(first_index))?;
-    // Find out how the write's first copy got into the server's state: through a snapshot, or by being applied.
+    // Find out how the first of the write's two log entries took effect on this server: either the server loaded a
+    // snapshot that covers the entry, or it applied the entry.
     let (first, step, cause) = backwards.find_map(|event| match event.what {
         EventKind::Started => {
             Some((event, "restarted from a snapshot with", Cause::DuplicatesInSnapshot))
@@ -125,7 +126,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
 /// Finds a get that a server answered incorrectly without having heard from a majority.
 fn unconfirmed_read(run: &Run) -> Option<Finding> {
     let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
-    // If the result contains a write twice, a stale read is not the explanation, so report nothing.
+    // If the get's result shows that a write took effect twice, the bug is not a stale read, so report nothing.
     let get = marked(Mark::Culprit).filter(|op| op.reads && marked(Mark::Twice).is_none())?;
     let Operation { client, call, from, .. } = get;
     let answer = answering_call(run, get)?;
@@ -140,7 +141,8 @@ fn unconfirmed_read(run: &Run) -> Option<Finding> {
             heard.insert(call.from);
         }
     }
-    // With an extension, the server may hold a lease, or the cluster's membership may be smaller.
+    // Report nothing if the run uses a Raft extension. The server may then hold a lease, or a membership change may
+    // have made the majority smaller.
     if heard.len() >= majority(run) || !run.extensions.is_empty() {
         return None;
     }

@@ -17,7 +17,7 @@ pub(super) struct Commits {
     applied: BTreeMap<LogIndex, Applied>,
     /// The last index that each server has applied since it last started.
     last_applied: BTreeMap<ServerId, LogIndex>,
-    /// The last index of each server's most recently delivered snapshot.
+    /// For each server, the last included index of the latest snapshot that it delivered to its service.
     last_installed: BTreeMap<ServerId, LogIndex>,
 }
 
@@ -71,18 +71,19 @@ impl Commits {
         }
     }
 
-    /// Checks a leader's `prevLogTerm` against the entry that it applied at that index.
+    /// Checks that a leader's `prevLogTerm` is the term of the entry that the leader applied at `prevLogIndex`.
     pub(super) fn check_prev_term(&self, context: &mut Context, message: &Message) {
         let Message { server, other, .. } = *message;
         let (Way::RequestLeaves, Some(prev)) = (message.way, message.request.prev()) else {
             return;
         };
-        // A wrong `prevLogTerm` is harmless if the leader intends the request to be rejected, so report it only in a
-        // run that failed.
+        // A correct leader may send a wrong `prevLogTerm` on purpose, to have the request rejected. Report a wrong term
+        // only if the run failed.
         if context.run.verdict.is_none() {
             return;
         }
-        // A deposed leader, or one that has not applied that far, may have a different entry there.
+        // Skip a leader that has been deposed, or has not yet applied up to `prev.index`. Its entry at that index may
+        // differ from the one that other servers applied.
         if Some(context.history().newest_term) > message.request.term()
             || self.last_applied.get(&server) < Some(&prev.index)
         {
@@ -177,13 +178,14 @@ fn check_replicas(context: &mut Context) {
     }
 }
 
-/// Returns `true` if a server has an entry. While its lock is held, the entry may be visible only on its disk.
+/// Returns `true` if a server has an entry, in memory or on disk. The disk matters because the server's memory cannot
+/// be observed while its lock is held, so the recorded memory may be out of date.
 pub(super) fn stores(server: &Server, entry: EntryId) -> bool {
     server.memory.contains(entry) || server.disk.as_ref().is_some_and(|disk| disk.contains(entry))
 }
 
-/// Reports that a server committed `index` without a majority. If a success reply to a request from an earlier term
-/// explains the miscount, the report says so.
+/// Reports that a leader committed `index` without a majority. If the leader may have counted a late success reply to a
+/// request that it sent in an earlier term, the report mentions that reply.
 pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: String) {
     if let Some(request) = context.history().outdated_successes.get(&context.memory().term())
         && request.end_index() >= Some(index)

@@ -82,8 +82,8 @@ impl<'a> Context<'a> {
         soon.filter(|event| event.server == Some(self.server.0))
     }
 
-    /// Returns `true` if a state change that satisfies `is_such` may already have happened without being observed. A
-    /// server's state cannot be observed while its lock is held.
+    /// Returns `true` if a state change that satisfies `is_such` may already have happened, but has not been recorded
+    /// yet. Changes can be recorded late, because the tester cannot see a server's state while its lock is held.
     pub(super) fn change_may_be_hidden_by_lock(&self, is_such: impl Fn(&Change) -> bool) -> bool {
         let mut later =
             self.next_events().filter(|event| (self.at..self.at + SOON).contains(&event.at));
@@ -94,10 +94,10 @@ impl<'a> Context<'a> {
     }
 
     /// Returns `true` if a saved snapshot of `size` bytes may cover more entries than the previous snapshot. `differs`
-    /// says whether their bytes differ.
+    /// is `true` if the two snapshots have different contents.
     ///
-    /// The tester's snapshots always differ if they cover more entries. A student's service may produce the same bytes
-    /// again, if the entries in between changed nothing.
+    /// A snapshot taken by the tester always has new contents if it covers more entries. A snapshot taken by a
+    /// student's service may have the same contents, if the additional entries left the service's state unchanged.
     pub(super) fn may_be_new_snapshot(&self, size: usize, differs: bool) -> bool {
         differs || (self.past.has_service && size > 0)
     }

@@ -1,8 +1,9 @@
 //! Finds a server that contradicts what it has acknowledged, applied or installed.
 //!
-//! Each of these steps is a *promise* that the server has an entry. The server breaks the promise if it later rejects a
-//! request with that entry as its previous entry, campaigns with a log that lacks the entry, or applies another entry
-//! in its place. These rules use only messages and the apply channel, so they work without `Raft::view`.
+//! By acknowledging an entry, applying it or installing it in a snapshot, a server *promises* that it has the entry.
+//! The server breaks the promise if it later rejects a request with that entry as its previous entry, campaigns with a
+//! log that lacks the entry, or applies another entry in its place. These rules use only messages and the apply
+//! channel, so they work without `Raft::view`.
 //!
 //! A promise lapses for three legitimate reasons:
 //! - A newer leader may overwrite an entry that is not committed.
@@ -23,8 +24,8 @@ use crate::model::{EventKind, Micros, seconds};
 /// entry may have been waiting in a queue for a slow service.
 const PROMPTLY: Micros = 20_000;
 
-/// How much earlier than its acknowledgement an entry may be applied. An RPC handler may wake the applier task just
-/// before the handler's reply is sent.
+/// An apply that comes at most this long before an acknowledgement counts as simultaneous with it. An RPC handler may
+/// wake the applier task just before the handler's reply is sent.
 const SAME_STEP: Micros = 100;
 
 #[derive(Default)]
@@ -139,8 +140,9 @@ impl Promises {
         let term = context.history().newest_term.max(entry.term);
         let applied = Promise { entry, kind: Kind::Applied, at: context.at, term };
         let promise = *self.entries.entry(entry.index).or_insert(applied);
-        // Blame this step only if the entry was applied promptly. An entry that waited in a queue may have been
-        // committed incorrectly earlier, before the acknowledged entry replaced it in the log.
+        // If the server applies a different entry from the one that it acknowledged, blame the apply only if it came
+        // soon after the commit. Otherwise the bug may be older: the entry may have been committed incorrectly, and
+        // then waited in the apply queue while the acknowledged entry replaced it in the log.
         let is_prompt = context.at < self.commit_raised + PROMPTLY;
         if promise.entry != entry && is_prompt && promise.at <= context.at + SAME_STEP {
             self.report(context, promise, &format!("applied {entry} instead"), Cause::Stores);
@@ -167,8 +169,10 @@ impl Promises {
         }
 
         // If the leader and the server share an entry, then by Log Matching they share all earlier entries, so the
-        // promises up to that entry still hold. If the leader contradicts a promise, drop all promises. Should that
-        // involve an applied entry, the bug was in committing the entry or in electing this leader, not in this server.
+        // promises up to that entry still hold.
+        //
+        // If the leader has a different entry at a promised index, drop all promises, even for applied entries. A
+        // conflict with an applied entry is not this server's fault: the bug was in the commit or in the election.
         let mut shared = self.applied;
         for entry in request.named() {
             match self.entries.get(&entry.index) {
@@ -183,9 +187,10 @@ impl Promises {
         }
     }
 
-    /// Records the promises that the server makes by accepting a request that has just arrived.
+    /// Records that the server has accepted a request, and has thereby promised to keep the entries that it mentions.
     fn on_acceptance(&mut self, context: &Context, message: &Message, term: Term) {
-        // If the recorded reply predates this arrival, the request is a late duplicate, whose reply is not recorded.
+        // If the reply was sent before the request arrived, this request is a late duplicate. Skip it, because the
+        // recording does not have the reply to the duplicate.
         let Some(at) = message.replied.filter(|at| *at >= message.at) else { return };
         // A server may answer a request that begins inside its snapshot without looking at the entries.
         if message.prev_index() < Some(self.snapshot_bound(context)) {
@@ -208,8 +213,8 @@ impl Promises {
             return;
         };
         let Some(&promise) = self.entries.get(&prev.index) else { return };
-        // Count only a promise that was made before this request arrived, because overlapping requests may be handled
-        // in either order.
+        // The rejection is a contradiction only if the server had promised to keep `prev` before this request arrived.
+        // Requests that overlap in time may be handled in either order.
         if promise.entry != prev || promise.at >= message.came() {
             return;
         }
@@ -221,8 +226,8 @@ impl Promises {
     fn check_campaign(&mut self, context: &mut Context, message: &Message, term: Term) {
         let Some(last) = message.request.last() else { return };
         let Some((_, &promise)) = self.entries.last_key_value() else { return };
-        // A candidate may resend an old vote request after the election is over. That request cannot reflect the
-        // promises that the server has made since.
+        // A candidate may resend an old vote request after the election is over. Such a request describes the log as it
+        // was then, so do not compare it with entries that the server has promised to keep since.
         if promise.term >= term || promise.at >= message.at {
             return;
         }
@@ -267,7 +272,7 @@ impl Promises {
             seconds(context.at)
         );
         context.report(rule, act, text).index(entry.index).cause(cause);
-        // Further contradictions would be consequences of this one.
+        // Forget this server's promises, because any further contradiction would follow from the one just reported.
         self.entries.clear();
     }
 }

@@ -80,8 +80,8 @@ impl Elections {
                 format!("{server} enters {term} and keeps its vote for {candidate} from {before}");
             context.report(Rule::OneVote, Act::Term, text);
         }
-        // Compare the logs only while the candidate is still campaigning in this term. After that, its log may no
-        // longer be the one that its request described.
+        // Check that the candidate's log is at least as up-to-date as the voter's, but only while the candidate is
+        // still campaigning in this term. Later, its log may differ from the one that its vote request described.
         if let Some(theirs) =
             context.past.replay.servers.get(candidate.0).map(|server| &server.memory)
             && (theirs.term(), theirs.role) == (term, Role::Candidate)
@@ -148,8 +148,8 @@ pub(super) fn check_term_and_vote_are_kept(context: &mut Context, old: &State) {
     }
 }
 
-/// Returns `true` if the server is allowed to ignore this vote request, including its term. Some implementations ignore
-/// candidates while they are the leader or have recently heard from one.
+/// Returns `true` if the server may ignore this vote request without even adopting its newer term. Some implementations
+/// do so while they are the leader or have recently heard from one.
 fn may_ignore_candidate(context: &Context, message: &Message) -> bool {
     let may_be_led = hears_a_leader(context) || !context.past.is_understood;
     message.method == Method::Vote
@@ -164,7 +164,8 @@ fn hears_a_leader(context: &Context) -> bool {
 fn check_term_of_reply(context: &mut Context, message: &Message) {
     let Message { server, other, .. } = *message;
     let term = context.memory().term();
-    // If the server's lock was held, its observed term may be out of date, so consider the reply's term too.
+    // A server's memory cannot be observed while its lock is held, so `term` may be out of date. Consider the term in
+    // the server's reply too.
     let replied = message.reply.term().unwrap_or(term);
     if let Some(asked) = message.request.term().filter(|asked| *asked > term.max(replied))
         && !may_ignore_candidate(context, message)

@@ -50,8 +50,9 @@ pub(super) struct ServerHistory {
     pub(super) newest_term: Term,
     /// When the server was first observed in its current term.
     pub(super) entered_term: Option<Micros>,
-    /// When the server first saved a state that has not been observed in its memory yet, which happens while its lock
-    /// is held. Reset to `None` whenever its state is observed.
+    /// When the server first saved a state that the tester has not yet observed in the server's memory. Observations
+    /// can lag behind saves, because the memory cannot be observed while the server holds its lock. The next
+    /// observation resets this to `None`.
     pub(super) unobserved_since: Option<Micros>,
     /// The last request that the server received from a current leader.
     pub(super) heard_leader: Option<Contact>,

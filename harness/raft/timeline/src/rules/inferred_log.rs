@@ -32,14 +32,14 @@ impl fmt::Display for Held {
 }
 
 impl InferredLog {
-    /// Returns the last entry that the server was known to have before this time, and must have kept.
+    /// Returns the highest entry that the server sent or acknowledged before `time` and that must still be in its log.
     pub(super) fn last_before(&self, time: Micros) -> Option<Held> {
         let known = self.sent.into_iter().chain(self.acknowledged);
         known.filter(|held| held.at < time).max_by_key(|held| held.entry)
     }
 
-    /// Records that the server has the last entry of a request that it sends or acknowledges. `term` is the request's
-    /// term.
+    /// Updates the inferred log when the server sends or acknowledges a request. The server must then have the last
+    /// entry that the request mentions. `term` is the request's term.
     pub(super) fn learn(&mut self, message: &Message, term: Term) {
         let Message { at, way, .. } = *message;
         let Some(entry) = message.request.named().last() else { return };

@@ -13,7 +13,8 @@ use crate::replay::State;
 
 #[derive(Default)]
 pub(super) struct Logs {
-    /// For each entry, the term of the entry that preceded it in the first log in which it was seen.
+    /// Maps each entry to the term of the entry just before it, as first seen on any server. Log Matching requires all
+    /// other servers to agree.
     predecessors: BTreeMap<EntryId, Term>,
 }
 
@@ -106,8 +107,9 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
         );
         context.report(Rule::OldLeader, Act::Append, text).cause(Cause::CandidateYields);
     }
-    // If the server's disk is known, a save reveals any log change that its lock hid from observation. If the disk is
-    // unknown, look for such a change in the next few events.
+    // Check an acceptance only if the server's log is known to be current. The log cannot be observed while the server
+    // holds its lock, so a change may show up late. If the recording includes the server's disk, a save reveals the
+    // change in time. Otherwise, look ahead a few events for a late change.
     let is_observed = || {
         context.disk().is_some()
             || !context.change_may_be_hidden_by_lock(|change| change.log.is_some())
@@ -155,7 +157,7 @@ fn check_acceptance(context: &mut Context, message: &Message, prev: EntryId) {
     }
 }
 
-/// Reports a follower that deletes an entry that its leader has.
+/// Reports a follower that deletes an entry even though its leader has the same entry.
 fn check_deletion(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
@@ -192,7 +194,7 @@ pub(super) fn check_accepted_command(context: &mut Context, entry: EntryId) {
             "{server} accepts a command as {entry}, but {} leads {}",
             leader.server, entry.term
         );
-        // Only leaders accept commands.
+        // Report the server's role as leader. By accepting a command, it has acted as one.
         context.report(Rule::ElectionSafety, Act::Start, text).index(entry.index).role =
             Role::Leader;
     }

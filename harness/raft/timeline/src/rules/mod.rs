@@ -38,7 +38,8 @@ const MAX_FINDINGS_PER_RULE: usize = 50;
 
 /// Returns the violations in a run, in order and without duplicates, up to a limit per server and rule.
 pub fn findings(run: &Run) -> Vec<Finding> {
-    // A run with no servers at the top level consists of server groups, each of which is analysed as a separate run.
+    // If a run is divided into server groups, `run.servers` is 0. Each group is then analysed as a separate run, so
+    // there is nothing to check here.
     if run.servers == 0 || is_partial(run) {
         return Vec::new();
     }
@@ -73,8 +74,8 @@ pub(crate) fn unchecked(run: &Run) -> Vec<Rule> {
         Extension::Transfer => vec![Elections],
         // Entries other than commands are not recorded when they are applied, so indexes appear to be skipped.
         Extension::OtherEntries => vec![InOrder],
-        // With membership changes, only the current members count towards a majority, and only they campaign and
-        // exchange messages.
+        // The remaining extension is `Membership`. When the membership can change, only the current members count
+        // towards a majority, start elections and exchange messages.
         _ => vec![Majority, Stored, Progress, Followers, Elections, Speech, NewerTerm],
     };
     run.extensions.iter().flat_map(broken_by).collect()
@@ -133,10 +134,11 @@ struct Rules {
     commits: commits::Commits,
     snapshots: snapshots::Snapshots,
     timers: BTreeMap<ServerId, timers::Timing>,
-    /// The rules for servers without a view. `None` unless the run has several servers and no extensions, and all its
-    /// messages are understood, because these rules rely on messages.
+    /// The rules for servers that do not implement `Raft::view`. These rules rely on messages, so this is `None` if the
+    /// run has only one server, uses a Raft extension, or has messages that could not be understood.
     without_view: Option<without_view::WithoutView>,
-    /// The rules that find a server contradicting itself. `None` in the same runs as `without_view`.
+    /// The rules that detect a server contradicting itself. These also rely on messages, so this is `None` whenever
+    /// `without_view` is `None`.
     contradictions: Option<contradictions::Contradictions>,
 }
 

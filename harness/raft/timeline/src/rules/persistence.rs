@@ -14,8 +14,8 @@ use crate::model::Role;
 #[derive(Default)]
 pub(super) struct Persistence(BTreeMap<ServerId, Promised>);
 
-/// The state of a server when it last replied or asked for votes. It may lose later changes in a crash, because no
-/// other server relies on them.
+/// The state that a server had when it last sent a reply or a vote request. This state must survive a crash. Later
+/// changes may be lost, because no other server relies on them yet.
 struct Promised {
     term: Term,
     vote: Option<ServerId>,
@@ -52,8 +52,8 @@ impl Persistence {
             && memory.role == Role::Candidate
             && message.request.term.is_none_or(|asked| asked == memory.term);
         if campaigns || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
-            // Only a follower must have saved its committed entries. A leader may commit an entry that its followers
-            // have saved, but that it has not saved itself.
+            // Require the last committed entry to survive a crash only on a follower. A leader may commit an entry
+            // before saving it, if enough followers have saved it.
             let is_follower = message.reply.success == Some(true);
             let committed = memory.entry(memory.commit()).filter(|_| is_follower);
             let promised = Promised { term: memory.term(), vote: memory.vote(), committed };
@@ -79,8 +79,8 @@ fn check_restored_snapshot(context: &mut Context) {
     }
 }
 
-/// Checks that a server's `term` after a restart is at least `before`, the term that other servers have seen it in.
-/// Returns `true` if the check passes.
+/// Checks that a server's term did not go back in a restart, and returns `true` if the check passes. `before` is the
+/// term that it showed to other servers before the crash, and `term` is its term after the restart.
 pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Term) -> bool {
     if term < before {
         let text =
@@ -114,8 +114,8 @@ fn check_disk(context: &mut Context, message: &Message) {
     let memory = context.memory();
     let term = memory.term();
     let last = memory.last_entry();
-    // Skip the check if the observed state is older than the disk. This happens if the server's lock has been held
-    // since before the save.
+    // Skip the check if `memory` is older than `disk`. A server's memory cannot be observed while its lock is held, so
+    // `memory` is out of date if the server has held the lock since before the save.
     if disk.term() > term || disk.last_entry() > last {
         return;
     }

@@ -50,7 +50,8 @@ impl Snapshots {
     ) {
         let server = context.server;
         let old_size = self.sizes.insert(server, size).unwrap_or(0);
-        // In a large run only the last saves are decoded, so the previous one may be unknown.
+        // `old` may be unknown, because a large run decodes only the saves near its end. That does not matter if the
+        // previous save had no snapshot.
         let is_comparable = old.is_some() || old_size == 0;
         // Skip empty snapshots, because a new one cannot be distinguished from the previous one.
         if let Some(disk) =
@@ -65,11 +66,12 @@ impl Snapshots {
     }
 }
 
-/// Checks that a save that discards the start of the log also saves a new snapshot.
+/// Checks that whenever a server discards the start of its saved log, it stores a new snapshot in the same save.
 fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot: bool) {
     let server = context.server;
     let base = disk.snapshot().index;
-    // A student's service may take a new snapshot with the same bytes as the previous one.
+    // Skip the check if the servers run the student's service. That service may take a new snapshot with the same bytes
+    // as the previous one, in which case `has_new_snapshot` is `false`.
     if base > old.snapshot().index && !has_new_snapshot && !context.past.has_service {
         let text = format!(
             "{server} saves a state whose log begins after {base}, but the snapshot on its disk does \
@@ -101,7 +103,8 @@ pub(super) fn check_compaction(context: &mut Context, old: &State) {
     let got_one = context.history().got_snapshot.is_some_and(|at| at + SOON > context.at);
     let act = if got_one { Act::Install } else { Act::Snapshot };
     let text = format!("{} has a new snapshot up to {label}, but {but}", context.server);
-    // If some messages cannot be parsed, one of them may have carried the snapshot, so give no hint.
+    // Give a hint only if it is known whether the server took the snapshot itself or received it. If some messages
+    // could not be parsed, one of them may have carried the snapshot.
     let is_known = got_one || context.past.is_understood;
     let found = context.report(Rule::Compaction, act, text).index(old_last);
     if !is_known {

@@ -16,7 +16,7 @@ use crate::messages::{Message, Way, reachable_since};
 use crate::model::{EventKind, Micros, Run, seconds};
 use crate::stored::{ClockJump, StoppedTask};
 
-/// The allowed delay between deciding to campaign and sending the first request.
+/// The time that a server may take between deciding to start an election and sending its first vote request.
 const DECIDED: Duration = Duration::from_millis(1);
 
 /// The longest time for which a leader may send nothing to a follower.
@@ -45,7 +45,8 @@ impl Timing {
     }
 
     pub(super) fn on_message(&mut self, context: &mut Context, message: &Message) {
-        // Raft does not say how fast a server must be, so timing is checked only if the run was too slow.
+        // Raft does not say how fast a server must be, so check timing only if the run failed a liveness or budget
+        // check.
         let verdict = context.run.verdict.as_ref().map(|verdict| verdict.kind);
         let is_slow = matches!(verdict, Some(Verdict::Liveness | Verdict::Budget));
         // Service tests pause servers without recording the pause, so timing cannot be checked there.
@@ -110,8 +111,10 @@ fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
     context.report_at(since, Rule::Speech, Act::Request, text).cause(cause);
 }
 
-/// Removes the findings that the test itself caused. These are all findings after the test called `kill`, and timing
-/// violations by servers that it paused or whose clocks it advanced.
+/// Removes the findings that the test itself caused:
+///
+/// - Every finding from the moment that the test called `kill`.
+/// - A server's timing violations, if the test paused that server or advanced its clock at about the same time.
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {
         let delayed = match &event.what {

@@ -58,11 +58,11 @@ struct InferredServer {
     /// The newest term in which the server sent or received a request whose entries were not recorded. The server may
     /// therefore have any entry from this term or an earlier one.
     unreadable_term: Term,
-    /// The newest term in which the server has accepted a request, and the index up to which its log matches the log of
-    /// that term's leader.
+    /// How far the server's log is known to match a leader's. `term` is the newest term in which the server has
+    /// accepted a request. Its log matches that of the term's leader up to `index`.
     matches_leader: EntryId,
-    /// The latest request, if it is an AppendEntries that ends before entries that the server has already acknowledged
-    /// in the same term. Such a request must not make the server truncate its log.
+    /// The latest request that the server received, if it was an AppendEntries that stops short of entries that the
+    /// server had already acknowledged in the same term. Such a request must not make the server truncate its log.
     short_request: Option<Arrival>,
     /// An upper bound on the last index of the server's snapshot; 0 if it has none. The server may reject a request
     /// whose previous entry is before this index.
@@ -77,7 +77,7 @@ struct InferredServer {
 struct Announcement {
     term: Term,
     first_sent: Micros,
-    /// The incarnation in which the server last sent this term.
+    /// The server's incarnation when it last sent a reply with `term`.
     incarnation: u32,
 }
 
@@ -159,7 +159,8 @@ impl WithoutView {
         }
     }
 
-    /// Checks the state that each server would restart with at the time of the failure, where that is known.
+    /// Checks that each server's disk, at the time of the failure, has every entry that the server had acknowledged.
+    /// Skips the servers whose disk contents are unknown.
     pub(super) fn check_disks(&mut self, context: &mut Context) {
         for (&server, own) in &mut self.servers {
             if let Some(last) =
@@ -220,7 +221,7 @@ impl WithoutView {
             // A reply that cannot be parsed may be a granted vote.
             (Way::ReplyArrives, Method::Vote) if message.reply.granted != Some(false) => {
                 own.voters.entry(term).or_default().insert(message.other);
-                // The server may now be the leader, and could append any number of entries.
+                // This vote may have made the server the leader. It could then append any number of entries in `term`.
                 own.newest_entry = own.newest_entry.max(EntryId { term, index: UNBOUNDED });
             }
             (Way::ReplyArrives, Method::Append | Method::Install)
@@ -290,24 +291,27 @@ impl InferredServer {
         is_same_snapshot: bool,
     ) {
         let before = self.last_save.map_or(0, |save| save.bytes);
-        // Detect a log truncation from the size of the state. Clearing a vote shrinks the state by one byte, whereas
-        // deleting an entry shrinks it by at least two. A new snapshot also shortens the log, so skip saves that may
-        // contain one, allowing for the fact that an empty snapshot is indistinguishable from no snapshot.
+        // Detect a log truncation from a drop in the size of the saved state. Deleting an entry removes at least two
+        // bytes, whereas clearing a vote removes only one.
+        //
+        // A new snapshot also shortens the log, so skip any save that may contain one. A snapshot can be empty, so this
+        // includes a save with no snapshot bytes from a server that may have a snapshot.
         if bytes + 2 <= before
             && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
             && (snapshot > 0 || self.snapshot.0 == 0)
         {
             self.check_truncation(context, before, bytes);
         }
-        // The snapshots that a student's service takes are not recorded, and show up only in saves. Assume that this
-        // one covers everything that may be committed.
+        // When a student's service takes a snapshot, the recording shows only the save, and not the snapshot's index.
+        // Assume that the saved snapshot covers every entry that may be committed.
         if context.past.has_service && snapshot > 0 {
             self.snapshot = self.snapshot.max(self.commit);
         }
         self.last_save = Some(Save { bytes, newest_entry: self.newest_entry });
     }
 
-    /// Checks a save that makes the Raft state shorter, without a new snapshot.
+    /// Reports a log truncation if it closely follows `self.short_request`. The truncation has reduced the size of the
+    /// saved Raft state from `before` to `bytes`, without a new snapshot.
     fn check_truncation(&mut self, context: &mut Context, before: usize, bytes: usize) {
         let Some(request) = self.short_request.take() else { return };
         if request.at + SOON < context.at {
@@ -385,7 +389,8 @@ impl InferredServer {
                     "{server} sends a request as leader of {term}, but has received {votes} for \
                      that term"
                 );
-                // If no other server has told it of this term, it must have entered the term by campaigning.
+                // The server has campaigned in `term` if it asked for votes. It must also have campaigned if no message
+                // has told it of `term`, since there is no other way to enter a term.
                 let history = context.history();
                 let has_campaigned =
                     history.campaigns.contains(&term) || history.newest_term < term;
@@ -407,7 +412,8 @@ impl InferredServer {
         if let Some(commit) = message.request.commit() {
             self.check_announced_commit(context, term, commit);
         }
-        // A deposed leader may still send entries that it has since replaced.
+        // Infer the sender's log from this request only if the sender has not heard of a newer term. A deposed leader
+        // may still send entries that are no longer in its log.
         if context.history().newest_term <= term {
             self.log.learn(message, term);
         }
@@ -422,8 +428,9 @@ impl InferredServer {
         let Some(leadership) = leadership else { return };
         leadership.commit = commit;
         let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;
-        // `leaderCommit` may lag behind the leader's real commit index, so the entry at `commit` need not be from this
-        // term. However, the newest entry that a majority has acknowledged must be.
+        // A leader may commit only once a majority has acknowledged an entry from its own term. So look up the term of
+        // the newest entry that a majority has acknowledged. The entry at `commit` may validly be older, because
+        // `leaderCommit` can lag behind the leader's real commit index.
         let newest = leadership.terms.get(&leadership.stored_on(majority(run) - 1));
         if holders < majority(run) {
             let text = format!(
@@ -444,7 +451,8 @@ impl InferredServer {
         }
     }
 
-    /// Handles an incoming AppendEntries or InstallSnapshot. A majority has all entries up to `stored`.
+    /// Handles an incoming AppendEntries or InstallSnapshot. `stored` is the highest index that a majority has
+    /// acknowledged to any leader.
     fn on_leaders_request(
         &mut self,
         context: &mut Context,
@@ -492,7 +500,7 @@ impl InferredServer {
     fn check_previous_entry(&self, context: &mut Context, message: &Message) {
         let Message { server, at, .. } = *message;
         let (Some(prev), Some(true)) = (message.request.prev(), message.accepts()) else { return };
-        // The server need not check entries that its snapshot includes.
+        // A server need not check the previous entry if its snapshot includes that entry, or if the index is 0.
         if prev.index < self.snapshot.max(LogIndex(1)) {
             return;
         }
@@ -542,8 +550,8 @@ impl InferredServer {
         let Message { server, other, .. } = *message;
         let Announcement { term: newest, first_sent, incarnation } = self.announced_term;
 
-        // If the request arrived before the server first revealed its newest term, it may have been handled in an
-        // earlier term.
+        // The request was certainly handled in term `newest` or later only if it arrived after the server first replied
+        // with that term. A request that arrived before then may have been handled in an earlier term.
         let was_in_newest = first_sent < message.came();
         if incarnation != self.incarnation && !check_restored_term(context, newest, term) {
             self.announce(term, message.at);
@@ -573,8 +581,8 @@ impl InferredServer {
         if message.reply.granted != Some(true) {
             return;
         }
-        // Check that the candidate's log is up-to-date. Skip voters that have a snapshot, because the snapshot may have
-        // replaced too much of their log.
+        // Check that the candidate's log is at least as up-to-date as the voter's. Skip a voter that has a snapshot. It
+        // may have discarded too much of its log for the snapshot, and so no longer have the entry `held`.
         if let (Some(last_entry), Some(held)) =
             (message.request.last(), self.log.last_before(message.came()))
             && held.entry > last_entry
@@ -586,7 +594,8 @@ impl InferredServer {
                  {last_entry}, although {held}"
             );
             let finding = context.report(Rule::BetterLog, Act::Vote, text).term(term);
-            // A restarted server may have lost that entry and compared the logs correctly, so give no hint.
+            // If the voter has restarted, it may have lost `held.entry` in the crash. Its comparison of the logs could
+            // then be correct, so omit the hint.
             if self.incarnation > 1 {
                 finding.hint = "";
             }
@@ -601,8 +610,8 @@ impl InferredServer {
         if message.accepts() != Some(true) || message.prev_index() < Some(self.snapshot) {
             return;
         }
-        // Report only if the request extends the log and the server has no snapshot. If a snapshot or a conflicting
-        // entry is involved, the bug could instead be that the server never stored the entry.
+        // Report a missing save only if the request adds entries beyond the saved log, and the server has no snapshot.
+        // With a conflicting entry or a snapshot, the bug could instead be that the entry never reached the log at all.
         if let (Some(last), Some(save)) = (message.request.new_entries().last(), self.last_save)
             && message.request.prev() >= Some(save.newest_entry)
             && self.snapshot.0 == 0

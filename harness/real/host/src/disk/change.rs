@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use labgob::Bytes;
 
-/// The log is assumed to begin within this many bytes of the start of the Raft state. If it does not, diffs are larger,
-/// but still correct.
+/// The assumed maximum size in bytes of the fields that precede the log in an encoded Raft state. If those fields take
+/// more space, diffs are larger but still correct.
 const HEAD: usize = 64;
 
 pub(super) fn between(old: &[u8], new: &[u8]) -> Vec<u8> {

@@ -21,7 +21,8 @@ pub(super) trait Files {
     /// Opens the current state file, and returns it with its contents. Returns `None` if the folder has never been
     /// used.
     fn open(&self) -> io::Result<Option<(Self::File, Vec<u8>)>>;
-    /// Creates an empty draft file with the number `draft`.
+    /// Creates an empty draft: a new state file that will later replace the current one. `draft` is a number that
+    /// identifies it.
     fn create(&self, draft: usize) -> io::Result<Self::File>;
     fn write(&self, file: &Self::File, at: usize, bytes: &[u8]) -> io::Result<()>;
     fn truncate(&self, file: &Self::File, length: usize) -> io::Result<()>;

@@ -14,15 +14,16 @@ use crate::log::TOPIC;
 
 pub(super) const FORMAT: &[u8] = b"raftd 1\n";
 
-/// The file offset of the first frame after the version string and the mark (the frame that holds the synced length).
+/// The file offset of the first data frame. A state file begins with `FORMAT`, followed by the *mark*: a frame that
+/// records how much of the file has been synced.
 pub(super) const START: usize = FORMAT.len() + frame::HEADER;
 
 /// The number of zero bytes by which the file is extended when it runs out of space. Space is preallocated because
 /// syncing is faster if the file's size has not changed.
 const GROWTH: usize = if cfg!(test) { 64 } else { 64 << 10 };
 
-/// The number of bytes of a large snapshot that are written between syncs. This bounds the unsynced data, all of which
-/// a concurrent save's sync may have to wait for.
+/// A large snapshot is written in pieces of this many bytes, with a sync after each. A concurrent save may have to wait
+/// for all unsynced data when it syncs, so small pieces limit that wait.
 const PIECE: usize = 2 << 20;
 
 /// The error for a file that has lost saved data.
@@ -41,8 +42,8 @@ pub(super) struct Store<F: Files> {
     pub(super) files: F,
     owner: String,
     current: Mutex<Current<F::File>>,
-    /// The state of each draft file, indexed by draft number. This lock is never held during a write, so that a save
-    /// does not wait for a snapshot to be written.
+    /// The state of each draft (a new state file in preparation), indexed by draft number. This lock is never held
+    /// while writing a file, so that a save does not have to wait for a snapshot to be written.
     drafts: Mutex<Vec<Slot<F::File>>>,
 }
 
@@ -50,8 +51,8 @@ struct Current<File> {
     /// The open state file. It is `None` only while the store is being opened.
     file: Option<File>,
     generation: u64,
-    /// The last saved Raft state, against which the next save is diffed. It is `None` after a `Write::Appended`,
-    /// because the persister then modifies its state in place.
+    /// The last saved Raft state, which is kept so that the next save can write only the difference. It is `None` after
+    /// a `Write::Appended`, because the persister then modifies this shared buffer in place.
     state: Option<Arc<Vec<u8>>>,
     state_size: usize,
     snapshot: Arc<Vec<u8>>,
@@ -71,8 +72,8 @@ struct Draft<File> {
 enum Slot<File> {
     Free,
     Busy,
-    /// A draft that already contains this snapshot, ready for when Raft saves it. The draft is kept for as long as Raft
-    /// holds a reference to the snapshot.
+    /// A snapshot that Raft has not saved yet, and a draft to which it was written in advance. The draft is kept for as
+    /// long as Raft holds a reference to the snapshot.
     Prepared(Weak<Vec<u8>>, Draft<File>),
 }
 
@@ -128,7 +129,8 @@ impl<F: Files> Store<F> {
         Ok((store, state, snapshot))
     }
 
-    /// Gives the store shared references to the persister's copies of the data that [`Store::open`] returned.
+    /// Stores the Raft state and snapshot that [`Store::open`] returned. They are passed as `Arc`s so that the store
+    /// shares them with the persister instead of copying them.
     pub(super) fn remember(&self, state: Arc<Vec<u8>>, snapshot: Arc<Vec<u8>>) {
         let mut current = self.current.lock();
         current.state = Some(state);

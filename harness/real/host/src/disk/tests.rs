@@ -13,10 +13,10 @@ use super::*;
 #[derive(Default)]
 struct Model {
     files: Vec<ModelFile>,
-    /// Maps each draft number to its file.
+    /// Maps each draft's number to an index into `files`. A draft is a state file that will replace the current one.
     drafts: BTreeMap<usize, usize>,
-    /// The current state file as a running program sees it, as an index into `files`. After a crash, the current file
-    /// may instead be `durable`, the one that the directory on disk names.
+    /// The state file that a running program sees, as an index into `files`. `durable` is the state file as of the last
+    /// directory sync. A restart after a crash may find either one.
     current: Option<usize>,
     durable: Option<usize>,
     /// Every version of the state file that a restart could have found, had there been a crash at any point so far.
@@ -144,7 +144,8 @@ fn start(model: Model) -> Result<ModelStore> {
 fn recovered(file: Option<Vec<u8>>) -> Result<(Vec<u8>, Vec<u8>)> {
     let current = file.as_ref().map(|_| 0);
     let files = vec![ModelFile { synced: file.unwrap_or_default(), ..ModelFile::default() }];
-    // Ignore writes, so that the model does not enumerate the ways in which this restart could itself crash.
+    // Make the model ignore writes. Otherwise it would enumerate every way that a crash could tear the writes made
+    // during this recovery.
     let model = Model { files, current, skipped: "write", ..Model::default() };
     let (_, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
     Ok((state, snapshot))
@@ -162,7 +163,8 @@ fn save(store: &ModelStore, state: Vec<u8>, snapshot: Option<&Arc<Vec<u8>>>) -> 
 enum Save {
     Whole,
     ThenRestart,
-    /// An appending save that adds this many entries. The previous state must have a one-byte header.
+    /// A save that replaces the header and appends this many entries. It replaces exactly one byte, so the previous
+    /// state's header must be one byte long.
     Appended(u8),
     Snapshot(&'static str),
     Prepared(&'static str),
@@ -286,7 +288,7 @@ fn a_prepared_snapshot_is_written_once_and_an_abandoned_one_is_removed() {
     assert_eq!((model.files.len(), model.current, model.drafts.len()), (3, Some(1), 0));
 }
 
-/// A server whose disk is more than half full must be able to start.
+/// If starting copied the state file, a server whose disk is more than half full might be unable to start.
 #[test]
 fn a_start_does_not_copy_the_file() {
     let store = start(Model::default()).unwrap();

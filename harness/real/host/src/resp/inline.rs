@@ -40,7 +40,8 @@ fn unquote<'a>(quote: u8, mut text: &'a [u8], word: &mut Vec<u8>) -> Option<&'a 
     }
 }
 
-/// Decodes the escape sequence that starts with a backslash and `escaped`. Returns its byte and the remaining text.
+/// Decodes an escape sequence. `escaped` is the byte after the backslash, and `text` is what follows that byte. Returns
+/// the decoded byte and the text after the sequence.
 fn unescape(escaped: u8, text: &[u8]) -> (u8, &[u8]) {
     let digit = |byte: u8| u8::try_from(char::from(byte).to_digit(16)?).ok();
     if escaped == b'x'

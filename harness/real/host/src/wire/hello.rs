@@ -44,9 +44,11 @@ struct Introduction {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Refusal {
     Other(String),
-    /// The server remembers a different data folder ID for the caller. Holds the caller's server number.
+    /// The caller's data folder ID differs from the one that the server has on record. Contains the caller's server
+    /// number.
     CallerLostData(usize),
-    /// The caller remembers a different data folder ID for the server. Holds the caller's server number.
+    /// The server's data folder ID differs from the one that the caller has on record. Contains the caller's server
+    /// number.
     ServerLostData(usize),
 }
 
@@ -186,8 +188,8 @@ fn compare_data(identity: &Identity, from: usize, caller: &Introduction) -> Resu
         },
         (true, false) => Err(Refusal::CallerLostData(from)),
         (false, true) => Err(Refusal::ServerLostData(from)),
-        // Each side remembers a different ID for the other, so they belong to two clusters with the same name. Neither
-        // server has lost data, so neither has to stop.
+        // Neither side has the data folder ID that the other expects, so they belong to two different clusters with the
+        // same name. Neither server has lost data, so neither has to stop.
         (false, false) => Err(Refusal::Other("the caller's cluster has only the same name".into())),
     }
 }

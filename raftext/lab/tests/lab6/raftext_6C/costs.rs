@@ -63,7 +63,7 @@ fn a_read_takes_one_round_trip() {
     });
 }
 
-/// Concurrent reads share the messages that confirm them, and every read is answered (6.4).
+/// Concurrent reads share the messages that confirm leadership, and every read is answered (dissertation 6.4).
 #[test]
 fn concurrent_reads_share_messages() {
     const READS: u32 = 200;
@@ -84,7 +84,7 @@ fn concurrent_reads_share_messages() {
             cluster.sleep(Duration::from_micros(250));
         }
 
-        // All of them must succeed, using at most one request for every two reads.
+        // All the reads must succeed, and the servers may send at most one RPC request for every two reads.
         for _ in 0..READS {
             _ = answers.recv();
         }

@@ -76,7 +76,7 @@ fn a_lease_expires_during_a_pause() {
             cluster.split_off(&[old_leader]);
             cluster.write_behind(old_leader);
 
-            // Queue up reads, which race with its background tasks when it resumes. Each read must
+            // Queue up reads at the paused leader. When it resumes, they race with its background tasks. Each read must
             // notice that the lease has expired.
             for _ in 0..5 {
                 cluster.begin_read(old_leader);
@@ -136,8 +136,8 @@ fn a_restarted_voter_respects_the_lease() {
             let _cut = cluster.cut_between(&[(old_leader, rival)]);
             cluster.sleep(TIMEOUT.mul_f64(rng.random_range(0.5..1.0)));
 
-            // Cut the leader off and restart `voter`, which forgets the last heartbeat. It must not
-            // help `rival` win while the lease may still be valid.
+            // Cut the leader off and restart `voter`, which forgets the last heartbeat. Even so, `voter` must not help
+            // `rival` win while the leader's lease may still be valid.
             cluster.split_off(&[old_leader]);
             cluster.reboot(voter);
             cluster.write_behind(old_leader);
@@ -152,8 +152,8 @@ fn a_restarted_voter_respects_the_lease() {
 fn a_transfer_ends_the_lease() {
     const LATE: DelayRange = DelayRange::millis(3000, 3000);
     lab("6C", "a lease and a transfer").worth(2, PREMISES).leases(RATIO).run(|cluster| {
-        // The target takes over immediately, but the old leader receives nothing and does not find
-        // out. It must already have stopped using its lease.
+        // The transfer's target takes over immediately, but the old leader receives no messages and does not find out.
+        // By then, the old leader must already have stopped using its lease.
         let old_leader = cluster.expect_reading_leader();
         let deaf = cluster.deafen(old_leader);
         cluster.begin_transfer(old_leader, cluster.after(old_leader, 1));

@@ -47,7 +47,7 @@ fn learners_block_nothing() {
         cluster.expect_read_succeeds(S[0], situation);
         cluster.expect_leader_stays(S[0], 3 * TIMEOUT, situation);
 
-        // After a restart, it must elect itself without any replies.
+        // After a restart, S0 must elect itself, although no other server can reply to it.
         cluster.reboot(S[0]);
         cluster.expect_progress_while(situation);
     });
@@ -69,9 +69,9 @@ fn only_voters_campaign() {
             cluster.expect_leader_stays(leader, TIMEOUT, &situation);
         }
 
-        // Cut the links between the voters, so that only non-voters can reach a majority of them.
-        // The leader can still send the learner a new entry. In the second round, it is also asked
-        // to add the spare server as a learner. No server may start a new term.
+        // Cut the links between the voters, so that only non-voters can reach a majority of the voters. No server may
+        // start a new term. The leader can still send the learner a new entry. In the second iteration, the leader is
+        // also asked to add the spare server as a learner.
         for request in [None, Some(add_learner(spare))] {
             let leader = cluster.expect_calm();
             let term = cluster.term_of(leader);
@@ -85,8 +85,8 @@ fn only_voters_campaign() {
     });
 }
 
-/// A learner that has missed its promotion still votes, and it may be the target of a transfer
-/// (4.1, 3.10).
+/// A learner that has been promoted to voter, but has not heard about it yet, must still vote in elections. It may also
+/// be the target of a leadership transfer (4.1, 3.10).
 #[test]
 fn a_learner_may_not_know_that_it_votes() {
     lab("6D", "a promotion is missed").worth(2, &[PROMOTION_MISSED]).voters(2).run(|cluster| {
@@ -99,10 +99,10 @@ fn a_learner_may_not_know_that_it_votes() {
             let leader = cluster.expect_members(&S[..2], &[S[2]]);
             promote_unawares(cluster, leader);
             if is_target {
-                // S2 must learn of its promotion in time to take over.
+                // Transfer leadership to S2. It must learn of its promotion before the transfer's deadline.
                 cluster.expect_transfer(leader, S[2], SLOW_TRANSFER);
             } else {
-                // The other old voter needs the vote of S2, which must grant it.
+                // Once the leader has crashed, the other original voter needs S2's vote to win. S2 must grant it.
                 cluster.crash(leader);
                 cluster.expect_progress_while("one old voter and the promoted learner are left");
                 cluster.reboot(leader);
@@ -142,7 +142,8 @@ fn a_learner_catches_up_before_it_votes() {
     lab.servers(4).voters(3).run(|cluster| {
         let learner = S[3];
 
-        // In the first round the learner has never replied. In the second, it was up to date once.
+        // Test two cases: a learner that has never replied to the leader, and one that was up to date before it was
+        // disconnected.
         for has_ever_replied in [false, true] {
             if has_ever_replied {
                 cluster.expect_members(&S[..3], &[learner]);

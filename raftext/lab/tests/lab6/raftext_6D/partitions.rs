@@ -27,15 +27,16 @@ fn an_isolated_leader_cannot_shrink_its_cluster() {
                 cluster.sleep(Duration::from_millis(2));
             }
 
-            // The first change cannot be committed, so the leader must not commit a command, or
-            // return a stale read after the majority has replaced it.
+            // The isolated leader cannot commit even the first change, so it must not commit a command either. Once the
+            // majority has elected a new leader, the old one must not return a stale read.
             cluster.expect_no_commit_by_a_minority(old_leader, &side);
             cluster.write_behind(old_leader);
             cluster.sleep(HEARTBEAT);
             cluster.heal();
             cluster.expect_members_to_follow();
 
-            // Try to make it the leader again. It must have forgotten the changes that were lost.
+            // If the changes were lost, try to transfer leadership back to the old leader, which must have forgotten
+            // them.
             if cluster.voters() == S[..5] {
                 cluster.try_transfer(cluster.expect_quiet_recovery(), old_leader, HEARTBEAT);
             }
@@ -59,8 +60,8 @@ fn a_removed_leader_does_not_count() {
             &cluster.all_but(&[leader]),
         );
 
-        // Repeat this with three voters. The two are now a majority of the old voters, but not of
-        // the new ones.
+        // The leader removes itself again, this time from three voters. The leader and the one follower that it can
+        // reach are a majority of the old voters, but not of the new ones.
         let leader = cluster.expect_members(&S[..3], &[]);
         let others = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
         change_on_one_side(cluster, leader, &others[..1], &others);
@@ -76,19 +77,22 @@ fn a_removed_leader_does_not_count() {
 fn a_change_needs_the_old_and_the_new_voters() {
     let lab = lab("6D", "old voters against new ones").worth(3, &[NEW_VOTERS_DECIDE]);
     lab.servers(5).voters(1).run(|cluster| {
-        // A sole voter is asked to grow to three while isolated. It has only the old majority.
+        // The only voter is isolated, and asked to add two more. It is a majority of the old voters, but not of the
+        // new ones.
         let leader = cluster.expect_members(&S[..1], &S[1..3]);
         change_on_one_side(cluster, leader, &[], &S[..3]);
 
-        // An isolated leader is asked to become the sole voter. It has only the new majority.
+        // An isolated leader is asked to become the only voter. It is a majority of the new voters, but not of the old
+        // ones.
         let leader = cluster.expect_members(&S[..3], &[]);
         change_on_one_side(cluster, leader, &[], &[leader]);
 
-        // The leader reaches only the two learners that are to replace its followers.
+        // The leader is asked to replace the other two voters with two learners, and can reach only those learners.
         let leader = cluster.expect_members(&S[..3], &S[3..5]);
         change_on_one_side(cluster, leader, &S[3..5], &[leader, S[3], S[4]]);
 
-        // The same change, but the leader reaches one old voter and neither new one.
+        // The leader is asked to replace the other two voters with two learners again. This time it can reach one of
+        // those voters, but neither learner.
         let leader = cluster.expect_members(&S[..3], &S[3..5]);
         change_on_one_side(cluster, leader, &[S[(leader.0 + 1) % 3]], &[leader, S[3], S[4]]);
     });
@@ -106,15 +110,16 @@ fn change_on_one_side(
     let highest = cluster.highest_applied();
     cluster.split_off(&side);
 
-    // Ask twice, since a solution may need several steps, and submit a command each time.
+    // Request the change twice, since a solution may make it in several steps. After each request, submit a command
+    // and check that a minority does not commit it.
     for _ in 0..2 {
         cluster.change_voters(leader, voters);
         cluster.expect_no_commit_by_a_minority(leader, &side);
     }
     cluster.expect_no_change_by_a_minority(highest, &side);
 
-    // Restart the leader's side, which must apply the same rules to the configuration on its disks.
-    // Then submit a command to the leaders on both sides.
+    // Restart the servers on the leader's side of the partition, so that they use their saved configuration. Then
+    // submit a command to the leaders on both sides. A minority must still be unable to commit.
     for &server in &side {
         cluster.reboot(server);
     }
@@ -129,8 +134,8 @@ fn change_on_one_side(
     cluster.expect_progress_while("a partition has ended, during which a change was begun");
 }
 
-/// If a configuration entry is deleted from a log, the previous configuration applies again. A snapshot taken while the
-/// entry was in the log also contains the previous configuration (4.1).
+/// If an uncommitted configuration entry is deleted from a log, the previous configuration applies again (4.1). A
+/// snapshot that was taken while the entry was in the log must also contain the previous configuration.
 #[test]
 fn an_overwritten_change_is_forgotten() {
     let lab = lab("6D", "a change is overwritten").worth(2, &[NEW_VOTERS_DECIDE]);
@@ -139,8 +144,8 @@ fn an_overwritten_change_is_forgotten() {
             let old_leader = cluster.expect_members(&S[..5], &[]);
             let [companion, removed] = [1, 2].map(|steps| cluster.after(old_leader, steps));
 
-            // Stall the leader's service, so that it takes its next snapshot only after the change
-            // is in the log. That snapshot ends before the change, so it must not include it.
+            // Stall the leader's service, so that it takes its next snapshot only once the membership change below is
+            // in the log. The snapshot ends at an earlier index than the change, so it must not include the change.
             let stall = cluster.stall_service(old_leader);
             cluster.expect_agreement_of(4);
 
@@ -151,8 +156,8 @@ fn an_overwritten_change_is_forgotten() {
             drop(stall);
             cluster.sleep(HEARTBEAT);
 
-            // The other three elect a leader, which gets a command. Stall all services so that they
-            // take no snapshots, and the two logs are repaired with entries instead.
+            // The other three servers elect a leader, which gets a command. Stall all services so that they take no
+            // snapshots. The logs of `old_leader` and `companion` then have to be repaired with entries.
             let stalls: Vec<_> = cluster
                 .all_but(&[old_leader, companion])
                 .into_iter()
@@ -175,7 +180,8 @@ fn an_overwritten_change_is_forgotten() {
             }
             drop((stalls, own_stalls));
 
-            // Make each of the two servers the leader in turn. Both must be back to five voters.
+            // Make each server that had the overwritten change the leader. Its configuration must have five voters
+            // again.
             for server in [old_leader, companion] {
                 cluster.expect_to_know_the_members(server);
             }
@@ -192,8 +198,8 @@ fn slow_services_elect_no_second_leader() {
         let leader = cluster.expect_members(&S[..3], &S[3..5]);
         let [slow, behind] = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
 
-        // Two followers' services stop reading their apply channels, so these servers store new
-        // entries but cannot deliver them.
+        // Stop the services on `slow` and `behind` from reading their apply channels. These two followers still store
+        // new entries, but cannot apply them.
         let stalls = [slow, behind].map(|server| cluster.stall_service(server));
         for _ in 0..3 {
             cluster.expect_agreement_of(3);

@@ -18,8 +18,8 @@ use super::{is_under_test, label};
 /// one spawned for a single RPC or election.
 const STARTUP: Micros = 1_000;
 
-/// The maximum time between a task's last step and its exit for that step to count as part of the exit. The two can
-/// differ because other tasks may run when the exiting task releases its locks.
+/// If a task exits within this time of its last step in the solution's code, the exit is recorded at the time of that
+/// step. The exit can come later than the step, because other tasks may run when the exiting task releases its locks.
 const FINAL_STEP: Micros = 1_000;
 
 pub(super) struct Exits {
@@ -32,7 +32,8 @@ pub(super) struct Exits {
 struct Exit {
     task: TaskInfo,
     began: Micros,
-    /// The time of the task's final step, so that a debugger stops in this task and not in the next one to run.
+    /// When the task ended. If possible, this is the time of its last step rather than of its return. A debugger that
+    /// stops at this time is then still in this task, not in the next one to run.
     ended: Micros,
 }
 

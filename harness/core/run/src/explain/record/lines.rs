@@ -32,8 +32,8 @@ impl Listener for Scribe {
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let server = names::server(name);
-        // Check the module path too, because the topic and the node cannot identify the tester: a server may use the
-        // tester's topics, and harness crates also log on server nodes.
+        // Decide whether the tester logged this line. The topic cannot tell, because a server may use the tester's
+        // topics. Nor can the node alone, because harness crates also log on server nodes. So check the module path.
         let is_harness = metadata.module_path().is_some_and(|path| path.starts_with("lab"));
         let is_testers = is_harness || (server.is_none() && !names::is_client(name));
 
@@ -47,7 +47,7 @@ impl Listener for Scribe {
                     tape.add_of_task(None, task.clone(), EventKind::Fault(text.clone()));
                 }
             }
-            // These are already recorded as dedicated event kinds.
+            // Skip the harness's lines on these topics, because the recording has separate event kinds for them.
             START | CLIENT | "apply" if is_harness => {}
             _ => {
                 let line = EventKind::Log { topic: topic.to_owned(), text };

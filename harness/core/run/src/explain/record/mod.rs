@@ -67,8 +67,8 @@ impl TestCase {
             for check in &mut run.checks {
                 check.to = check.to.min(run.end);
             }
-            // If the failure includes a task list, prefer it to the recording's: some of those tasks were gone by the
-            // time the recording stopped.
+            // If the failure lists the live tasks, use that list to fill in `run.waiting`. The recording's own list is
+            // less complete, because some tasks had already ended when the recording stopped.
             if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
                 // In a deadlock, include the tester's own tasks, because they can be part of it.
                 let counts = |task: &&LiveTask| {
@@ -78,8 +78,8 @@ impl TestCase {
                 run.waiting = tasks.filter_map(|task| waiting(solution, group, task)).collect();
             }
             exits.add_to(group, run);
-            // A check normally names the client involved in a failure. A panic does not come from a check, so name the
-            // client that panicked here.
+            // When a check fails, it normally logs a `SUBJECT` event that names the client involved. A panic logs no
+            // such event, so add one if a client panicked.
             if let Err(sim::Failure { task: Some(task), .. }) = &outcome.result
                 && names::is_client(&task.node)
                 && group.is_empty()

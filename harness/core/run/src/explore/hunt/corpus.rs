@@ -66,7 +66,8 @@ impl States {
 }
 
 impl Corpus {
-    /// Returns the number of distinct outlines and the number of distinct shapes.
+    /// Returns the number of distinct states, counted in two ways: by outline (a summary of an event and the cluster's
+    /// state), and by shape (a summary of how the servers' logs differ).
     pub(super) fn states(&self) -> [usize; 2] {
         [self.outlines.values().map(|states| states.all.len()).sum(), self.shapes.all.len()]
     }
@@ -93,8 +94,8 @@ impl Corpus {
 
     /// Returns an input that continues from a rare state, or `None` if the corpus is empty.
     pub(super) fn child(&self, mix: Mix, rng: &mut Rng) -> Option<Input> {
-        // In the harsh mix, usually continue from a rare log shape. Reaching a new shape requires leader changes, which
-        // that mix provides.
+        // A shape summarizes how the servers' logs differ, and reaching a new one requires leader changes. `Mix::Harsh`
+        // causes many leader changes, so with that mix, usually continue from a rare shape.
         let states = match mix {
             Mix::Harsh if rng.random_bool(0.75) => &self.shapes,
             _ => self.outlines.values().choose(rng)?,

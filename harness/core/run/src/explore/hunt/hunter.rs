@@ -16,10 +16,10 @@ const BATCH: usize = 12;
 /// The fraction of runs that replay inputs from an earlier hunt, while any remain.
 const INHERITED: f64 = 0.3;
 
-/// The fraction of new runs (those not replayed from an earlier hunt) that continue from a rare state.
+/// The fraction of runs that continue from a rare state, not counting runs replayed from an earlier hunt.
 ///
-/// The actual fraction ramps up from zero, and reaches half this value after `WARM_UP` runs. Early in a hunt, fresh
-/// seeds find more, because they do not spend time repeating the steps of an earlier run.
+/// The actual fraction ramps up from zero, and reaches half this value after `WARM_UP` runs. Fresh seeds find more
+/// early in a hunt, because they do not have to repeat an earlier run's steps to reach their starting state.
 const CONTINUED: f64 = 0.8;
 const WARM_UP: u64 = 100;
 
@@ -29,8 +29,8 @@ pub(super) struct Hunter {
     mixes: &'static [Mix],
     pub(super) corpus: Corpus,
     pub(super) runs: u64,
-    /// The input of the latest run that reached a new state. The hunt takes it to check that run against the
-    /// specification.
+    /// The input of the latest run that reached a new state. The hunt periodically reruns this input, and checks the
+    /// rerun against the protocol's specification.
     pub(super) novel: Option<Input>,
 }
 
@@ -49,7 +49,7 @@ impl Hunter {
         let results = in_parallel(batch.chunks(BATCH.div_ceil(workers())), |chunk| {
             let mut results: Vec<(Seed, Tried)> = Vec::new();
             for input in chunk {
-                // A stuck run takes seconds, so skip the rest of the chunk after a failure.
+                // Skip the rest of the chunk after a failure. If the bug makes runs hang, each would take seconds.
                 if results.last().is_none_or(|(_, last)| last.failure.is_none()) {
                     results.push((input.seed, run(input)));
                 }

@@ -1,5 +1,5 @@
-//! Selects the kinds of choices that a run uses. Each run uses only a subset, because one kind of fault can mask the
-//! effect of another (swarm testing; Groce et al., ISSTA 2012).
+//! Selects the kinds of fault (`Choice`) that a fuzzing run may force. Each run uses only a subset, because one kind of
+//! fault can mask the effect of another (swarm testing; Groce et al., ISSTA 2012).
 
 use labrt::rand::Rng;
 use labworld::forced::Choice;
@@ -8,10 +8,10 @@ use rand::seq::IndexedRandom as _;
 
 #[derive(Clone, Copy)]
 pub(super) enum Mix {
-    /// Uses about half of all kinds of choices, picked at random. Leaders rarely last long.
+    /// Uses a random selection of about half of the fault kinds. Leaders rarely last long.
     Harsh,
-    /// Uses a few kinds of choices that a leader usually survives. A stable leader exposes other bugs, because a new
-    /// term makes late messages harmless and resets what the leader knows about its followers.
+    /// Uses a few kinds of fault that a leader usually survives. Some bugs need a stable leader, because a new term
+    /// makes late messages harmless and resets what the leader knows about its followers.
     Mild,
     /// Occasionally partitions servers without stopping them, so an old leader can serve clients alongside a new one.
     Rivalry,
@@ -19,11 +19,12 @@ pub(super) enum Mix {
 
 impl Mix {
     pub(super) const SERVERS: &[Mix] = &[Mix::Harsh, Mix::Mild];
-    /// The mixes for hunting bugs in a service. `Rivalry` is listed twice to double its weight, because replication
-    /// hides most faults from a service, but does not hide leader changes.
+    /// The fault mixes for fuzzing a service. Replication hides most faults from a service, but not leader changes.
+    /// `Rivalry` causes leader changes, so it is listed twice to double its weight.
     pub(super) const SERVICE: &[Mix] = &[Mix::Harsh, Mix::Mild, Mix::Rivalry, Mix::Rivalry];
 
-    /// Returns the kinds of choices to use, and the maximum number of points between two forced choices.
+    /// Returns the kinds of fault to force, and the maximum spacing between two forced faults. The spacing is measured
+    /// in *choice points*: the events at which a fault can be forced.
     pub(super) fn draw(self, rng: &mut Rng) -> (Vec<Choice>, u32) {
         use Choice::{Cut, Delay, Hold, Isolate, Lag, Lose, Preempt, Propose, Rejoin, Stall};
         match self {

@@ -40,8 +40,8 @@ use crate::settings::Settings;
 /// The number of runs in a hunt, unless an environment variable sets a run limit or a time limit.
 const RUNS: u64 = 100;
 
-/// The number of runs between checks against the formal specification. Each check has to record a run, so it covers
-/// only the latest run that reached a new state.
+/// The number of runs between checks against the formal specification. A check needs a recording, so only one run is
+/// checked each time: the latest run that reached a new state.
 const SPEC_INTERVAL: u64 = 60;
 
 /// How often the hunt saves its corpus and, on a terminal, prints its progress.
@@ -115,8 +115,8 @@ pub(crate) fn hunt(
     if let Some(allowance) =
         settings.shrink.filter(|_| whole.is_worth_analysing()).map(Allowance::of)
     {
-        // All runs in a hunt are about the same length, so each shrinking attempt is charged to the allowance at the
-        // cost of the original run.
+        // Each shrinking attempt uses up part of the step budget, `allowance`. All runs in a hunt are about the same
+        // length, so assume that an attempt costs as much as the original run, `whole`.
         let charged = |input: &Input| {
             allowance.charge(&whole);
             outcome(input, spec)

@@ -44,8 +44,8 @@ struct Smallest<'a> {
 impl Smallest<'_> {
     /// Tries to remove the forced choices at the positions in `chunk`.
     ///
-    /// All later choices are removed too, and then restored one at a time until the run fails in the same way again.
-    /// If it never does, the input is left unchanged.
+    /// The choices after `chunk` are removed too, and then restored one at a time until the original failure recurs.
+    /// If the failure never recurs, the input is left unchanged.
     fn try_without(&mut self, chunk: Range<usize>) {
         let Some(first) = self.input.forced.keys().nth(chunk.start) else { return };
         let mut smaller = self.input.clone();

@@ -62,7 +62,8 @@ pub(crate) fn list(points: &[Point]) -> Vec<String> {
     vec![text]
 }
 
-/// Summarizes the coverage: one line of totals, then one line for each number of forced choices.
+/// Summarizes how much the search covered. The first line has the totals. It is followed by one line for the runs with
+/// no forced choices, one for the runs with one forced choice, and so on.
 fn summary(walk: &Frontier, failed: Option<&Forced>, seconds: f64) -> String {
     let mut text = format!("{} runs, {} states, {seconds:.1} s; ", walk.runs(), walk.states());
     let _ = match (failed, walk.exhausted()) {

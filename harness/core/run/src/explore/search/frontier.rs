@@ -11,8 +11,8 @@
 //!              └──▶             2: and something else once more, after that
 //! ```
 //!
-//! The run without deviations comes first, then all runs with one, then all with two, and so on up to the
-//! bound. So the first run that fails has as few deviations as possible. Each run starts from the beginning.
+//! The run without deviations comes first, then all runs with one, then all with two, and so on up to the limit on
+//! deviations. So the first run that fails has as few deviations as possible. Each run starts a fresh simulation.
 
 use std::collections::VecDeque;
 
@@ -45,7 +45,8 @@ pub struct Level {
     pub points: u64,
     /// The total number of choices offered at the points counted in `points`.
     pub choices: u64,
-    /// The number of offered choices that were skipped, because they had already been seen in the same state.
+    /// How many of the choices counted in `choices` were skipped, because the same choice had already been offered in
+    /// the same state.
     pub repeated: u64,
 }
 
@@ -82,8 +83,8 @@ impl Frontier {
         Some(run)
     }
 
-    /// Records the choice points that a run encountered, and queues the runs that branch from them. `points` covers the
-    /// whole run.
+    /// Records the choice points that a run encountered, and queues the runs that branch from them. `run` holds the
+    /// run's forced choices. `points` must list every choice point since the start of the run.
     pub fn met<Id>(&mut self, run: &[ForcedChoice], points: &[Point<Id>]) {
         let after = run.last().map_or(0, |last| last.point);
         let level = &mut self.levels[self.depth];

@@ -22,11 +22,13 @@ pub(super) struct Arrival {
 #[derive(Debug, PartialEq)]
 enum Then {
     Stay,
-    /// Steps until execution leaves this range of source lines. Stopping within `if let Ok(reply) = call()` would show
-    /// `reply` before it has been assigned.
+    /// Steps until execution leaves this range of source lines. If the debugger stayed on a line such as
+    /// `if let Ok(reply) = call()`, it would show `reply` before that variable has been assigned.
     Leave(RangeInclusive<usize>),
-    /// Advances to the closure at this `file:line`, and steps into the handler that it calls. This is used when the
-    /// labrt call is in a helper function that takes a lock and then runs the closure.
+    /// Advances to the closure at this `file:line`, and steps into the function that the closure calls.
+    ///
+    /// This is for code such as `with_lock(|state| state.handle(reply))`. The labrt call is inside the locking helper,
+    /// but the user wants to stop in `handle`.
     Enter(String),
 }
 
@@ -53,7 +55,7 @@ impl Arrival {
         for (name, commands) in
             [(Stop::GDB_FILE, self.for_gdb()), (Stop::LLDB_FILE, self.for_lldb())]
         {
-            // If the directory does not exist, no debugger is waiting for the file.
+            // Ignore errors. The directory may not exist, in which case no debugger is waiting for the file.
             let _ = fs::write(Path::new(Stop::SCRIPTS).join(name), commands);
         }
     }
@@ -62,9 +64,10 @@ impl Arrival {
     fn for_gdb(&self) -> String {
         match &self.then {
             Then::Stay => String::new(),
-            // One `step` may not leave the statement: it can stop at the code that binds the pattern. The compiler
-            // precedes that code with instructions that have no line number, which gdb attributes to whichever line
-            // comes before them. So step up to twice more while still within `lines`.
+            // One `step` may not be enough to leave `lines`, so step up to twice more while gdb is still within them.
+            //
+            // The first step can stop at the code that binds the statement's pattern. The compiler emits instructions
+            // with no line number just before that code, and gdb attributes them to whichever line precedes them.
             Then::Leave(lines) => {
                 let lines =
                     lines.clone().map(|line| line.to_string()).collect::<Vec<_>>().join("|");
@@ -76,8 +79,10 @@ impl Arrival {
         }
     }
 
-    /// Returns the lldb command that sets the breakpoint. The breakpoint steps at most once, because lldb ignores any
-    /// breakpoint commands after the first one that resumes the program.
+    /// Returns the lldb command that sets a breakpoint in the solution's code.
+    ///
+    /// At most one `step` command is attached to the breakpoint. lldb would ignore a second one, because it stops
+    /// running a breakpoint's commands as soon as one of them resumes the program.
     fn for_lldb(&self) -> String {
         const STEP: &str = "--breakpoint-name arrival -C 'breakpoint delete arrival' -C step";
         let address = self.address;
@@ -118,8 +123,8 @@ fn address_of(frame: &str) -> Option<usize> {
 fn finish_line(source: &str, number: usize) -> Then {
     let lines: Vec<&str> = source.lines().take(number).map(str::trim).collect();
     let Some((line, above)) = lines.split_last() else { return Then::Stay };
-    // Do not step if the line contains a closure. Stepping would skip the handler in `call().map(|reply| ..)`, and
-    // would leave the solution's code in `spawn(|| call())`.
+    // Do not step if the line contains a closure. In `call().map(|reply| ..)`, a step would skip the closure that
+    // handles the reply. In `spawn(|| call())`, a step would return from the closure, out of the solution's code.
     if ["(|", ", |", "move |"].iter().any(|closure| line.contains(closure)) {
         return Then::Stay;
     }

@@ -12,8 +12,8 @@ use super::race::next;
 use crate::generated::clocks::hurry;
 use crate::generated::stepped::network::SteppedNetwork;
 
-/// How many times the loser must start an election right after the winner's heartbeat for the run to fail. A correct
-/// candidate's timer may expire just as the heartbeat arrives, but not this many times in a row.
+/// The run fails if, in this many elections in a row, the loser campaigns again right after the winner's heartbeat.
+/// Once is not enough, because a correct candidate's timer may expire just as the heartbeat arrives.
 const REPEATS: usize = 5;
 
 /// The maximum number of attempts to set up the election.

@@ -29,20 +29,21 @@ impl Scenario {
         let race =
             |servers, activity, interference| Scenario::Race { servers, activity, interference };
 
-        // Three servers are enough to expose one wrong vote.
+        // With three servers, a single wrongly granted vote is enough to elect two leaders.
         let basic =
             [Campaigning, Voting, LeaderSteppingDown, CandidateSteppingDown].map(|activity| {
                 [RivalInSameTerm, RivalInNextTerm, OwnElection]
                     .map(|disturbance| race(3, activity, disturbance))
             });
         basic.into_iter().flatten().chain([
-            // Concurrent vote handlers can mix up their replies.
+            // With two candidates, a buggy server's concurrent vote handlers can mix up their replies.
             race(3, Voting, TwoRivals),
-            // With five servers, a candidate needs two votes from others, so it could count one of them twice.
+            // These races catch a candidate that counts one vote twice. That takes five servers, so that a candidate
+            // needs two votes besides its own.
             race(5, Campaigning, RivalInSameTerm),
             race(5, Campaigning, OwnElection),
-            // Once the partner has won, it no longer campaigns. With five servers, its side has a second server that
-            // can compete with the rival in the next term.
+            // This race needs a candidate to compete with the rival in the next term. The first term's winner is a
+            // leader and no longer campaigns, so use five servers, which leaves a spare one to be that candidate.
             race(5, Voting, RivalInNextTerm),
             Scenario::Defeat,
         ])

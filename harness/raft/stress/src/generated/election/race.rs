@@ -1,13 +1,13 @@
-//! Looks for races in elections: pauses a server's tasks at each point of an election in turn, and resumes them after
-//! another election has taken place.
+//! Looks for races in elections. It pauses one server's tasks partway through an election, holds another election, and
+//! then resumes the tasks. This is repeated for each point at which the tasks can be paused.
 //!
 //! ```text
 //!   partner (+ 1) ─── subject ─── rival (+ 1)
 //!  └── near side ──┘             └─ far side ─┘
 //! ```
 //!
-//! The *subject* is the server whose tasks are paused. Without it, each side is one vote short of a majority. If the
-//! subject casts one wrong vote or counts one vote twice, two leaders are therefore elected in the same term.
+//! The *subject* is the server whose tasks are paused. The other servers form two *sides*, each one vote short of a
+//! majority. So if the subject casts one wrong vote or counts one vote twice, two leaders are elected in the same term.
 
 use std::fmt;
 
@@ -23,31 +23,32 @@ use crate::generated::stepped::network::{HOPS, SteppedNetwork};
 /// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
 const MAX_BREAKPOINTS: usize = 100;
 
-/// What the subject is doing when its tasks are paused. Only the near side takes part in this activity.
+/// What the server under test (the *subject*) is doing when its tasks are paused. The subject exchanges messages only
+/// with the servers in `Race::near` during this activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Activity {
-    /// The subject times out, asks for votes, counts them and becomes leader.
+    /// The server under test times out, asks for votes, counts them and becomes leader.
     Campaigning,
-    /// The subject votes for the partner, and then receives the partner's first heartbeat.
+    /// The server under test votes for a candidate, and then receives that candidate's first heartbeat.
     Voting,
-    /// The subject is the leader, and the reply to its heartbeat carries a newer term.
+    /// The server under test is the leader, and the reply to its heartbeat carries a newer term.
     LeaderSteppingDown,
-    /// The subject is a candidate, and the reply to its vote request carries a newer term.
+    /// The server under test is a candidate, and the reply to its vote request carries a newer term.
     CandidateSteppingDown,
 }
 
-/// The election that takes place while the subject's tasks are paused.
+/// The election that takes place while the tasks of the server under test are paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Interference {
     RivalInSameTerm,
     RivalInNextTerm,
-    /// The rival and the partner both campaign in the next term.
+    /// Two other servers campaign in the next term, and both ask the paused server for its vote.
     TwoRivals,
     OwnElection,
 }
 
-/// Runs the race once without a pause to discover its breakpoints, and then once with a pause at each breakpoint.
-/// Breakpoints that are discovered in these later runs are tried too.
+/// Runs the race once for each *breakpoint*, a place where a task of `servers[0]` can be paused. A first run without
+/// any pause discovers the breakpoints. Any new ones that later runs discover are tried too.
 pub(super) fn enumerate(
     network: &SteppedNetwork<'_>,
     servers: &[ServerId],
@@ -69,9 +70,9 @@ struct Race<'a> {
     activity: Activity,
     interference: Interference,
     subject: ServerId,
-    /// The servers on the near side. The first is the partner.
+    /// Half of the other servers: those that take part in `activity`. The first is called the *partner*.
     near: &'a [ServerId],
-    /// The servers on the far side. The first is the rival.
+    /// The servers that take no part in `activity`. The first, the *rival*, may campaign while `subject` is paused.
     far: &'a [ServerId],
 }
 
@@ -82,8 +83,8 @@ impl Race<'_> {
         cluster.measures().count("election-races", 1);
         let term = self.prepare();
 
-        // Avoid calling `get_state` on the subject from here until its tasks resume, because it may be unable to
-        // answer.
+        // Do not call `get_state` on `self.subject` until `tracer.resume()`. It may be unable to answer while its tasks
+        // are paused.
         let tracer = Tracer::start(cluster, self.subject, target);
         self.begin(&tracer);
         tracer.stop_watching(known);
@@ -94,7 +95,8 @@ impl Race<'_> {
         self.seek_second_leader();
     }
 
-    /// Sets up the roles for the activity, and returns the term that the subject will be in afterwards.
+    /// Puts the servers into the roles and terms from which `self.activity` starts. Returns the term that
+    /// `self.subject` will be in once the activity is complete.
     fn prepare(&self) -> Term {
         let Race { network, subject, .. } = *self;
         let (partner, rival) = (self.near[0], self.far[0]);
@@ -106,8 +108,8 @@ impl Race<'_> {
         if self.activity == Activity::LeaderSteppingDown {
             return term;
         }
-        // Leaders never campaign, so move all three servers into a term that has no leader. The subject ends up as a
-        // follower that has not voted.
+        // `subject` is the leader, and leaders never campaign. Make it step down by moving it into the same leaderless
+        // term as `partner` and `rival`. It ends up as a follower that has not voted.
         nominate(rival, term);
         hurry(network.cluster, subject);
         network.exchange_until(subject, &[partner], || !network.cluster.leads(subject));
@@ -118,8 +120,8 @@ impl Race<'_> {
             term = next(term);
         }
         if matches!(self.interference, Interference::RivalInNextTerm | Interference::TwoRivals) {
-            // Move the rival into this term now, so that its vote requests for this term are dropped below. Otherwise
-            // they would arrive together with its requests for the next term.
+            // Move `rival` into `term` now, so that `drop_pending` discards its vote requests for `term`. Otherwise
+            // they would arrive later, together with its requests for the term after that.
             nominate(rival, term);
         }
         network.drop_pending();
@@ -129,7 +131,7 @@ impl Race<'_> {
         term
     }
 
-    /// Runs the activity as far as it can go without the paused tasks.
+    /// Starts `self.activity` and delivers its messages. The activity may stall partway, if `tracer` pauses a task.
     fn begin(&self, tracer: &Tracer) {
         let cluster = self.network.cluster;
         let caller = if self.activity == Activity::Voting {
@@ -142,7 +144,8 @@ impl Race<'_> {
         };
         let peers = self.with_subject(self.near);
         for hop in 0..HOPS {
-            // Requests and replies alternate, so only every other hop delivers messages to the subject.
+            // Hops alternate between delivering requests and replies. `tracer` counts only those that deliver messages
+            // to `self.subject`.
             if hop.is_multiple_of(2) != (caller == self.subject) {
                 tracer.next_hop();
             }
@@ -172,12 +175,12 @@ impl Race<'_> {
         }
     }
 
-    /// Tries to get a second leader elected in the subject's term.
+    /// Tries to get two leaders elected in the current term of `self.subject`, which is possible only if Raft is buggy.
     fn seek_second_leader(&self) {
         let Race { network, subject, near, far, .. } = *self;
         if (self.activity, self.interference) == (Activity::Campaigning, Interference::OwnElection)
         {
-            // The subject gets one vote too few, and the rival gets all the others.
+            // Let `subject` collect one vote less than a majority. The remaining servers can then vote for `far[0]`.
             network.exchange(subject, &near[1..]);
             return network.campaign(far[0], network.term(subject), &[far, &near[..1]].concat());
         }

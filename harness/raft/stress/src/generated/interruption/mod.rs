@@ -47,8 +47,8 @@ pub trait Majorities: Requests {
     /// Submits a command to a leader.
     fn command(&mut self, leader: ServerId, rng: &mut Rng);
 
-    /// Sends a leader the kind of request that the lab part tests. The request is chosen so that `majority` can
-    /// complete it without the other servers.
+    /// Sends `leader` the kind of request that the current lab part tests, such as a command, a read or a membership
+    /// change. The request is chosen so that `majority` can complete it without the other servers.
     fn request(&mut self, leader: ServerId, majority: &[ServerId], rng: &mut Rng);
 
     /// Checks that `majority` commits a command without the other servers. Skips the check if the run has other faults
@@ -59,17 +59,19 @@ pub trait Majorities: Requests {
     fn traps(&self) -> Option<Traps>;
 }
 
-/// A scene that suspends an exchange between servers, changes the cluster's state, and then lets the exchange resume.
+/// A scene that suspends a message exchange between servers, changes the cluster's state, and then resumes the
+/// exchange.
 ///
-/// Two bare majorities then take turns to commit, which exposes any mistake that the interrupted server made.
+/// Two minimal majorities then take turns to commit. Both depend on the interrupted server (the *subject*), which
+/// exposes any mistake that it made.
 pub struct Interruption<'a> {
     cluster: Cluster,
     means: Means,
     lab: &'a mut dyn Majorities,
     rng: &'a mut Rng,
     subject: ServerId,
-    /// All servers except the subject. The near majority is drawn from the front of this list, starting with the
-    /// partner, and the far majority from the back.
+    /// All servers except `subject`. The first is the *partner*, with which `subject` exchanges messages. `near` builds
+    /// a majority from the front of this list, and `far` builds one from the back.
     others: Vec<ServerId>,
     /// The links that currently drop or delay messages.
     cuts: Vec<LinkConditions>,
@@ -92,8 +94,8 @@ impl Interruption<'_> {
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
-        // Choose the subject so that the setup needs no extra election. A leader never campaigns, so the current leader
-        // must not get a role that begins with campaigning.
+        // Choose the server to interrupt so that the setup needs no extra election. A leader never starts an election,
+        // so the current leader must not get a role whose first action is to start one.
         let subject = match (plan.initial_log, plan.exchange) {
             (InitialLog::Diverged, _)
             | (_, Exchange::Leads)
@@ -147,8 +149,8 @@ impl Interruption<'_> {
             Exchange::Follows if self.rng.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
                 self.elect_the_partner_again(true);
             }
-            // In this exchange the current leader is the rival. Restarting it makes it a follower, so that it can
-            // campaign in the same term as the partner.
+            // The current leader will later compete with the partner for the subject's vote. Restart it to make it a
+            // follower, so that both can campaign in the same term.
             Exchange::Votes if self.means.restarts => self.cluster.reboot(leader),
             _ => {}
         }
@@ -158,8 +160,8 @@ impl Interruption<'_> {
     /// isolated. The partner is then elected, and appends a different entry in place of the uncommitted ones.
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
-        // Sometimes commit with the near majority only. The subject is then the only server in the far majority that
-        // has the committed entries.
+        // Sometimes commit the entries on just one minimal majority, `near()`. In the scene's other majority, `far()`,
+        // only the subject then has them.
         let is_bare = self.rng.random_bool(if self.has_snapshots() {
             weights::BARE_COMMIT_WITH_SNAPSHOTS
         } else {
@@ -200,8 +202,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Deposes and re-elects the partner. In its new term, the partner does not know which entries the subject lacks,
-    /// so the subject will reject its first request.
+    /// Deposes and re-elects the partner, which makes it forget which entries the subject lacks. The subject will
+    /// therefore reject the partner's first `AppendEntries` of the new term.
     fn elect_the_partner_again(&mut self, commits: bool) {
         let others = self.others.clone();
         self.campaign(self.far()[0], &others);
@@ -236,8 +238,8 @@ impl Interruption<'_> {
             }
             for hop in 1..=hops {
                 self.deliver(&[subject, partner]);
-                // After an even number of hops, the leader has just received a reply. Make it send heartbeats while its
-                // retry is still in flight.
+                // Odd hops deliver requests, and even hops deliver replies. After a reply, the leader may have sent a
+                // retry. Make it send heartbeats while that retry is still in flight.
                 if hop.is_multiple_of(2) {
                     self.send_heartbeats(caller, 2);
                 }
@@ -274,8 +276,8 @@ impl Interruption<'_> {
                 self.cuts.clear();
                 if let Some(leader) = self.leader_of(&all) {
                     self.submit(leader, commands);
-                    // Let the followers catch up first. In Lab 6, the request may promote a learner, which does not
-                    // happen while the learner lags behind.
+                    // Let the followers catch up before making the request below. In Lab 6, it may ask to promote a
+                    // learner, and a lagging learner cannot be promoted.
                     self.catch_up();
                     self.lab.request(leader, &self.near(), self.rng);
                     self.cluster.sleep(2 * MOMENT);
@@ -289,8 +291,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Lets the other servers commit without the subject. Afterwards, the subject either receives their log or learns
-    /// only their term.
+    /// Lets the other servers elect a leader and commit without the subject. Afterwards, the subject either catches up
+    /// with the new leader's log, or learns only the new term.
     fn commit_without_subject(&mut self, commands: u32) {
         let others: Vec<_> = self.others.iter().rev().copied().collect();
         self.link(&others, Traffic::Free);
@@ -305,8 +307,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Resumes the interrupted exchange. The leader in that exchange may not know what has changed in the meantime, and
-    /// must not commit anything that conflicts with those changes.
+    /// Resumes the interrupted exchange. If a leader takes part in it, that leader may be unaware of what happened
+    /// during the interruption. A correct leader must not commit any entry that conflicts with those events.
     fn release(&mut self, stopped: Option<StoppedTasks>) {
         let near = self.near();
         self.link(&near, Traffic::Free);
@@ -335,18 +337,20 @@ impl Interruption<'_> {
         }
     }
 
-    /// Returns the near majority: the partner, as few other servers as necessary, and the subject.
+    /// Returns the *near* majority: a minimal majority made of the subject and servers from the front of `others`. It
+    /// starts with the partner, the other server in the interrupted exchange.
     fn near(&self) -> Vec<ServerId> {
         self.bare_majority(self.others.clone())
     }
 
-    /// Returns the far majority: the rival, as few other servers as necessary, and the subject.
+    /// Returns the *far* majority: a minimal majority made of the subject and servers from the back of `others`. It
+    /// starts with the *rival*, the server that may compete with the subject or its partner for leadership.
     fn far(&self) -> Vec<ServerId> {
         self.bare_majority(self.others.iter().rev().copied().collect())
     }
 
-    /// Returns a minimal majority that contains the subject. Adds the subject to `servers`, then goes through the other
-    /// servers from last to first and removes each one that the majority does not need.
+    /// Returns a minimal majority made of some of `servers`, followed by the subject. Unneeded servers are removed
+    /// from last to first, so earlier ones are preferred.
     fn bare_majority(&self, mut servers: Vec<ServerId>) -> Vec<ServerId> {
         servers.push(self.subject);
         for place in (0..self.others.len()).rev() {

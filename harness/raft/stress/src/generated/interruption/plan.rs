@@ -7,55 +7,55 @@ use rand::RngExt as _;
 use super::weights;
 use crate::generated::setting::pick;
 
-/// The state of the subject's log when the exchange begins.
+/// The state of the interrupted server's log when its message exchange begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum InitialLog {
     UpToDate,
-    /// The subject has missed some entries or a snapshot.
+    /// The server has missed some entries or a snapshot.
     Behind,
-    /// The subject was the leader, and has entries that no other server has.
+    /// The server is a former leader, and has entries that no other server has.
     Diverged,
 }
 
-/// What the subject is doing when it is interrupted.
+/// What a server is doing when its message exchange with another server is interrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Exchange {
-    /// The partner is the leader, and is sending the subject the entries that it lacks.
+    /// A leader is sending the server the entries that the server lacks.
     Follows,
-    /// The partner is a candidate, and is asking for the subject's vote.
+    /// A candidate is asking for the server's vote.
     Votes,
     Leads,
     Campaigns,
 }
 
-/// The part of the exchange that is held back while the changes happen.
+/// The part of a message exchange that is held back while the scene changes the cluster's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Held {
-    /// The messages that are sent after `hops` rounds of delivery are held back: 0 holds back the first request, 1 its
-    /// reply, and 2 the retry.
+    /// Messages are delivered for `hops` rounds, and any later ones are held back. With 0 hops, the first request is
+    /// held back; with 1, its reply; and with 2, the retry that follows that reply.
     Messages { hops: u32 },
     /// A duplicate of each request is held back. The exchange itself completes.
     Copies,
-    /// Some of the subject's tasks are paused, each just before it takes a lock.
+    /// Some of the interrupted server's tasks are paused, each just before it takes a lock.
     Tasks,
 }
 
 /// A change to the cluster's state that happens while the exchange is suspended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
-    /// The rival asks for the subject's vote. The subject does not hear who has won.
+    /// A rival candidate asks for the interrupted server's vote. That server does not hear who has won.
     RivalCampaigns,
-    /// The rival is elected, and commits entries with a majority that includes the subject.
+    /// A rival candidate is elected, and commits entries with a majority that includes the interrupted server.
     RivalLeads,
-    /// The other servers elect a leader and commit entries without the subject.
+    /// The other servers elect a leader and commit entries without the interrupted server.
     OthersCommit,
-    /// The subject campaigns.
+    /// The interrupted server starts an election.
     SubjectCampaigns,
     /// The leader commits entries with all servers connected. In Lab 6, it may also change the configuration.
     LeaderCommits,
     /// No messages are delivered for the length of an election timeout.
     Silence,
-    /// The subject restarts.
+    /// The interrupted server restarts.
     Restart,
 }
 

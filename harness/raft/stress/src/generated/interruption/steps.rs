@@ -1,4 +1,5 @@
-//! The building blocks of an interruption: setting up links, electing leaders and committing entries.
+//! The building blocks of an interruption scene, in which a server's term, role or configuration changes during a
+//! message exchange. They set up links, elect leaders and commit entries.
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
@@ -46,7 +47,7 @@ impl Interruption<'_> {
 
     /// Delivers the held-back messages within a group, partly out of order. Returns whether there were any.
     pub(super) fn deliver(&mut self, group: &[ServerId]) -> bool {
-        // Use a separate RNG, so that the rest of the plan does not depend on the number of messages.
+        // Use a separate RNG, so that the scene's later random choices do not depend on the number of messages.
         let mut order = Rng::seed_from_u64(self.rng.random());
         let is_within = |from, to| group.contains(&from) && group.contains(&to);
         let first =
@@ -86,8 +87,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Gives a leader time to bring the servers that it can reach up to date. A clock jump is not enough, because the
-    /// leader may be waiting for a call that was lost.
+    /// Sleeps so that the leader can bring its reachable followers up to date. Making only the leader's clock jump
+    /// ahead would not be enough, because the leader may be waiting for a call that was lost.
     pub(super) fn catch_up(&self) {
         self.cluster.sleep(HEARTBEAT);
     }
@@ -110,7 +111,7 @@ impl Interruption<'_> {
         }
     }
 
-    /// Returns the server that leads the newest term in a group.
+    /// Returns the server in `group` that is leader of the newest term known to the group, if there is one.
     pub(super) fn leader_of(&self, group: &[ServerId]) -> Option<ServerId> {
         self.lab.await_leader(group, Duration::ZERO)
     }
@@ -123,10 +124,10 @@ impl Interruption<'_> {
         leader
     }
 
-    /// Makes a server campaign within a group, unless it is already the group's leader. Returns whether it ends up as
-    /// the leader.
+    /// Makes `candidate` start an election within `group`, unless it is already the group's leader. Returns whether it
+    /// ends up as the leader.
     ///
-    /// If clock jumps are allowed, the new leader's first heartbeats are still held back when this method returns.
+    /// If `means.clock_jumps` is set, the new leader's first heartbeats have not been delivered yet when this returns.
     pub(super) fn campaign(&mut self, candidate: ServerId, group: &[ServerId]) -> bool {
         let has_won = |this: &Self| this.leader_of(group) == Some(candidate);
         if has_won(self) {
@@ -150,7 +151,8 @@ impl Interruption<'_> {
                     break;
                 }
             }
-            // A candidate whose term was stale may only have learned the newest term, so it gets a second attempt.
+            // A candidate with a stale term may lose its first election, but learns the newest term from it. Only such
+            // a candidate gets a second attempt.
             if is_informed || has_won(self) {
                 break;
             }

@@ -20,8 +20,9 @@ pub(super) const HOPS: Weighted<u32> = &[(1, 0), (3, 1), (3, 2), (2, 3), (1, 5)]
 
 /// Which exchange to interrupt in a run that pauses tasks.
 ///
-/// This favours leaders, which run the most tasks, over voters, which usually have a single critical section. 3A
-/// already enumerates election races, but not those that involve log or configuration changes.
+/// This favours leaders, which run the most tasks, over voters, which usually have a single critical section. Voters
+/// and candidates are still included, because the election races that part 3A enumerates involve no log or
+/// configuration changes.
 pub(super) const EXCHANGE_WITH_PAUSED_TASKS: Weighted<Exchange> =
     &[(4, Follows), (1, Votes), (5, Leads), (3, Campaigns)];
 
@@ -31,7 +32,7 @@ pub(super) const EXCHANGE_WITH_LATE_MESSAGES: Weighted<Exchange> =
     &[(8, Follows), (3, Votes), (2, Leads), (1, Campaigns)];
 
 /// Returns the weights for holding back either the original messages or duplicates of them. Duplicates are more likely
-/// if the subject is a follower, because a duplicate may make a follower truncate its log.
+/// if the interrupted server is a follower, because a duplicate may make a follower truncate its log.
 pub(super) fn late_or_duplicated(exchange: Exchange, hops: u32) -> [(u32, Held); 2] {
     [(7, Held::Messages { hops }), (if exchange == Follows { 3 } else { 1 }, Held::Copies)]
 }
@@ -46,21 +47,22 @@ pub(super) const LOG_FOR_LATE_REPAIR: Weighted<InitialLog> =
 pub(super) const LOG_FOR_DUPLICATES: Weighted<InitialLog> =
     &[(1, UpToDate), (5, Behind), (2, Diverged)];
 
-/// The initial log of a voter, in a run that allows restarts. The log is often behind, because that setup restarts the
-/// old leader, which can then campaign in the same term as the partner.
+/// The initial log of an interrupted voter, in a run that allows restarts. `Behind` is chosen often, because its setup
+/// also restarts the old leader. That server can then campaign in the same term as the candidate that is asking for
+/// the vote.
 pub(super) const LOG_FOR_VOTE_WITH_RESTARTS: Weighted<InitialLog> = &[(1, UpToDate), (1, Behind)];
 
-/// The initial log of a follower or voter in all other cases. This favours an up-to-date log, which is the cheapest
-/// because it needs no setup.
+/// The initial log of an interrupted follower or voter, when no other `LOG_FOR_*` table applies. This favours an
+/// up-to-date log, which is the cheapest because it needs no setup.
 pub(super) const LOG_BY_DEFAULT: Weighted<InitialLog> = &[(5, UpToDate), (1, Behind)];
 
-/// The change to make while a leader's tasks are paused. This favours deposing the leader or extending its log, which
-/// makes the data that a paused task has read stale. A restart is left out, because it would only kill the task.
+/// How the cluster changes while a leader's tasks are paused. This favours deposing the leader or extending its log,
+/// since either leaves a paused task with stale data. `Restart` is left out, because it would just kill the task.
 pub(super) const CHANGE_FOR_PAUSED_LEADER: Weighted<Change> =
     &[(5, OthersCommit), (4, LeaderCommits), (1, RivalLeads), (1, RivalCampaigns)];
 
-/// The change to make while the tasks of a follower, voter or candidate are paused. This favours changes that do not
-/// involve the subject, which may be unresponsive during the pause.
+/// How the cluster changes while the tasks of a follower, voter or candidate are paused. That server may be
+/// unresponsive during the pause, so this favours changes that do not involve it.
 pub(super) const CHANGE_FOR_OTHER_PAUSED_SERVER: Weighted<Change> = &[
     (6, OthersCommit),
     (1, LeaderCommits),
@@ -79,8 +81,9 @@ pub(super) const CHANGE_FOR_LATE_VOTES: Weighted<Change> =
 pub(super) const CHANGE_FOR_DUPLICATES: Weighted<Change> =
     &[(8, LeaderCommits), (1, RivalCampaigns), (1, RivalLeads), (1, Restart)];
 
-/// The change to make while the messages between a leader and a follower are held back. This favours `RivalCampaigns`,
-/// which changes the subject's term but not its log, so that only a term check can reject the late message.
+/// How the cluster changes while the messages between a leader and a follower are held back. This favours
+/// `RivalCampaigns`, which changes the interrupted server's term but not its log. The server then has to reject the
+/// late message because of its term alone.
 pub(super) const CHANGE_FOR_LATE_REPAIR: Weighted<Change> = &[
     (5, RivalCampaigns),
     (3, RivalLeads),
@@ -98,38 +101,41 @@ pub(super) const COMMANDS: Weighted<u32> = &[(2, 1), (2, 3), (2, 10)];
 /// second change can also hide the effect of the first.
 pub(super) const SECOND_CHANGE: f64 = 0.3;
 
-/// The probability that the far majority commits first after the exchange resumes. It is low, so that the near majority
-/// usually commits before the far one can repair the subject.
+/// The probability that the far majority commits before the near majority, once the exchange resumes. (Both contain the
+/// interrupted server, and the exchange took place in the near one.) The value is low, because the far majority could
+/// repair that server before its mistake is exposed.
 pub(super) const FAR_MAJORITY_FIRST: f64 = 0.15;
 
-/// The probability that a lagging follower's leader is re-elected before the exchange. A new leader must search for the
-/// end of the follower's log, whereas the old one already knows where it is. Both cases need testing.
+/// The probability that the leader is deposed and re-elected before it contacts a lagging follower. In a new term, it
+/// must search for the end of the follower's log. In the old term, it already knows where that is. Both cases need
+/// testing.
 pub(super) const NEW_TERM_WHEN_BEHIND: f64 = 0.5;
 
-/// The probability that a diverged follower's leader is re-elected before the exchange. It is high, so that the
-/// follower usually has to reject the leader's first request.
+/// The probability that the leader is deposed and re-elected before it contacts a follower whose log has diverged. The
+/// value is high, because the follower then has to reject the leader's first request of the new term.
 pub(super) const NEW_TERM_WHEN_DIVERGED: f64 = 0.85;
 
-/// The probability that the subject commits with only the near majority before its log diverges. If the subject then
-/// loses those entries, the far majority has no copy of them.
+/// The probability that a leader commits entries with only a bare majority before its log is made to diverge. The scene
+/// later relies on a second majority, in which only this server has those entries. That exposes a server that has lost
+/// them.
 pub(super) const BARE_COMMIT: f64 = 0.5;
 
-/// The value that replaces [`BARE_COMMIT`] in runs with snapshots. It is lower, because the servers end up with
-/// different snapshots only when they all take part in the commit.
+/// The value that replaces [`BARE_COMMIT`] in runs with snapshots. It is lower, because the scene gives the servers
+/// different snapshots only if all of them take part in the commit, rather than a bare majority.
 pub(super) const BARE_COMMIT_WITH_SNAPSHOTS: f64 = 0.25;
 
-/// The probability that the subject restarts after its log has diverged. A restart resets the commit index, which would
-/// otherwise protect entries from being wrongly truncated.
+/// The probability that the interrupted server is restarted after its log has diverged. A restart resets the server's
+/// commit index, which could otherwise hide a truncation bug by protecting the entries up to that index.
 pub(super) const RESTART_WHEN_DIVERGED: f64 = 0.75;
 
-/// The probability that the subject is offered a client request after each change. A request exposes a server that
-/// wrongly believes it is the leader, but the new entry can also mask a stale log.
+/// The probability that the interrupted server is offered a client request after each change. A request exposes a
+/// server that wrongly believes it is the leader, but the new entry can also mask a stale log.
 pub(super) const REQUEST_AFTER_CHANGE: f64 = 0.4;
 
-/// The probability that a deposed leader receives the new leader's log before its exchange resumes, instead of learning
-/// only the new term.
+/// The probability that a leader that was deposed during the interruption receives its successor's log before the
+/// interruption ends. Otherwise it learns only the new term.
 pub(super) const DEPOSED_LEADER_CATCHES_UP: f64 = 0.4;
 
-/// The probability that the subject is the first to campaign when a bare majority elects a leader. Most bugs appear
-/// when the subject votes or follows, but some appear only when it leads.
+/// The probability that the interrupted server is the first to campaign when a bare majority elects a leader. Most bugs
+/// appear when that server votes or follows, but some appear only when it leads.
 pub(super) const SUBJECT_CAMPAIGNS_FIRST: f64 = 0.2;

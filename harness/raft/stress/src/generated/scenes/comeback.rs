@@ -23,10 +23,10 @@ enum Absence {
     SlowAndIsolated,
 }
 
-/// Keeps `server` away while the others make progress, then brings it back and tries to make it the leader.
+/// Makes `server` fall behind while the others make progress, then lets it catch up and tries to make it the leader.
 ///
-/// The absence is prolonged by `extra`. If all other faults have ended, the returning server must catch up without any
-/// new command being submitted.
+/// `extra` is additional time to wait before letting it catch up. If all other faults have ended, it must catch up even
+/// though no new command is submitted.
 pub(in crate::generated) fn comeback(
     stage: &mut Stage,
     server: ServerId,

@@ -33,7 +33,7 @@ pub(super) enum Scene {
     Idle,
     /// Several short scenes, each starting from the state that the previous one left behind.
     Chain,
-    /// One of the election scenarios that 3A enumerates.
+    /// One of the scripted election scenarios. Part 3A runs all of them on every seed.
     Election(Scenario),
     /// Dozens of leaders are elected in a row, and each lasts for only a few message deliveries.
     ShortReigns,

@@ -37,26 +37,27 @@ pub(super) fn reign(stage: &mut Stage, rng: &mut Rng) {
 /// Returns the servers that elect the next leader, in the order in which they may campaign.
 fn choose_voters(stage: &Stage, rng: &mut Rng) -> Vec<ServerId> {
     let mut servers = stage.cluster.shuffled(rng);
-    // Prefer servers that the last leader did not reach, to check that its committed entries survive even when those
-    // servers elect the next leader.
+    // Sometimes prefer servers that the last leader did not contact. That leader's committed entries must survive even
+    // if these servers elect its successor.
     if rng.random_bool(0.6) {
         servers.sort_by_key(|server| stage.informed.contains(server));
     }
-    // Prefer the second most recent leader, which may have unreplicated entries, and replies that are still in flight.
+    // Sometimes prefer the second most recent leader. It may have unreplicated entries, and replies to its requests may
+    // still be in flight.
     if rng.random_bool(0.6)
         && let Some(earlier) = stage.reigns.iter().nth_back(1)
     {
         servers.sort_by_key(|server| server != earlier);
     }
-    // Put current leaders last, so that the majority usually has to hold an election.
+    // Put current leaders last, so that they are usually truncated away and the chosen servers must hold an election.
     let leaders = stage.leaders();
     servers.sort_by_key(|server| leaders.contains(server));
     servers.truncate(pick(rng, &[(4, stage.majority()), (1, servers.len())]));
     servers
 }
 
-/// Lets the first voter campaign while the old leader can still reach the other voters. The candidate's messages may or
-/// may not reach the old leader.
+/// Lets `voters[0]` campaign by cutting it off from the leader `old`, which can still reach the other voters. Half of
+/// the time, the cut is one-way, so the candidate's messages still reach `old`.
 fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], rng: &mut Rng) {
     let (rival, is_heard) = (voters[0], rng.random_bool(0.5));
     let takes_part = |server| server == old || voters.contains(&server);
@@ -81,7 +82,8 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
     let group = [reached, &[leader]].concat();
     stage.informed.extend(&group);
     if rng.random_bool(0.35) {
-        // Cut some links one way: those followers receive everything, but the leader hears their replies late or never.
+        // Cut some links in one direction only. All `listeners` still receive messages, but the leader gets replies
+        // from the muted ones late or never.
         let listeners = &others[..pick(rng, &[(1, 1), (1, others.len())])];
         let is_mute = |server| !group.contains(&server) || listeners == [server];
         stage.cut_links(|from, to| {
@@ -96,7 +98,8 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
         stage.load.give(leader, pick(rng, &[(6, 1), (2, 2), (1, 6)]), rng);
         stage.cluster.sleep(round_trip.mul_f64(rng.random_range(0.0..1.5)));
     }
-    // Sometimes deliver the leader's delayed messages now, when its log may have grown since they were sent.
+    // Sometimes deliver delayed messages to and from the leader now. The leader's log may have grown since they were
+    // sent.
     if rng.random_bool(0.3) {
         stage.deliver_early(|from, to| (from == leader || to == leader) && rng.random_bool(0.7));
     }
@@ -109,7 +112,8 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
             stage.load.give(old, 1, rng);
         }
     }
-    // Wait long enough for one request, a log repair, a batch of commands, or a heartbeat or two.
+    // Pick a wait from these (weight, duration) pairs. In order, they allow time for one request, a log repair, a batch
+    // of commands, and a heartbeat or two.
     let pauses = [
         (2, round_trip / 2),
         (3, 4 * round_trip),

@@ -14,15 +14,16 @@ use raftapi::ServerId;
 
 use crate::torture::injector::{LONGEST_PAUSE, PauseFaults};
 
-/// How many of a task's visits to the same gap between two locks count as separate breakpoints. More than one is needed
-/// if a solution always locks through one helper function, which gives all its gaps the same source location.
+/// The maximum number of breakpoints for one task at one *gap*: the code between releasing a lock and the next lock or
+/// channel operation. Gaps are identified by source location. If a solution always locks through one helper function,
+/// all its gaps look the same, so repeated visits must count as separate breakpoints.
 const VISITS: usize = 3;
 
-/// A pause point that can be recognized when the exchange is repeated. Tasks that run the same code for different peers
-/// share a breakpoint.
+/// A point at which a task can be paused, identified so that it can be found again when the same message exchange is
+/// repeated. Tasks that run the same code for different peers share a breakpoint.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) struct Breakpoint {
-    /// How many rounds of messages (hops) the server has received when it reaches this breakpoint.
+    /// The number of times that messages have been delivered to the server before it reaches this breakpoint.
     hop: usize,
     visit: usize,
     opening: Option<Opening>,
@@ -39,7 +40,8 @@ pub(in crate::generated) struct Tracer {
 #[derive(Default)]
 struct Trace {
     hop: usize,
-    /// The task ID and the location of each pause point that has been passed since the server last received messages.
+    /// The pause points that tasks have passed since the server last received messages. Each is a task ID and the place
+    /// that the task reached, where `None` means the start of the task.
     visits: Vec<(u64, Option<Opening>)>,
     reached: Vec<Breakpoint>,
     has_paused: bool,
@@ -53,7 +55,8 @@ impl Trace {
             return None;
         }
         let visit = self.visits.iter().filter(|earlier| **earlier == (task, opening)).count();
-        // Count only the first wake-up, because a polling loop wakes up many times without doing anything.
+        // If a task wakes up at the same place repeatedly, only the first time is a breakpoint. A polling loop wakes up
+        // many times without doing anything.
         let limit = if opening.is_some_and(|opening| opening.is_wakeup) { 1 } else { VISITS };
         if visit == limit {
             return None;

@@ -68,7 +68,7 @@ pub(in crate::generated) struct Director<'a> {
     /// The size of a heartbeat in bytes, or `None` if it has not been measured.
     ///
     /// It is measured only if commands cannot be recognized inside messages, for example because the solution
-    /// compresses them. Any larger request is then assumed to carry entries or a snapshot.
+    /// compresses them. Any request larger than a heartbeat is then assumed to carry entries or a snapshot.
     heartbeat_size: Cell<Option<usize>>,
 }
 
@@ -112,7 +112,8 @@ impl<'a> Director<'a> {
 
     /// Advances a server's clock until it sends a request.
     pub(super) fn time_out(&self, server: ServerId) {
-        // Let the server settle first: a task that has just woken has no timer yet, so the clock would jump by seconds.
+        // `hurry` advances the clock to the server's next timer. First give any task that has just woken time to set
+        // its timer, or the clock would jump by seconds.
         self.cluster.sleep(HANDLING / 10);
         hurry(self.cluster, server);
     }
@@ -144,8 +145,10 @@ impl<'a> Director<'a> {
         (network.term(candidate) == term).then_some(())
     }
 
-    /// Makes servers time out and drops what they send, so that none refuses a vote because it has recently heard from
-    /// a leader. With check-quorum, a leader steps down.
+    /// Makes `servers` time out, and drops the messages that they send. Afterwards, none of them will refuse a vote on
+    /// the grounds that it has recently heard from a leader.
+    ///
+    /// If one of them is a leader and the solution implements check-quorum, that leader steps down.
     pub(super) fn expire(&self, servers: &[ServerId]) {
         for &server in servers {
             if self.cluster.leads(server) {
@@ -177,13 +180,15 @@ impl<'a> Director<'a> {
         self.collect_votes(candidate, voters)
     }
 
-    /// Delivers a candidate's requests and their replies. Returns `None` unless it wins.
+    /// Delivers a candidate's vote requests to `voters`, and delivers their replies. Returns `None` if the candidate
+    /// does not win.
     pub(super) fn collect_votes(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
         self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
         self.cluster.leads(candidate).then_some(())
     }
 
-    /// Submits this many commands to a leader, and returns the last entry. Submits nothing in 3A.
+    /// Submits `commands` new commands to a leader, and returns the entry for the last one. Submits nothing in part 3A,
+    /// which tests only elections.
     pub(super) fn start(&self, leader: ServerId, commands: usize) -> Option<Entry> {
         let mut last = None;
         for _ in (0..commands).filter(|_| self.part.has_commands()) {
@@ -244,8 +249,8 @@ impl<'a> Director<'a> {
         self.cluster.checker().ask(|history| history.applied.highest())
     }
 
-    /// Waits until a leader has sent a follower a request with this content. On success, only matching requests to that
-    /// follower are still pending.
+    /// Waits until `leader` has sent `follower` a request that matches `content`, and leaves that request pending.
+    /// Non-matching requests between the two are delivered or dropped, so on success none of those is still pending.
     pub(super) fn await_request(
         &self,
         (leader, follower): (ServerId, ServerId),
@@ -300,13 +305,16 @@ impl<'a> Director<'a> {
         None
     }
 
-    /// Delivers the messages from `senders` to `receivers`. Returns `None` if there are none, even after a moment.
+    /// Delivers the pending messages from `senders` to `receivers`. If there are none, waits briefly for one, and
+    /// returns `None` if none is sent.
     pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
         self.network.release(self.network.delay(senders, receivers)?)
     }
 
-    /// Delivers a server's answer to `caller`. Unlike [`deliver`](Self::deliver), this leaves the server's own requests
-    /// pending, unless the solution sends its answers as requests.
+    /// Delivers `server`'s replies to `caller`. Unlike [`deliver`](Self::deliver), this leaves `server`'s requests to
+    /// `caller` pending.
+    ///
+    /// Some solutions send each response as a separate request. For those solutions, the requests are delivered too.
     pub(super) fn deliver_answer(&self, server: ServerId, caller: ServerId) -> Option<()> {
         let is_answer = |message: &Pending<'_>| {
             message.goes(&[server], &[caller])
@@ -349,8 +357,9 @@ impl<'a> Director<'a> {
             self.cluster.sleep(SURELY_SAVED);
         }
         for &server in servers {
-            // Tell the checker about the crash, so that it requires the server to remember its term. Runs with clock
-            // jumps usually skip that check because they may also pause tasks, but no task is paused here.
+            // Tell the checker about the crash, so that it requires the server to remember its term after the restart.
+            // A run with clock jumps, like this one, normally skips that check because it may also pause tasks. No task
+            // is paused here, so the check is valid.
             self.cluster.checker().tell(|history, now| {
                 history.elections.crashed(server, now);
                 Ok(())
@@ -368,8 +377,8 @@ impl<'a> Director<'a> {
 
     /// Drops all messages, and has a leader commit a command that all servers apply. Returns that leader.
     ///
-    /// The servers get only that one command and take no snapshots, so this also checks that each can catch up without
-    /// further help.
+    /// This also checks that a lagging server can catch up without the help of further commands or a new snapshot,
+    /// because the servers get only that one command and take no snapshots.
     pub(super) fn synchronize(&mut self) -> Option<ServerId> {
         self.network.clear();
         let all = self.shuffled();
@@ -383,7 +392,8 @@ impl<'a> Director<'a> {
             candidates.into_iter().find(|server| self.elect(*server, &all).is_some())
         });
         leader.and_then(|leader| self.reach_all(leader)).or_else(|| {
-            // Some solutions need more time or more heartbeats, so let messages flow freely until the cluster recovers.
+            // Delivering messages step by step did not work, which can happen if a solution needs more time or more
+            // heartbeats. Let messages flow freely until the cluster recovers, and then try again.
             let cluster = self.cluster;
             let leader = self.network.unhold(|| cluster.expect_quiet_recovery());
             self.reach_all(leader)

@@ -1,8 +1,8 @@
-//! Stepped scenes, which deliver every message themselves so that an unsafe decision causes visible damage.
+//! Stepped scenes, which control the delivery of every message so that a server's unsafe decision has visible effects.
 //!
 //! On a normal network, a server that makes a mistake is nearly always outvoted, or corrected by the next message.
-//! These scenes let only bare majorities communicate, and cut each one off at the worst moment. They deliver messages
-//! in rounds called *hops*: a request takes one hop, and its reply takes another. There are two stepped scenes:
+//! These scenes let only a minimal majority communicate at a time, and disconnect it at the worst moment. They deliver
+//! messages in rounds called *hops*: a request takes one hop, and its reply takes another. There are two such scenes:
 //!
 //! - [`short_reigns`] is a random sequence of leaders that each last for only a few hops.
 //! - [`rules`] has a directed scenario for each safety rule, and runs it in each situation where the rule applies.

@@ -142,8 +142,8 @@ impl<'a> SteppedNetwork<'a> {
         self.exchange_until(candidate, voters, || self.cluster.leads(candidate));
     }
 
-    /// Tries to get a server elected and accepted as leader by all the others, leaving no messages pending. Returns the
-    /// server's term.
+    /// Tries to make `leader` win an election and be accepted by all the other servers. No messages are pending
+    /// afterwards. Returns the term that `leader` ends up in.
     pub(in crate::generated) fn install_leader(&self, leader: ServerId) -> Term {
         let others = self.cluster.all_but(&[leader]);
         self.drop_pending();
@@ -191,17 +191,17 @@ impl<'a> SteppedNetwork<'a> {
         delivered > 0
     }
 
-    /// Delivers the chosen messages. Returns `false` if there are none.
+    /// Delivers the pending messages that satisfy `is_chosen`. Returns `false` if there are none.
     pub(super) fn deliver(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> bool {
         self.act(|message| if is_chosen(message) { DELIVER } else { LateAction::Wait })
     }
 
-    /// Drops the chosen messages.
+    /// Drops the pending messages that satisfy `is_chosen`.
     pub(super) fn lose(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) {
         self.act(|message| if is_chosen(message) { LateAction::Lose } else { LateAction::Wait });
     }
 
-    /// Returns the call IDs of the chosen messages, waiting briefly if there are none yet.
+    /// Returns the call IDs of the pending messages that satisfy `is_chosen`, waiting briefly if there are none yet.
     fn await_calls(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> Vec<u64> {
         let mut calls = Vec::new();
         for wait in [Duration::ZERO, HANDLING, MOMENT] {
@@ -231,7 +231,7 @@ impl<'a> SteppedNetwork<'a> {
         (!calls.is_empty()).then_some(Delayed(calls))
     }
 
-    /// Makes the calls behind these delayed requests time out, so that their senders can continue. The requests
+    /// Makes the senders of the `delayed` requests time out, so that they stop waiting for replies. The requests
     /// themselves stay in flight.
     pub(super) fn abandon(&self, delayed: &Delayed) {
         act_on_late(self.cluster.network(), |call, _| {
@@ -246,7 +246,7 @@ impl<'a> SteppedNetwork<'a> {
         self.deliver(|message| delayed.0.contains(&message.call)).then_some(())
     }
 
-    /// Drops all messages, including those that were set aside.
+    /// Drops all pending messages, and also the messages that `delay` has set aside.
     pub(super) fn clear(&self) {
         self.delayed.borrow_mut().clear();
         self.lose(|_| true);

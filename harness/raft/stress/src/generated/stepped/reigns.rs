@@ -1,8 +1,8 @@
-//! The short reigns scene: dozens of leaders in a row, each of which has only a bare majority and lasts for only a few
-//! rounds of messages (hops).
+//! The short reigns scene, which elects dozens of leaders in a row. A *reign* is one leader's time in office. Each
+//! leader has only a bare majority, and lasts for only a few *hops* (rounds of message delivery).
 //!
-//! These leaders rarely have time to repair a log, so the logs keep resembling those in Figures 7 and 8 of the Raft
-//! paper. If an entry is applied too early, there is usually another server that could be elected and overwrite it.
+//! These leaders rarely have time to repair a follower's log, so the logs stay divergent, as in Figures 7 and 8 of the
+//! Raft paper. If an entry is applied too early, there is usually a server that could be elected and overwrite it.
 
 use labrpc::harness::LateAction;
 use labtester::text::list;
@@ -16,17 +16,19 @@ use crate::torture::durability::try_votes;
 
 const REIGNS: usize = 30;
 
-/// The probability of each event in a run. The rates vary between runs, because one kind of event can mask another.
+/// The probabilities of the scene's random events. They vary between runs, because one kind of event can mask the
+/// effect of another.
 struct Rates {
-    /// The probability, per message hop, that the leader gets a command.
+    /// The probability that the leader gets a command, per round of message delivery.
     command: f64,
-    /// The probability, per message hop, that a server takes a snapshot.
+    /// The probability that a server takes a snapshot, per round of message delivery.
     snapshot: f64,
     /// The probability that a given server restarts after a reign.
     restart: f64,
     /// The probability that most of a reign's undelivered messages stay in flight, and can arrive during a later reign.
     stragglers: f64,
-    /// The probability, per reign, that a majority without the leader takes over as soon as a new entry is applied.
+    /// The probability that a leader is replaced as soon as a new entry is applied. Its successor is elected by a
+    /// majority that excludes it.
     takeover: f64,
 }
 
@@ -46,8 +48,8 @@ pub(in crate::generated) fn short_reigns(director: &mut Director<'_>) {
         snapshot: rate(part == Part::Snapshots, &[0.1, 0.3, 0.6]),
         restart: rate(part.has_crashes(), &[0.03, 0.1, 0.3]),
         stragglers: rate(true, &[0.1, 0.3, 0.7]),
-        // From 3C on, fewer takeovers are needed, because the disk probes simulate takeovers on copies of the disks
-        // without ending the reign.
+        // From 3C on, fewer takeovers are needed. The durability checks already simulate them, by restarting a majority
+        // from copies of its disks while the real leader keeps running.
         takeover: if part.has_crashes() { 0.2 } else { 0.7 },
     };
     let mut reigns = Reigns { director, rates, last_leader: None };
@@ -103,10 +105,10 @@ impl Reigns<'_, '_> {
         servers
     }
 
-    /// Lets the members of `group` campaign one by one until one is the leader.
+    /// Lets the members of `group` campaign one by one until one is elected, and returns that leader.
     ///
-    /// Sometimes a server outside the group campaigns in the same term, and its requests are delayed. Returns the
-    /// leader, together with that rival and its delayed requests, if any.
+    /// Sometimes a rival outside the group also campaigns in the leader's term, and its vote requests are delayed. The
+    /// second element of the result then holds the rival and those requests.
     fn elect(&self, group: &[ServerId]) -> Option<(ServerId, Option<(ServerId, Delayed)>)> {
         let director = self.director;
         let leader = group.iter().copied().find(|&candidate| {
@@ -149,7 +151,8 @@ impl Reigns<'_, '_> {
             let is_present =
                 [message.from, message.to].iter().all(|server| Some(*server) != absent);
             if !(message.goes(group, group) && is_present) {
-                // Occasionally deliver a message from outside the group, since its sender may be an earlier leader.
+                // Occasionally deliver a message whose sender is outside `group`. This exposes the group to stale
+                // messages from earlier leaders.
                 let arrives = !group.contains(&message.from) && director.chance(0.15);
                 return if arrives { DELIVER } else { LateAction::Wait };
             }
@@ -175,8 +178,8 @@ impl Reigns<'_, '_> {
         }
     }
 
-    /// Occasionally restarts copies of the servers from their disks, to check that no other server could still win the
-    /// leader's term.
+    /// Occasionally checks that the votes for `leader` were saved. It starts copies of a majority from their disks, and
+    /// fails the run if they elect a different server in the leader's term.
     fn try_votes(&self, leader: ServerId, group: &[ServerId]) {
         let director = self.director;
         if !director.part.has_crashes() || !director.chance(0.1) {

@@ -7,7 +7,8 @@ use super::*;
 /// A time at which every outage that began at time zero is still in effect.
 const SOON: Duration = Duration::from_millis(100);
 
-/// Returns the outages that result from forcing each `(choice, from, to)` at a request from server `from` to `to`.
+/// Applies each `(choice, from, to)` at time zero, and returns the resulting outages. Each `choice` is a fault that is
+/// triggered by a request from server `from` to server `to`.
 fn after(choices: &'static [(Choice, usize, usize)]) -> Outages {
     let choose = move || {
         let mut outages = Outages::default();

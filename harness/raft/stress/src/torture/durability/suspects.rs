@@ -1,9 +1,11 @@
 //! Triggers durability probes at the moments when they are most likely to find a bug.
 //!
-//! A probe costs as much as several elections, and an entry is often at risk only until the next message, so random
-//! probes tend to miss. However, [marked commands](labtester::marks) show which entries each disk probably holds. After
-//! every save and every newly applied entry, this module looks for a server that lacks the last applied entry but could
-//! still win an election. A correct Raft never has one. The guess may be wrong, so only the probe can fail the test.
+//! A probe restarts a majority from copies of its disks, and checks that no applied entry is lost. It costs as much as
+//! several elections. An entry is often at risk only until the next message, so randomly timed probes tend to miss.
+//!
+//! This module uses [marked commands](labtester::marks) to guess which entries each disk holds. After every save and
+//! every newly applied entry, it looks for a server that lacks the last applied entry but could still win an election.
+//! A correct Raft never has such a server. The guess may be wrong, so only the probe can fail the test.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +60,7 @@ impl Suspects {
         }
     }
 
-    /// Records the log entry that holds a marked command.
+    /// Records that a leader has put the command numbered `mark` into the log entry `id`.
     pub(crate) fn on_accepted(&self, mark: usize, id: EntryId) {
         if let Some(Disks { entries, .. }) = &mut *self.0.lock() {
             entries.resize(entries.len().max(mark + 1), None);
@@ -81,7 +83,8 @@ impl Suspects {
         });
     }
 
-    /// Applies `change` to the tracked state, and runs a probe if the last applied entry then seems to be at risk.
+    /// Applies `change` to the tracked state. If a server that lacks the last applied entry then seems able to win an
+    /// election, runs a durability probe to check.
     fn update(&self, cluster: &Cluster, change: impl FnOnce(&mut Disks)) {
         let mut guard = self.0.lock();
         let Some(disks) = &mut *guard else { return };
@@ -89,7 +92,8 @@ impl Suspects {
         let Some(entry) = disks.last_applied.clone() else { return };
         let Some(majority) = disks.majority_without(entry.id) else { return };
         disks.suspicions += 1;
-        // If a design's commands are unrecognizable on disk, every save looks suspicious, so back off exponentially.
+        // If a solution stores commands in a form that cannot be recognized, every save looks as if it lacks the entry.
+        // Back off exponentially, to avoid running a probe after each save.
         if disks.suspicions <= 8 || disks.suspicions.is_power_of_two() {
             let coverage = Arc::clone(&disks.coverage);
             drop(guard);
@@ -106,8 +110,9 @@ impl Disks {
             (0..).zip(&self.logs).map(|(n, log)| (self.last(log), n)).collect();
         servers.sort_unstable();
         let needed = servers.len() / 2 + 1;
-        // The servers are sorted by their last entry, and each would vote for any server after it. Servers with equal
-        // logs vote for each other, so if any server without the entry can win, one at `needed - 1` or later can.
+        // `servers` is sorted by last log entry, so each server would vote for any later one. A server at position
+        // `needed - 1` or later therefore has enough votes to win. An earlier server can win only if its log equals the
+        // log at `needed - 1`, so earlier positions need no check.
         let lacks_entry = |place: &usize| !self.holds(&self.logs[servers[*place].1], entry);
         let rival = (needed - 1..servers.len()).find(lacks_entry)?;
         Some(

@@ -46,8 +46,8 @@ fn count_conflicts(
         return;
     }
     if view.term_at(index) != Some(term) {
-        // The new log does not show where the old one diverged from it. Count the indexes that are missing or have a
-        // newer term than the old last entry, since those were certainly replaced.
+        // Only the old log's last entry, (`index`, `term`), is known, so the point of divergence is not. Count the
+        // indexes up to `index` that were certainly overwritten: those now missing, or with a term newer than `term`.
         let taken = (view.last_included.index.0 + 1..=index.0)
             .rev()
             .take_while(|index| view.term_at(LogIndex(*index)).is_none_or(|found| found > term))

@@ -34,7 +34,7 @@ pub(super) enum Order {
     TryDisks(ServerId),
 }
 
-/// Logs the event that a crash targets. The crash itself is logged like any other.
+/// Logs the moment at which `server` is about to crash, such as "at a save". The crash itself gets a separate log line.
 fn announce(server: ServerId, met: Situation) {
     let moment = match met {
         Situation::CrashesAtSave => "at a save",
@@ -50,7 +50,7 @@ fn announce(server: ServerId, met: Situation) {
 }
 
 impl Shared {
-    /// Crashes `server` at the point of this call, and restarts it immediately. The running task must belong to
+    /// Crashes `server` inside this call, and restarts the server immediately. The calling task must belong to
     /// `server`.
     pub(super) fn crash_here(&self, server: ServerId, met: Situation) {
         announce(server, met);
@@ -68,7 +68,8 @@ impl Shared {
         event::after(Duration::ZERO, move || _ = orders.send(Order::TryDisks(server)));
     }
 
-    /// Returns the callback to run after a crash. It counts the crash for coverage, and has the server restarted.
+    /// Returns the callback to run after an attempt to crash `server`. Its argument is `true` if the server did crash.
+    /// The callback counts the crash for coverage, and asks a tester task to restart the server.
     fn restart(&self, server: ServerId, met: Situation) -> impl FnOnce(bool) + Send + 'static {
         let (orders, coverage) = (self.orders.clone(), Arc::clone(&self.coverage));
         move |crashed| {
@@ -108,7 +109,8 @@ impl FaultInjector {
         });
     }
 
-    /// Probes the disks when a server's persisted state shrinks, to check that it has kept the entries it acknowledged.
+    /// Watches for saves that shrink the server's persisted state, since these may drop entries that it acknowledged.
+    /// After such a save, checks that a majority including this server still has the last applied entry on disk.
     pub(super) fn try_disks_that_shrink(&self, server: ServerId) {
         if self.shared.environment.tried_on_disks == 0.0 {
             return;
@@ -120,8 +122,8 @@ impl FaultInjector {
             let (size, snapshots) = (disk.raft_state_size(), disk.snapshots());
             let (size_before, snapshots_before) =
                 std::mem::replace(&mut *last.lock(), (size, snapshots));
-            // Ignore a decrease of a byte or two, which may just be a cleared vote. A snapshot routinely shrinks the
-            // state, so probe only a small sample of the saves that include one.
+            // Ignore a decrease of a byte or two, which may just be a cleared vote. Taking a snapshot routinely shrinks
+            // the state, so check only a small sample of the saves that include a new snapshot.
             let is_suspect = size + 2 < size_before
                 && (snapshots == snapshots_before || fate.at(disk.saves()).random_bool(0.03));
             if is_suspect {
@@ -157,7 +159,8 @@ impl FaultInjector {
         });
     }
 
-    /// Sometimes crashes a server before the second save of a step, and probes the state left by the first.
+    /// Sometimes crashes a server between two saves that it makes back to back. If disk checks are enabled, this also
+    /// checks the state that the first save left on disk.
     pub(super) fn crash_between_saves(&self, server: ServerId) {
         let probability = self.shared.environment.crash_between_saves;
         if probability == 0.0 {
@@ -171,7 +174,8 @@ impl FaultInjector {
             if shared.is_over() || last.lock().replace(now).is_none_or(|at| at + ONE_STEP < now) {
                 return;
             }
-            // Make the crash less likely each time, because some designs save twice in most steps.
+            // Make a crash less likely with each pair of back-to-back saves, because some solutions save twice in most
+            // steps.
             let n = seconds.fetch_add(1, Ordering::Relaxed);
             let mut rng = fate.at(n);
             if rng.random_range(0..n + 6) < 6

@@ -43,8 +43,8 @@ pub struct Traps {
 /// A guard for the tasks that a trap has paused. Dropping it resumes them.
 pub(crate) type StoppedTasks = Sender<()>;
 
-/// Pauses some of one server's tasks until the scene releases them. At each gap between critical sections, only the
-/// first task to arrive can be caught.
+/// Pauses some of one server's tasks until the scene releases them. At each place in the code where a task can be
+/// paused, only the first task to arrive is considered.
 pub(crate) struct Trap {
     shared: Arc<Shared>,
     release: Sender<()>,
@@ -120,7 +120,7 @@ impl Stops {
     fn reach(&self, point: PausePoint) {
         let Some(opening) = point.opening else { return };
         if self.shared.is_over() {
-            // Remove the hook, because it forces every lock onto the slow path.
+            // Fault injection has ended. Remove the pause hook, because it slows down every lock operation.
             return sim::remove_pause_hook();
         }
         if let Some((server, release)) = self.is_trapped(opening)
@@ -177,8 +177,8 @@ impl Stops {
 
     fn wait_for_a_message(&self, server: ServerId, timeout: Duration) {
         let (bell, rings) = channel::bounded(1);
-        // Replacing the sender wakes any task that was already paused here. The current task has just raced with that
-        // task, so its pause has served its purpose.
+        // Dropping the earlier sender wakes any other task of this server that is waiting here. That task was paused so
+        // that another could overtake it, and the current task has just done so.
         let earlier = self.bells.lock()[server.0].replace(bell);
         drop(earlier);
         let _ = rings.recv_timeout(timeout);

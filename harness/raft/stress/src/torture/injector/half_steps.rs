@@ -25,15 +25,15 @@ const KEPT: usize = 200;
 /// A disk state is kept only if its Raft state has at most this many bytes.
 const LARGEST: usize = 8000;
 
-/// The maximum number of trial elections in one run. A limit is needed because some correct designs save twice in most
-/// steps.
+/// The maximum number of trial elections in one run. Trials test the disk state between two saves of one step. They
+/// need a limit, because some correct solutions save twice in most steps.
 const TRIALS: usize = 12;
 
 /// The contents of a server's disk just before one of its saves.
 #[derive(Clone)]
 struct Saved {
     server: ServerId,
-    /// The term in which the server was last seen. `has_led` says whether it was that term's leader.
+    /// The server's last observed term before this save. `has_led` is `true` if the server was leader in that term.
     term: Term,
     has_led: bool,
     at: Duration,
@@ -45,12 +45,12 @@ struct Server {
     term: Term,
     has_led: bool,
     saved_at: Option<Duration>,
-    /// The intermediate disk state from the server's most recent step that saved, or `None` if that step saved only
-    /// once.
+    /// The server's disk just before its latest save, if that save was not the first of its step. A crash in the middle
+    /// of the step would have left this state.
     half_step: Option<Saved>,
 }
 
-/// Earlier states of all servers' disks, from which candidates are started.
+/// Earlier states of all servers' disks. The candidate in a trial election is started from one of them.
 #[derive(Default)]
 pub(super) struct Past {
     disks: VecDeque<Saved>,
@@ -77,7 +77,8 @@ struct Victory {
 }
 
 impl Past {
-    /// Records that a server is about to save. Returns its current disk if it has already saved in this step.
+    /// Records a server's disk just before a save. Returns the recorded state if the server has already saved in the
+    /// same step, which means within the last `ONE_STEP` of virtual time.
     fn record(&mut self, server: ServerId, disk: &Persister) -> Option<Saved> {
         let (known, at) = (&mut self.servers[server.0], sim::elapsed());
         let Server { term, has_led, .. } = *known;
@@ -93,8 +94,8 @@ impl Past {
         known.half_step.clone()
     }
 
-    /// Returns the earlier disk states of other servers that, as candidates, are the likeliest to get a vote that
-    /// `voter` must refuse.
+    /// Chooses earlier disk states of other servers to start candidates from. It picks the candidates that are the most
+    /// likely to make `voter` break `promise` by voting for them.
     fn choose_candidates(&mut self, voter: ServerId, promise: Promise) -> Vec<Saved> {
         let others = self.disks.iter().filter(|saved| saved.server != voter);
         let mut found: Vec<Saved> = match promise {
@@ -177,8 +178,8 @@ fn installed(cluster: &Cluster, saved: &Saved) -> Option<EntryId> {
     Some(EntryId { term, index })
 }
 
-/// Makes `candidate` start an election in a separate run, where it cannot win without `voter`. Returns `None` unless it
-/// wins.
+/// Holds a trial election in a separate run, with servers started from the saved disks `candidate` and `voter`. Only a
+/// bare majority is running, so the candidate needs the voter's vote. Returns `None` if the candidate does not win.
 fn campaign(cluster: &Cluster, candidate: &Saved, voter: &Saved) -> Option<Victory> {
     let copy =
         |saved: &Saved| (saved.server, (saved.contents.0.to_vec(), saved.contents.1.to_vec()));
@@ -217,7 +218,8 @@ impl Promise {
                 format!("had voted for itself in {term}"),
                 format!("in {term}"),
             ),
-            // Check the candidate's term too: a shorter log deserves the vote if it ends in a later term.
+            // A candidate with a shorter log still deserves the vote if that log ends in a later term than the
+            // snapshot. `began_in <= id.term` rules that out.
             Promise::Snapshot(id) if began_in <= id.term && first.index <= id.index => (
                 "a server rejects a candidate whose log is behind the server's snapshot, no matter \
                  when it crashes (Raft 5.4.1, Figure 13)",

@@ -25,7 +25,7 @@ use super::{Shared, half_steps, newest_leader};
 use crate::torture::durability::try_disks;
 use crate::torture::environment::{CUT_OFF, Environment, SLOW_APPLY};
 
-/// How long a service's call to its own Raft may take, including pauses and slow disks.
+/// How long a call from a service into its Raft server may take to return. This allows for pauses and slow disks.
 const RETURNS: Duration = Duration::from_secs(20);
 
 /// The maximum number of calls back into Raft. A limit is needed because each call adds another entry to apply.
@@ -128,7 +128,7 @@ impl ApplyFaults {
         }
     }
 
-    /// Sometimes makes a service slow to handle a message, so that others queue up behind it.
+    /// Sometimes makes a service slow to handle `message`, so that later messages queue up behind it.
     fn maybe_dawdle(&self, server: ServerId, message: &ApplyMsg) {
         let longest = self.shared.environment.longest_apply;
         if longest.is_zero() || self.shared.is_over() || fault::is_dead("HoldService") {
@@ -150,7 +150,8 @@ impl ApplyFaults {
         }
     }
 
-    /// Decides whether this fault occurs when this server applies this index. If so, returns an RNG for its parameters.
+    /// Decides whether to inject the fault `what` when `server` applies the entry at `index`. If so, returns an RNG for
+    /// choosing the fault's parameters.
     fn draws(&self, server: ServerId, index: LogIndex, what: Situation) -> Option<Rng> {
         let choices = stream("torture/what else follows an apply");
         let mut rng =
@@ -170,7 +171,8 @@ impl ApplyFaults {
         }
     }
 
-    /// Sometimes isolates a server that was the first to apply something, before it can tell others.
+    /// Sometimes isolates the first server to apply the entry at `index`, before that server can tell the others that
+    /// the entry is committed.
     fn maybe_isolate(&self, server: ServerId, index: LogIndex) {
         if !self.shared.is_over()
             && let Some(mut rng) = self.draws(server, index, Situation::LeadersCutOffAtApply)
@@ -188,8 +190,8 @@ impl ApplyFaults {
             && let Some(_inside) = self.shared.enter(server)
         {
             self.shared.coverage.met(Situation::CallsBack);
-            // Fail early if the call never returns, since the run would otherwise hang. A crash of the server also
-            // drops `waiting`, so it causes no false alarm.
+            // Fail the run if the calls into Raft below have not returned after `RETURNS`, since the run would
+            // otherwise hang. If the server crashes meanwhile, `waiting` is dropped, so there is no false alarm.
             let (call, called) = (Token::default(), sim::elapsed());
             let waiting = call.hold();
             event::after(RETURNS, move || {
@@ -213,7 +215,8 @@ impl ApplyFaults {
             crashes.at(index.0.wrapping_mul(64) + server.0 as u64 * 4 + (met as u64 % 4));
         let Some(cluster) = self.cluster.upgrade() else { return };
         if fate.random_bool(self.shared.environment.chance(met))
-            // Without a limit, the server would crash at the same command after every restart.
+            // Limit the number of crashes. `fate` is the same after every restart, so the server would otherwise crash
+            // at the same command forever.
             && self.shared.coverage.count(met) < 20
             && cluster.choices().fault(Verb::Strike, || format!("{server}, {met:?}"))
         {

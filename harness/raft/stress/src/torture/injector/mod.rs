@@ -46,13 +46,13 @@ use super::environment::{Environment, Every};
 const NOT_OVER_RAFT: [Situation; 3] =
     [Situation::Operations, Situation::Retries, Situation::SlowApplies];
 
-/// Situations that cannot be counted in the key/value stress test, where the service is the student's and the commands
-/// come from clients.
+/// Situations that cannot be counted in the key/value stress test. They require the tester to run the service or submit
+/// the commands, but that test uses the student's service, and its commands come from clients.
 const NOT_OVER_THE_SERVICE: [Situation; 4] =
     [Situation::Stalls, Situation::CallsBack, Situation::CommandsTaken, Situation::CommandsLost];
 
-/// Situations that `without_effects` does not count, because counting them takes either an observer of every message or
-/// the scenario of a stress test.
+/// Situations that an injector created by `without_effects` does not count. Some can be counted only by observing every
+/// message, and the others only by a stress test's scenario.
 const EFFECTS: [Situation; 13] = [
     Situation::ConflictsOfOne,
     Situation::ConflictsOfFew,
@@ -77,11 +77,12 @@ pub(crate) struct FaultInjector {
     driver: Driver,
 }
 
-/// Keeps the tester from calling a server that is paused, because `start()` has to return immediately.
+/// Keeps the tester from calling a paused server. `Raft::start` must return immediately, which it cannot do while the
+/// server is paused.
 #[derive(Default)]
 struct Gate {
     is_closed: bool,
-    /// A token that each call to the server holds while it is in progress.
+    /// Tracks whether the tester is calling the server. Each call holds this token until it returns.
     calls: Token,
 }
 
@@ -90,7 +91,7 @@ pub(crate) struct Shared {
     pub(crate) environment: Environment,
     pub(crate) coverage: Arc<Coverage>,
     effects: Arc<Effects>,
-    /// `true` once a server's view has included its log. Without that, log conflicts cannot be counted.
+    /// `true` once any server has exposed its log through `Raft::view`. Log conflicts can be counted only in that case.
     pub(crate) logs_are_shown: AtomicBool,
     /// While this token is held, the tester's services take no snapshots.
     pub(crate) no_snapshots: Token,
@@ -123,8 +124,8 @@ impl Shared {
 }
 
 impl FaultInjector {
-    /// Creates an injector. Faults that are injected through the service hooks are active immediately, and all others
-    /// start at [`begin`](Self::begin).
+    /// Creates an injector. Faults that are triggered by a service's `Hooks`, such as a crash when a command is
+    /// applied, are active immediately. All other faults start when [`begin`](Self::begin) is called.
     pub(crate) fn new(cluster: &Cluster, environment: Environment) -> FaultInjector {
         let injector = FaultInjector::idle(cluster, environment);
         injector.shared.effects.watch(cluster);
@@ -134,7 +135,8 @@ impl FaultInjector {
         injector
     }
 
-    /// Like [`new`](Self::new), but does not count the situations for which every message must be examined.
+    /// Like [`new`](Self::new), but does not observe the network's messages. The situations in `EFFECTS` are left out
+    /// of the coverage counts.
     pub(crate) fn without_effects(cluster: &Cluster, environment: Environment) -> FaultInjector {
         let injector = FaultInjector::idle(cluster, environment);
         injector.shared.coverage.cannot_count(&EFFECTS);
@@ -256,14 +258,15 @@ impl FaultInjector {
         self.shared.phase.sleep(length)
     }
 
-    /// Waits for a leader to be elected. Returns immediately if one has been elected since the last call, and returns
-    /// `None` on timeout.
+    /// Waits up to `patience` for a leader to be elected, and returns `None` on timeout. Does not wait if a leader has
+    /// been elected since the previous call to this method.
     pub(crate) fn wait_for_an_election(&self, patience: Duration) -> Option<()> {
         self.shared.elections.1.recv_timeout(patience).ok()
     }
 
-    /// Submits a command to every leader (Lab 3 only). It does so in a separate task, because the call into the server
-    /// may itself be paused.
+    /// Submits a command to every server that believes it is the leader. Does nothing in key/value tests.
+    ///
+    /// The commands are submitted from a separate task, because that task may be paused while it is inside a server.
     fn propose(&self) {
         let is_raft = matches!(self.cluster.setup().service, ServiceKind::Tester { .. });
         if is_raft && !self.shared.is_over() {

@@ -1,5 +1,5 @@
-//! The bookkeeping for paused tasks: each pause is a fault that shrinking can remove, and their total length is
-//! limited.
+//! The bookkeeping for pausing tasks. Each pause is recorded as a fault, so that shrinking can remove it. The total
+//! length of a task's consecutive pauses is limited.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// together share one limit.
 const RECOVERY: Duration = Duration::from_millis(100);
 
-/// Records pauses as faults. It does not keep the cluster alive, so a hook can own it.
+/// Records task pauses as faults. It holds no reference to the `Cluster`, so a pause hook can own it without keeping
+/// the cluster alive.
 pub(crate) struct PauseFaults {
     choices: Arc<Choices>,
     measures: Arc<Measures>,
@@ -50,8 +51,10 @@ impl PauseFaults {
     }
 }
 
-/// Limits the total length of a task's consecutive pauses. A design built on channels passes several pause points per
-/// message instead of one, and would otherwise be paused for much longer than one that uses locks.
+/// Limits the total length of a task's consecutive pauses.
+///
+/// A solution built on channels reaches several pause points per message, whereas one built on locks reaches only one.
+/// Without this limit, the solution with channels would be paused for much longer.
 #[derive(Default)]
 pub(super) struct PauseBudget {
     tasks: BTreeMap<u64, Streak>,

@@ -52,7 +52,8 @@ impl FaultInjector {
             if !self.cluster.choices().fault(Verb::Pause, || victim.to_string()) {
                 return None;
             }
-            // Wait for the tester's calls to finish: pausing one would break the rule that start() returns immediately.
+            // Wait until the tester has no call in progress on this server. Pausing the server during a call to
+            // `start()` would violate the rule that `start()` returns immediately.
             while !self.close(victim) {
                 time::sleep(Duration::from_micros(500));
             }

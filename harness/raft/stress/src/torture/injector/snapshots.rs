@@ -1,4 +1,4 @@
-//! Delays snapshot requests, to simulate large snapshots that other messages overtake.
+//! Delays snapshot requests. This simulates a large snapshot, which is so slow to send that later messages overtake it.
 
 use std::sync::Arc;
 

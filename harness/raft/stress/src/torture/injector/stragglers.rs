@@ -18,8 +18,8 @@ pub(crate) struct Lateness {
     pub(crate) is_awaited: f64,
     /// The probability that a late message is delivered as soon as its sender or receiver becomes leader.
     pub(crate) ends_at_victory: f64,
-    /// The probability that a late message is delivered as soon as its receiver's role or term changes in any other
-    /// way.
+    /// The probability that a late message is delivered as soon as its receiver changes role or term without becoming
+    /// leader.
     pub(crate) ends_at_change: f64,
 }
 

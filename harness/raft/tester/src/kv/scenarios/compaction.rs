@@ -14,12 +14,12 @@ use crate::kv::sizes::TIMES_LIMIT;
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// The `max_raft_state` that the Go tests use, in bytes. If a test sets a smaller limit, logs may still grow as large
-/// as they could with this one, since a design may need that much space regardless of its limit.
+/// The `max_raft_state` that the Go tests use, in bytes. If a test sets a smaller `max_raft_state`, log sizes are
+/// checked against this value instead, since a solution may need this much space regardless of its setting.
 const USUAL_LIMIT: usize = 1000;
 
-/// The number of writes to make before a long log counts as a failure. A service may apply many entries between checks
-/// of the log's size, and a Raft may retain some entries that its snapshot covers.
+/// The number of writes to make before a long log counts as a failure. A correct log can stay long for a while: a
+/// service may check the log's size only after many entries, and Raft may retain some entries that its snapshot covers.
 const FEWEST_WRITES: u64 = 200;
 
 /// The number of writes after which the check stops. This many writes overflow a log that is never compacted, even with
@@ -35,7 +35,7 @@ const LAST_REST: Duration = Duration::from_secs(10);
 /// Whether servers restart while [`Cluster::expect_compaction`] fills their logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Incarnations {
-    /// No server restarts.
+    /// The servers run without restarting, so each has one long incarnation.
     Long,
     /// All servers crash and restart each time a log has grown by about half of its size limit.
     Short,
@@ -46,7 +46,8 @@ impl Cluster {
     /// the cluster is idle. Does nothing if `max_raft_state` is `None`.
     ///
     /// All servers must be up and connected, and all clients idle. `write` must perform one small operation that
-    /// changes the service's state. That operation needs its own timeout, and must be exempt from shrinking.
+    /// changes the service's state, and must enforce its own timeout. The operation must not be one that the runner
+    /// can remove when it shrinks a failing run.
     pub fn expect_compaction(&self, incarnations: Incarnations, write: &mut dyn FnMut()) {
         let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
         let _check = self.world().check("every server takes a new snapshot");

@@ -1,4 +1,5 @@
-//! The final checks of the graded tests. They apply to any service, whatever the test's scenario was.
+//! The checks that run at the end of the graded key/value tests. They do not depend on how the service is designed, or
+//! on what the scenario did.
 
 use std::collections::BTreeSet;
 

@@ -32,11 +32,11 @@ const ELECTED_BY_THEN: Duration = Duration::from_secs(3);
 /// How long replies to the old leader are delayed, in milliseconds. A new leader has usually been elected by then.
 const LATE: u64 = 3000;
 
-/// How long to wait for a leader without a majority to abandon a request. If it has not done so by then, the test
-/// assumes that it never abandons requests.
+/// How long to wait for a leader that has lost its majority to give up on a client's request. If the request is still
+/// pending by then, the test assumes that the solution never gives up on requests.
 const LONGEST_KEPT: Duration = Duration::from_secs(2);
 
-/// Half the length of the leader's pause, which is centred on the moment when the leader would abandon a request.
+/// The test pauses the leader from this long before it would give up on a request until this long after.
 const AROUND: Duration = Duration::from_millis(8);
 
 /// How long a clerk may take to try every server, even if it retries the unreachable ones several times.
@@ -132,8 +132,8 @@ impl KvCluster {
     }
 
     fn lead_twice(&self, round: usize, pieces: &mut Vec<String>) {
-        /// The number of entries that each leader appends. One would not be enough, because the second leader's entries
-        /// may start at any index.
+        /// The number of entries that each leader appends. The test needs a request from each leader at the same index.
+        /// One entry each would not ensure that, because the second leader's entries may start at any index.
         const ENTRIES: usize = 4;
         let first = self.expect_settled_leader();
         self.split_off(&[first]);
@@ -152,11 +152,12 @@ impl KvCluster {
         };
         let mut waiting = append(first, "first");
         self.sleep(Duration::from_millis(5));
-        // Connect the second leader to the first leader only, so that its entries reach no other server.
+        // Connect `second` only to `first`, so that the entries that `second` appends reach no other server.
         self.split_off(&[first, second]);
         waiting.extend(append(second, "second"));
         self.sleep(Duration::from_millis(150));
-        // Put the first leader in a majority without the second. Only it can win, because the others lack its entries.
+        // Form a majority that includes `first` but not `second`. Only `first` can win an election there, because the
+        // other members lack its entries.
         let companions = self.all_but(&[first, second]);
         let majority: Vec<ServerId> =
             [&[first], &companions[..self.quorum().needed() - 1]].concat();
@@ -174,9 +175,9 @@ impl KvCluster {
 
     /// Checks that servers keep working when the leader repeatedly abandons a request just as its entry is applied.
     ///
-    /// First delays the followers' replies to measure how long the leader waits before abandoning a request. Then
-    /// delays the service so that it applies the first entry at exactly that time, and briefly pauses the leader around
-    /// it. Applying the entry and abandoning the request then race, and can happen in either order.
+    /// The test first measures the leader's request timeout, by delaying the followers' replies. It then sends more
+    /// requests, and stalls the service so that the first of them is applied exactly when the timeout expires. It also
+    /// pauses the leader briefly around that moment, so that the apply and the timeout can happen in either order.
     pub fn expect_progress_after_abandoned_requests(&self) {
         const ROUNDS: usize = 8;
         self.set_patience(PATIENCE);

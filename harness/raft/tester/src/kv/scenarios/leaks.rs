@@ -18,9 +18,10 @@ const ISOLATION: Duration = Duration::from_secs(20);
 /// The number of channels and condition variables that a design may retain for each client on each server.
 const KEPT_FOR_A_CLIENT: usize = 2;
 
-/// The maximum number of writes to make after the partition heals. A server may legitimately keep a request's waiter
-/// until another entry is applied at its index, so this exceeds the number of entries that the isolated leader can have
-/// appended.
+/// The maximum number of writes to make after the partition heals.
+///
+/// A server may legitimately keep a request's channel or condition variable until another entry is applied at the
+/// request's log index. This number must therefore exceed the number of entries that the isolated leader could append.
 const MOST_WRITES: usize = 2000;
 
 /// How long to wait for leftover waiters to be freed, in case the service removes them on a timer.
@@ -40,7 +41,8 @@ impl KvCluster {
         let began = sim::elapsed();
         let left = self.left_by_a_partition(CLIENTS);
         let allowed = self.allowed_waitables();
-        // Raft itself may leak during a partition. To discount that, measure the same partition with no clients.
+        // Raft itself may leak during a partition, even without requests. Before failing, repeat the partition with no
+        // clients, and raise the limit by twice the amount that leaks then.
         if left <= allowed || left <= allowed + 2 * self.left_by_a_partition(0) {
             return;
         }
@@ -68,7 +70,7 @@ impl KvCluster {
 
     /// Isolates the leader while the given number of clients send it requests, then heals the partition and waits for
     /// the servers to clean up. Returns the number of leaked channels and condition variables. The wait ends early once
-    /// that number is within the allowance.
+    /// that number is at most `allowed_waitables()`.
     fn left_by_a_partition(&self, clients: usize) -> usize {
         let leader = self.expect_settled_leader();
         let before = sim::waitables().unwrap_or_default();
@@ -80,7 +82,8 @@ impl KvCluster {
         let begin =
             |n| self.client_of(&asked).begin(move |client| client.put("late", &format!("{n}")));
         let puts: Vec<Begun<()>> = (0..clients).map(begin).collect();
-        // Keep the one follower that the clients can reach from being elected, since it would then serve them.
+        // The clients can also reach one follower, which would serve them if it became leader. Drop its requests, so
+        // that it cannot be elected.
         let mute = self.lose_requests_of(&asked[1..]);
         self.sleep(ISOLATION);
         drop(mute);

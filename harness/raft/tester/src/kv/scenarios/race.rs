@@ -13,8 +13,8 @@ const TURN: Duration = Duration::from_secs(3);
 impl KvCluster {
     /// Makes two writes race, by keeping the first from committing until the second is also in the leader's log.
     ///
-    /// Calls `begin` twice, and returns both results. Each call receives all servers, with the leader first, and must
-    /// start a write in the background. The scenario's faults must have ended.
+    /// Calls `begin` twice, and returns both results. `begin` is passed a list of all servers, with the leader first,
+    /// and must start a write in the background. Call this method only after the scenario's faults have ended.
     pub fn overlap<T>(&self, mut begin: impl FnMut(&[ServerId]) -> T) -> [T; 2] {
         let leader = self.leader_now().map_or(ServerId(0), |(_, leader)| leader);
         let followers = self.all_but(&[leader]);

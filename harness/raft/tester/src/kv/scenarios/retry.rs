@@ -55,8 +55,8 @@ impl KvCluster {
         if *replies.lock() == Replies::ArriveAgain {
             self.world().witness(WRITE_IS_RETRIED);
         }
-        // Check linearizability now, before the same string is appended again below. The report can say which append
-        // was executed twice only while all appended strings are distinct.
+        // Check linearizability now, before `PIECE` is appended again below. Once two appends have the same value, a
+        // report can no longer tell which append was executed twice.
         if reader.get(&key).contains(PIECE) {
             self.expect_linearizable();
         }
@@ -105,7 +105,7 @@ impl KvCluster {
         Some(Held { key, append, replies })
     }
 
-    /// Cuts the links from the servers to a client once it has sent `request` more requests.
+    /// Starts dropping all replies to `client` when it sends its `request`-th request, counting from now.
     fn lose_replies_from(&self, request: u64, client: &str) -> Arc<Mutex<Replies>> {
         let replies = Arc::new(Mutex::new(Replies::ArriveUntil(request)));
         let (state, client, cluster) = (Arc::clone(&replies), client.to_owned(), self.downgrade());

@@ -40,11 +40,11 @@ const CALLS_FOR_TEN: u64 = 13;
 /// How long the leader is paused after it sends a request. This is long enough for the reply to arrive in the meantime.
 const STUTTER: Duration = Duration::from_millis(2);
 
-/// The longest time for which one of the service's tasks is delayed. Even a Raft that batches commands can commit a
-/// command within this time.
+/// The longest delay that the tester injects into one of the service's tasks. It is long enough for a command to commit
+/// in the meantime, even if the Raft implementation batches commands.
 const HOLD_UP: Duration = Duration::from_millis(30);
 
-/// The limit on leaked channels and condition variables per ten operations.
+/// The number of channels and condition variables that a solution may leak for every ten operations.
 const LEFT_BY_TEN: usize = 1;
 
 /// The limit on a client's requests per second while there is no leader. A refused request takes 0.6 ms, so a client
@@ -143,9 +143,9 @@ impl KvCluster {
 
     /// Checks that an operation is answered promptly even if its entry commits before the leader starts waiting for it.
     ///
-    /// While one client writes, the leader is briefly paused after half of the requests that it sends, so that its next
-    /// step races with its handling of the reply. In every third operation, one of the tasks in the leader's service is
-    /// delayed as well.
+    /// One client writes throughout. Each time the leader sends a request, it has a 50% chance of being paused for long
+    /// enough that the reply arrives. When the leader resumes, the task that sent the request races with the handling
+    /// of the reply. In every third operation, one of the tasks in the leader's service is delayed as well.
     pub fn expect_speed_of_a_leader_that_stutters(&self, operations: u32) {
         let leader = self.expect_settled_leader();
         let mut client = self.client();

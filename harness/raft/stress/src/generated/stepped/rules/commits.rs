@@ -7,8 +7,8 @@ use super::Path::SnapshotReply;
 use super::{Cast, Context, Side};
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
-/// Recreates Figure 8 of the Raft paper. The pivot replicates an entry from its earlier term to a majority, while a
-/// rival holds an entry from a newer term at the same index.
+/// Recreates Figure 8 of the Raft paper. A re-elected leader (`pivot`) replicates an entry from its earlier term to a
+/// majority, while another server (`rival`) holds an entry from a newer term at the same index.
 pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let network = &director.network;
@@ -61,8 +61,8 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot is the leader, and its new entry is one replica short of a majority. A reply to an earlier request then
-/// arrives, which the pivot must not count towards the new entry.
+/// Leaves a leader's new entry one replica short of a majority, and then delivers a late reply to an earlier request.
+/// The leader (`pivot`) must not count that reply as an acknowledgement of the new entry.
 pub(super) fn acknowledged_only(
     director: &Director<'_>,
     context: Context,
@@ -75,7 +75,8 @@ pub(super) fn acknowledged_only(
     let (link, others) = ((pivot, follower), director.all_but(&[follower]));
 
     if is_earlier {
-        // Give the follower a longer log than the pivot's, with extra entries from the earlier term in which it leads.
+        // `follower` is the leader at this point. Give it entries that `pivot` lacks, and then elect `pivot`. This
+        // leaves `follower` with a longer log, whose extra entries are from an earlier term.
         director.start(follower, 3)?;
         director.elect(pivot, &others)?;
     }
@@ -95,8 +96,8 @@ pub(super) fn acknowledged_only(
     }
     let mut late = network.delay(&[pivot], &[follower])?;
     if director.chance(0.4) {
-        // Delay the reply instead of the request. Meanwhile the leader commits another entry, unless it waits for each
-        // call to return.
+        // Deliver the request, and delay its reply instead. Meanwhile, try to commit another entry. The attempt may
+        // fail if the leader waits for each call to return before it sends the next.
         network.release(late)?;
         late = network.delay(&[follower], &[pivot])?;
         director.commit(pivot, &cast.near_majority());
@@ -104,7 +105,8 @@ pub(super) fn acknowledged_only(
 
     let entry = director.start(pivot, 1)?;
     let helpers = without(&without(&cast.near_majority(), pivot), follower);
-    // Each helper acknowledges the entry twice, in case the leader counts replies instead of servers.
+    // The leader and `helpers` are one server short of a majority. Make each helper acknowledge the entry twice, to
+    // catch a leader that counts replies instead of servers.
     network.exchange(pivot, &helpers);
     director.heartbeat(pivot);
     network.exchange(pivot, &helpers);
@@ -112,8 +114,8 @@ pub(super) fn acknowledged_only(
         director.compact(&[pivot]);
     }
     network.release(late)?;
-    // If it was the request that was late, the follower has just replied. Usually deliver that reply, but sometimes let
-    // it be dropped.
+    // If the message just released was the request, the follower's reply is now pending. Usually deliver that reply,
+    // but sometimes leave it to be dropped below.
     if director.chance(0.8) {
         director.deliver(&[follower], &[pivot]);
     }
@@ -125,7 +127,7 @@ pub(super) fn acknowledged_only(
     Some(())
 }
 
-/// The pivot is elected twice. An exchange that began in its first term completes during the second.
+/// Re-elects a leader (`pivot`) while a call from its previous term is delayed, and then lets the call complete.
 pub(super) fn stale_replies(
     director: &Director<'_>,
     context: Context,
@@ -144,8 +146,8 @@ pub(super) fn stale_replies(
         let entry = director.start(pivot, 3)?;
         director.await_request(link, Content::Entry(entry), Others::Arrive)?;
     }
-    // Delay the request, the reply or neither. If neither is delayed, the leader gets the acknowledgement in its first
-    // term, and must forget it when it is re-elected.
+    // Delay the request (`hops` is 0), its reply (1) or neither (2). In the last case, the leader gets the
+    // acknowledgement in its first term, and must forget it when it is re-elected.
     let mut late = Some(network.delay(&[pivot], &[witness])?);
     let hops = director.draw(0..if context.path == SnapshotReply { 2 } else { 3 });
     if hops > 0 {
@@ -156,7 +158,8 @@ pub(super) fn stale_replies(
         network.release(late.take()?)?;
     }
 
-    // With five servers, the other three form a majority, and can overwrite the entries that were sent to the witness.
+    // In a cluster of five, the three servers in `rest` form a majority without `pivot` and `witness`. Let them
+    // overwrite the entries that `pivot` sent to `witness`.
     if director.cluster.is_majority(&rest) {
         director.elect(successor, &rest)?;
         director.commit(successor, &rest)?;
@@ -167,7 +170,8 @@ pub(super) fn stale_replies(
         director.compact(&[pivot]);
     }
     if hops == 0 || director.chance(0.5) {
-        // Tell the witness about the new term, so that its answer to a late request carries the current term.
+        // Tell `witness` about the new term. If it then answers a delayed request from the old term, its reply carries
+        // the new term.
         network.hop(pivot, &[witness]);
         director.lose_answers(&[witness], pivot);
     }

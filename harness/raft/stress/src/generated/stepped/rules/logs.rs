@@ -11,8 +11,8 @@ use super::{Cast, Context, Side};
 use crate::generated::links::MOMENT;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// The pivot has uncommitted entries that conflict with a new leader's. That leader replaces them, and the far side
-/// then takes over.
+/// Gives the pivot (the server under test) uncommitted entries that conflict with a new leader's log. That leader
+/// repairs the pivot's log. The servers of the far majority, which excludes that leader, then try to take over.
 pub(super) fn conflict(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let is_follower = director.cluster.len() >= 5 && director.chance(0.7);
     let cast = if is_follower {
@@ -29,7 +29,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
     }
-    // Restart the pivot before the repair, right after it, or after the leader has relied on its acknowledgement.
+    // Choose when the pivot restarts: before the leader repairs its log (0), right after that (1), or after the leader
+    // has relied on the pivot's acknowledgement to commit (2 or 3).
     let restarts_at = director.draw(0..4);
     let restart_at = |moments: Range<usize>| {
         if context.has(Restart) && moments.contains(&restarts_at) {
@@ -39,7 +40,7 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     restart_at(0..1);
     if context.has(EarlierTerm) && context.path != Snapshot && (is_follower || director.chance(0.3))
     {
-        // Cut the repair short after the pivot's first rejection.
+        // Let the pivot reject the leader's first request, then start an election before its log can be repaired.
         director.deliver(&[leader], &[pivot])?;
         let has_entries = [&[leader], &cast.far[..cast.far.len() - 1]].concat();
         director.elect_among(&director.all_but(&has_entries));
@@ -57,8 +58,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     director.deliver(&[leader], &[pivot])?;
 
     restart_at(1..2);
-    // If possible, commit without adding a new entry. Saving a new entry would also save the repaired log, and so hide
-    // that the pivot failed to save it earlier.
+    // If possible, commit without adding a new entry. A new entry would make the pivot save its log, which would hide a
+    // failure to save the log when the conflicting entries were replaced.
     if context.path == Snapshot || context.has(EarlierTerm) {
         director.commit(leader, &cast.near_majority())?;
     } else {
@@ -70,8 +71,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot has entries that no other server has. It learns a new leader's commit index before it receives the entries
-/// that replace them, and must not commit its stale ones.
+/// Gives the pivot (the server under test) entries that no other server has. The pivot then learns a new leader's
+/// commit index before it receives that leader's entries. It must not commit its own stale entries.
 pub(super) fn follower_commit(
     director: &Director<'_>,
     context: Context,
@@ -87,8 +88,8 @@ pub(super) fn follower_commit(
     let shared = director.applied(pivot);
     let entry = director.commit(leader, &others)?;
     if context.has(EarlierTerm) {
-        // The new leader must search backwards for the end of the pivot's log. If it goes back too far, it has to send
-        // a snapshot of entries that the pivot already has.
+        // Re-elect the leader, so that it must search backwards for the point where the pivot's log matches its own. If
+        // it searches past the start of its compacted log, it has to send a snapshot of entries that the pivot has.
         director.elect(leader, &others)?;
         if context.has(Compacted) {
             director.compact_to(leader, shared);
@@ -115,12 +116,13 @@ pub(super) fn follower_commit(
     Some(())
 }
 
-/// Gives the pivot entries that it cannot commit, and lets the near side win an election without it.
+/// Makes `leader` the pivot (the server under test), and gives it entries that it cannot commit. The other servers then
+/// elect a new leader from the near side of the `Cast`.
 fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Option<Cast> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let [pivot, leader, _] = cast.heads();
-    // Sometimes commit an entry that the far side lacks. The pivot must keep that entry when it discards its
-    // uncommitted ones.
+    // Sometimes first commit an entry on a bare majority that includes the pivot. The pivot must keep that entry when
+    // it later discards its uncommitted entries.
     if director.chance(0.5) {
         director.commit(pivot, &cast.near_majority())?;
     }
@@ -132,8 +134,8 @@ fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Optio
     Some(cast)
 }
 
-/// Like [`diverge`], but the pivot receives its entries as a follower, and does not know that the first of them is
-/// committed. This needs five servers.
+/// Like [`diverge`], but the pivot (the server under test) receives its entries as a follower. The first of these
+/// entries is committed without the pivot learning of it. This needs five servers.
 fn diverge_as_follower(
     director: &Director<'_>,
     context: Context,
@@ -156,8 +158,8 @@ fn diverge_as_follower(
     Some(cast)
 }
 
-/// An old request reaches the pivot after it has acknowledged later entries. Only the near majority has those entries,
-/// so they are lost if the pivot discards them.
+/// Delivers an old request to the pivot (the server under test) after the pivot has acknowledged later entries. Only a
+/// bare majority has those entries, so they are lost if the old request makes the pivot discard them.
 pub(super) fn late_request(
     director: &Director<'_>,
     context: Context,
@@ -168,7 +170,7 @@ pub(super) fn late_request(
     let [pivot, leader, _] = cast.heads();
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
-    // The late request ends with this entry, which the pivot will have by then.
+    // The request that is delayed below ends with this entry. The pivot will have the entry when that request arrives.
     let entry = director.start(leader, director.draw(1..3))?;
     if context.path == Snapshot {
         director.exchange_until(leader, &others, || director.applied(leader) >= entry.id.index)?;
@@ -195,7 +197,8 @@ pub(super) fn late_request(
     if director.chance(0.3) {
         director.commit(leader, &near_majority)?;
     }
-    // A restart resets the commit index, which would otherwise protect most entries from being wrongly truncated.
+    // Restart the pivot to reset its commit index. Otherwise, a solution that wrongly truncates its log on the late
+    // request, but never below the commit index, would keep most of its entries.
     if context.has(Restart) {
         director.restart(&cast.pivots);
     }
@@ -207,8 +210,8 @@ pub(super) fn late_request(
     Some(())
 }
 
-/// The pivot's service is stalled while entries and snapshots arrive in any order. Raft must then deliver them to the
-/// service in order.
+/// Stalls the service on the pivot (the server under test), while its Raft receives a random mix of entries and
+/// snapshots. When the service resumes, Raft must deliver them in order.
 pub(super) fn slow_service(
     director: &Director<'_>,
     context: Context,
@@ -219,7 +222,8 @@ pub(super) fn slow_service(
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
     let stall = director.cluster.stall_service(pivot);
-    // The service takes the first message, Raft blocks on sending the second, and the rest queue up.
+    // Each step gives the pivot an entry or a snapshot to apply. The stalled service takes the first, Raft blocks on
+    // sending the second to the service, and the rest queue up.
     for step in 0..5 {
         let entry = director.commit(leader, &others)?;
         if step == 3 || director.chance(0.5) {
@@ -241,8 +245,8 @@ pub(super) fn slow_service(
     Some(())
 }
 
-/// The pivot receives the entries or the snapshot that it has missed, but its replies are lost. Afterwards, all servers
-/// must catch up although only one more command is submitted.
+/// Sends the pivot (the server under test) the entries or the snapshot that it has missed, but drops its replies.
+/// Afterwards, the tester submits just one more command, and all servers must catch up.
 pub(super) fn lost_replies(
     director: &Director<'_>,
     context: Context,
@@ -266,8 +270,8 @@ pub(super) fn lost_replies(
     director.deliver(&[leader], &[pivot])?;
     director.lose_answers(&[pivot], leader);
     context.compact_and_restart(director, &[pivot]);
-    // Usually let the leader resend the same request, and deliver it and its reply. Otherwise, the first exchange to
-    // succeed may be a heartbeat.
+    // Usually wait for the leader to resend the same request, then deliver the request and its reply. If this step is
+    // skipped, the first reply that the leader gets from the pivot may be for a heartbeat.
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
         director.deliver(&[leader], &[pivot]);
         director.deliver(&[pivot], &[leader]);

@@ -38,16 +38,17 @@ use super::network::Delayed;
 use crate::generated::election::Scenario;
 use crate::generated::setting::{Part, pick};
 
-/// The coverage condition of the directed scenarios: at least one of them must reach the step that tests its rule.
+/// The coverage condition of the directed scenarios: at least one scenario must reach the step that tests its rule.
 ///
-/// All rules share one condition, because a correct solution may never get into some of the situations. With pre-vote,
-/// for example, a server with an outdated log never becomes a candidate.
+/// There is no separate coverage condition for each rule, because a correct solution may never get into the situation
+/// that a rule needs. With pre-vote, for example, a server with an outdated log never becomes a candidate.
 pub const RULES_TESTED: Premise = Premise::new(
     "a directed scenario for a safety rule reaches its decisive step",
     "that servers answer requests, and act on replies, within 10 ms",
 );
 
-/// The type of message that the pivot is handling when the rule is put to the test.
+/// The type of message with which a scenario tests its rule. The message is handled by the *pivot*, the server that the
+/// scenario focuses on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Path {
     Append,
@@ -58,16 +59,18 @@ enum Path {
     SnapshotReply,
 }
 
-/// A variation of a scenario. A rule is tested both with and without each of its conditions.
+/// An optional circumstance in a scenario, such as a restart. Each rule lists the conditions that apply to it, and is
+/// tested with every combination of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Condition {
-    /// The pivot has just taken a snapshot.
+    /// The server under test (the pivot) has just taken a snapshot.
     Compacted,
     /// The entries that the scenario is about were created in an earlier term than the leader's current one.
     EarlierTerm,
-    /// The candidate, or the new leader, is the one that the pivot voted for last time.
+    /// The server under test (the pivot) last voted for the same server that is now the candidate or the new leader.
     SameCandidate,
-    /// The pivot restarts during the scenario, and keeps only the state that it saved while handling messages.
+    /// The server under test (the pivot) restarts during the scenario. It keeps only the state that it saved while
+    /// handling messages.
     Restart,
 }
 
@@ -75,8 +78,8 @@ struct Rule {
     name: &'static str,
     paths: &'static [Path],
     conditions: &'static [Condition],
-    /// The earliest lab part that has the features needed by every context of this rule. An individual context that
-    /// needs more, such as restarts or snapshots, runs in a later part.
+    /// The earliest lab part in which this rule can be tested. Variations of the scenario that need more features, such
+    /// as restarts or snapshots, run in a later part.
     first_part: Part,
     /// The minimum number of times that the scenario runs per seed in each part. If the rule has fewer contexts than
     /// this, they are repeated with different random details.
@@ -283,14 +286,15 @@ impl Context {
             Part::Elections => first_part == Part::Elections && !self.has(Restart),
             Part::Votes => first_part == Part::Elections && self.has(Restart),
             Part::Log => !self.has(Restart),
-            // The leader's commit rules that have no `Restart` condition also run in 3C, where the disk probes help to
-            // catch violations.
+            // 3C also runs the rules on how a leader commits entries, even those with no `Restart` condition. Its disk
+            // probes, which restart a majority from copies of their disks, help to catch violations.
             Part::Persistence if !conditions.contains(&Restart) => self.path == AppendReply,
             Part::Persistence => self.has(Restart),
         }
     }
 
-    /// Returns the contexts to run for each seed of a part, repeating those of a rule until it has at least `plays`.
+    /// Returns the contexts to run for each seed of a part. If a rule has fewer contexts than its `plays` field asks
+    /// for, they are repeated to reach that number.
     fn of(part: Part) -> Vec<Context> {
         let all: Vec<Context> = Context::all().filter(|context| context.is_in(part)).collect();
         let mut contexts = Vec::new();
@@ -345,18 +349,19 @@ impl Condition {
     }
 }
 
-/// The cluster sizes with which every context is tested.
+/// The cluster sizes at which the directed scenarios run.
 const SIZES: [usize; 3] = [3, 4, 5];
 
-/// The maximum number of contexts in one run. A short run is easier to shrink and to read.
+/// The maximum number of scenarios that one run plays, each in one `Context`. A short run is easier to shrink and to
+/// read.
 const CONTEXTS_PER_CASE: usize = 20;
 
-/// One run of directed scenarios: a cluster size, and a subset of the part's contexts.
+/// One run of directed scenarios. It has a fixed cluster size, and plays a subset of the lab part's `Context`s.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) struct Case {
     pub(in crate::generated) servers: usize,
-    /// The index of this run's first context among all contexts of the part. The run chooses from every `stride`-th
-    /// context, starting at this one.
+    /// An index into the list that `Context::of` returns. This run draws its contexts from the positions `first`,
+    /// `first + stride`, `first + 2 * stride` and so on.
     first: usize,
     stride: usize,
 }
@@ -387,8 +392,10 @@ impl Case {
         Case::all(part).get(usize::try_from(case).ok()?).copied()
     }
 
-    /// Returns `n` such that each seed runs one in every `n` contexts at this cluster size. Larger clusters run only a
-    /// sample, because they are slower, and because a second pivot often masks a bug in the first.
+    /// Returns the sampling interval `n` for a cluster size: each seed runs every `n`-th context.
+    ///
+    /// Larger clusters run only a sample, because they are slower. With four servers, the two majorities also overlap
+    /// in two servers (the pivots), and the second often masks a bug in the first.
     fn one_in(servers: usize) -> usize {
         match servers {
             3 => 1,
@@ -399,8 +406,9 @@ impl Case {
 
     /// Returns the contexts of this run.
     ///
-    /// If this cluster size runs only a sample, the sample depends on the seed's lower 32 bits, which are the same for
-    /// all cases derived from one seed. A unit test checks that the default seeds together cover every context.
+    /// Larger clusters run only a sample of the contexts. The sample depends only on the lower 32 bits of `seed`,
+    /// because the upper bits hold the case number. A unit test checks that the default seeds together cover every
+    /// context.
     fn contexts(self, part: Part, seed: u64) -> impl Iterator<Item = Context> {
         let one_in = Case::one_in(self.servers);
         let own = Context::of(part).into_iter().skip(self.first).step_by(self.stride);
@@ -424,22 +432,22 @@ impl Case {
                 let name = if cfg!(test) { &context.to_string() } else { "directed-scenarios" };
                 cluster.measures().count(name, 1);
             }
-            // Synchronizing commits a new command. If the scenario elected a leader that lacks an applied entry, that
+            // `synchronize` commits a new command. If the scenario elected a leader that lacks an applied entry, that
             // command overwrites the entry and exposes the bug.
             leader = director.synchronize();
         }
     }
 }
 
-/// Returns the index of a part's first [`Case`] among its enumerated runs. This is 0 except in 3A, where the election
-/// races come first.
+/// Returns the case number of a part's first [`Case`]. This is 0 except in 3A, where the lowest case numbers belong to
+/// the election scenarios.
 pub(in crate::generated) fn first_case(part: Part) -> u64 {
     if part == Part::Elections { Scenario::count() } else { 0 }
 }
 
 /// The roles of the servers in a scenario.
 struct Cast {
-    /// The servers that belong to both majorities. Scenarios refer to the first of them as "the pivot".
+    /// The servers that form a majority with `near`, and also with `far`. Scenarios call the first one "the pivot".
     pivots: Vec<ServerId>,
     near: Vec<ServerId>,
     far: Vec<ServerId>,
@@ -469,7 +477,6 @@ impl Cast {
         Cast { pivots, near, far }
     }
 
-    /// Returns the pivot, the first server of the near side, and the first server of the far side.
     fn heads(&self) -> [ServerId; 3] {
         [self.pivots[0], self.near[0], self.far[0]]
     }
@@ -491,8 +498,8 @@ impl Director<'_> {
         self.await_request(link, Content::Snapshot, others)
     }
 
-    /// Makes a leader send a follower the type of request that `path` names, and delays it. The follower's log stays up
-    /// to date.
+    /// Makes a leader send a request to a follower, and delays that request. It is an `InstallSnapshot` if `path` is
+    /// `Snapshot` or `SnapshotReply`. The follower's log stays up to date.
     fn delay_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {

@@ -11,7 +11,8 @@ use crate::generated::links::{HEARTBEAT, MOMENT};
 use crate::generated::stepped::breakpoints::Tracer;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// The number of pause points to choose from, counting from the first that a server reaches after it is triggered.
+/// The number of places at which a scenario may pause a server. They are the first pause points that the server's tasks
+/// reach after the scenario prompts it to act.
 const POINTS: usize = 6;
 
 /// Pauses one of the leader's tasks while it sends a request. Meanwhile the log advances, or another server takes over.
@@ -20,8 +21,8 @@ pub(super) fn sender(director: &Director<'_>, context: Context, leader: ServerId
     if !races_with_compaction(context) {
         return pause_sender(director, context, &cast, early_point(director));
     }
-    // This race has a narrow window, so try several pause points. That is cheap, because no election is needed between
-    // attempts.
+    // The race between sending and log compaction has a narrow window, so try several pause points. That is cheap,
+    // because no election is needed between attempts.
     let first = director.draw(0..2);
     let rounds = (first..POINTS).step_by(2).map(|nth| pause_sender(director, context, &cast, nth));
     rounds.flatten().last()
@@ -42,7 +43,8 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     }
     let tracer = pause_during(director, pivot, nth, |tracer| {
         if races_with_compaction(context) {
-            // The log can advance only if the leader keeps replicating to another follower.
+            // Leave the leader's other tasks running. They must replicate to another follower, or the log cannot
+            // advance.
             tracer.pause_only_one_task();
         }
         network.lose(|_| true);
@@ -54,11 +56,11 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     });
     tracer.has_paused().then_some(())?;
 
-    // The paused task may be one that the leader needs, so these steps need not succeed.
+    // The leader (`pivot`) may be unable to make progress without the paused task, so the steps below may fail.
     if context.has(EarlierTerm) {
         director.start(pivot, 1);
         director.elect(successor, &director.all_but(&[pivot]));
-        // The pivot either receives the successor's entries, or learns only the successor's term.
+        // The old leader (`pivot`) either receives the new leader's entries, or learns only the new term.
         if director.chance(0.3) {
             director.commit(successor, &others);
         } else {
@@ -68,8 +70,8 @@ fn pause_sender(director: &Director<'_>, context: Context, cast: &Cast, nth: usi
     } else if context.path == Snapshot || !context.has(Compacted) {
         director.commit(pivot, &others);
     } else {
-        // We do not know which follower the paused task is sending to. Commit with all of them, so that the snapshot
-        // covers the entry that the task was about to send.
+        // We do not know which follower the paused task is sending to, so replicate and commit on all of them. The
+        // snapshot taken below then covers the entry that the task was about to send.
         director.start(pivot, 1);
         director.commit(pivot, &director.all_but(&[]));
     }

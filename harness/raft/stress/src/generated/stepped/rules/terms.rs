@@ -13,8 +13,8 @@ use crate::generated::links::HEARTBEAT;
 use crate::generated::setting::Part;
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
-/// The pivot is still the leader while the others elect a successor. It learns the new term from a single message, and
-/// is then offered more commands, which it must refuse.
+/// The pivot (the server under test) remains leader while the others elect a successor. The pivot learns the new term
+/// from a single message. It is then offered more commands, which it must refuse.
 pub(super) fn leader_steps_down(
     director: &Director<'_>,
     context: Context,
@@ -41,7 +41,8 @@ pub(super) fn leader_steps_down(
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
-    // Sometimes give the pivot unreplicated entries, so that it refuses its vote and conflicts with the successor.
+    // Half of the time, give the pivot (the server under test) three unreplicated entries. It then refuses to vote for
+    // the successor, and its log conflicts with the successor's.
     director.start(pivot, 3 * director.draw(0..2));
 
     network.lose(|_| true);
@@ -66,8 +67,8 @@ pub(super) fn leader_steps_down(
     Some(())
 }
 
-/// The pivot learns the new term from the type of message that the context names. Then the old leader's AppendEntries
-/// arrives.
+/// The pivot (the server under test) learns the new term from a message of type `context.path`. It then receives an
+/// AppendEntries from the old leader.
 pub(super) fn follower_adopts_term(
     director: &Director<'_>,
     context: Context,
@@ -76,8 +77,8 @@ pub(super) fn follower_adopts_term(
     old_leader_returns(director, context, leader, context.path, Append)
 }
 
-/// The pivot learns the new term from a randomly chosen type of request. Then it receives a request from the old
-/// leader, of the type that the context names.
+/// The pivot (the server under test) learns the new term from a request of a random type. It then receives a request of
+/// type `context.path` from the old leader.
 pub(super) fn follower_rejects_old_leader(
     director: &Director<'_>,
     context: Context,
@@ -91,7 +92,7 @@ pub(super) fn follower_rejects_old_leader(
     old_leader_returns(director, context, leader, news, context.path)
 }
 
-/// A leader's request is delayed until the same server has been elected again, with a different log.
+/// Delays a leader's request until that leader has lost its leadership and been re-elected with a different log.
 fn leader_is_reelected(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Near);
     let (network, near_majority) = (&director.network, cast.near_majority());
@@ -128,8 +129,8 @@ fn old_leader_returns(
     let cast = Cast::new(director, leader, Side::Far);
     let (network, near_majority) = (&director.network, cast.near_majority());
     let [pivot, new, old] = cast.heads();
-    // Elect the successor without the old leader's vote if possible. Only then can the old leader be given an extra
-    // entry, because with that entry it would refuse to vote for the successor.
+    // If possible, elect the new leader without the old leader's vote, so that the old leader can be given an extra
+    // entry below. With that entry in its log, the old leader would refuse to vote for the new one.
     let voters = match director.all_but(&[pivot, old]) {
         _ if news == Vote => near_majority.clone(),
         rest if director.cluster.is_majority(&rest) => rest,
@@ -142,7 +143,8 @@ fn old_leader_returns(
         network.abandon(&snapshot);
         requests.push(snapshot);
     } else if director.chance(0.4) {
-        // The old leader is in the middle of repairing the pivot's log.
+        // Make the pivot (the server under test) miss an entry, and stop the old leader partway through repairing the
+        // pivot's log.
         let others = director.all_but(&[pivot]);
         director.commit(old, &others)?;
         director.elect(old, &others)?;
@@ -162,8 +164,9 @@ fn old_leader_returns(
     if news != Vote {
         hear_from_leader(director, (new, pivot), news, &voters)?;
     }
-    // Either leader may commit first. If the pivot wrongly obeys the old leader, a committed entry is lost in both
-    // cases, because the first leader's entry is overwritten by the other's.
+    // Choose whether the new leader commits before or after the old leader's delayed requests arrive. If the pivot (the
+    // server under test) wrongly accepts them, both leaders can commit. In either order, the entry that was committed
+    // first is then overwritten.
     let commits_first = director.chance(0.5);
     if commits_first {
         director.commit(new, &near_majority)?;
@@ -202,9 +205,9 @@ fn hear_from_leader(
     };
     director.deliver(&[leader], &[server])?;
 
-    // If the server has just applied the entry, check directly that its term is at least the entry's term. A server
-    // that keeps its old term could obey an old leader or keep leading, but provoking that would take five servers and
-    // several more faults.
+    // If the server has just applied the entry, check that its term is at least the entry's term. A server that kept
+    // its old term could obey an old leader or keep leading. Provoking either would take five servers and several more
+    // faults, so check the term directly instead.
     let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };

@@ -8,13 +8,14 @@ use super::{Cast, Context, Side};
 use crate::generated::links::HEARTBEAT;
 use crate::generated::stepped::director::{Director, Others, without};
 
-/// The pivot votes for the near side's candidate, and then handles another message, which must not make it forget that
-/// vote. The far side then asks for its vote in the same term.
+/// Tests that a server votes only once per term. The pivot (the server under test) votes for `winner`, and then handles
+/// another message, which must not make it forget that vote. `rival` then asks for the pivot's vote in the same term.
 pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let is_same = context.has(SameCandidate);
     let side = match context.path {
         AppendReply | SnapshotReply => Side::Pivot,
-        // The winner must also campaign in the previous election, so it cannot start out as the leader.
+        // With `SameCandidate`, `winner` also campaigns in the preliminary election below, so it cannot start out as
+        // the leader. `Side::Far` makes `rival` the leader instead.
         _ if is_same => Side::Far,
         _ => Side::Near,
     };
@@ -24,15 +25,15 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let (previous, other) = if is_same { (winner, rival) } else { (rival, winner) };
     let leader = if side == Side::Pivot { pivot } else { other };
 
-    // Prepare the message that the pivot will receive after voting: a request from the winner or the old leader, or a
-    // reply to one of the pivot's own earlier requests.
+    // Prepare the message that `pivot` will receive after it votes. Depending on `context.path`, this is a request from
+    // `winner`, a request from the old leader, or a reply to one of the pivot's own earlier requests.
     let (mut old_request, mut own_request) = (None, None);
     match context.path {
         Append | Snapshot if director.chance(0.25) => {
             old_request = Some(director.delay_request((leader, pivot), context.path)?);
         }
-        // Sometimes leave the pivot's log up to date. Otherwise the next arm makes the pivot miss an entry, so that it
-        // rejects the winner's first heartbeat.
+        // This arm leaves the pivot's log up to date. The next arm makes the pivot miss an entry, so that it will
+        // reject the first heartbeat from `winner`.
         Append if !director.part.has_commands() || director.chance(0.5) => {}
         Append | Snapshot => {
             director.commit(leader, &without(&all, pivot))?;
@@ -53,7 +54,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         director.start(rival, 1);
     }
 
-    // Hold a preliminary election, in which the pivot grants a vote that never reaches the candidate.
+    // Hold a preliminary election with `previous` as the candidate. `pivot` votes for it, but the reply is lost.
     network.lose(|_| true);
     director.nominate(previous, director.next_term(&all), &all)?;
     if context.path == Vote && !is_same && director.chance(0.5) {
@@ -98,8 +99,8 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The pivot wins an election, and may step down without changing its term. Then the far side asks for its vote in the
-/// same term.
+/// Tests that a leader remembers voting for itself. The pivot (the server under test) wins an election, and sometimes
+/// steps down without changing its term. `rival` then asks for the pivot's vote in the same term.
 pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let side = if director.chance(0.5) { Side::Far } else { Side::Near };
     let cast = Cast::new(director, leader, side);
@@ -131,7 +132,8 @@ pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: Server
     Some(())
 }
 
-/// The near majority commits an entry. Then a server on the far side, whose log lacks only that entry, campaigns.
+/// Tests that a voter refuses a candidate with a shorter log. A majority commits an entry, and then a server whose log
+/// lacks only that entry campaigns.
 pub(super) fn shorter_log(
     director: &Director<'_>,
     context: Context,
@@ -145,12 +147,13 @@ pub(super) fn shorter_log(
     let leader = if side == Side::Pivot && !is_same { pivot } else { near };
 
     if is_same {
-        // The pivot votes for the rival, and misses the election that the near side wins.
+        // `pivot` votes for `rival`. The other servers then elect `near`, without the pivot taking part.
         let (term, rest) = (director.next_term(&all), director.all_but(&[pivot, rival]));
         director.nominate(rival, term, &all)?;
         let requests = director.network.delay(&[rival], &[pivot])?;
         if director.cluster.is_majority(&rest) {
-            // The near side wins the same term, so the pivot's vote for the rival still stands.
+            // Elect `near` in the same term in which `rival` campaigns, so that the pivot's vote for `rival` is not
+            // cleared by a newer term.
             director.nominate(near, term, &rest)?;
             director.network.release(requests)?;
             director.collect_votes(near, &rest)?;
@@ -162,8 +165,8 @@ pub(super) fn shorter_log(
     challenge_with_outdated_log(director, context, &cast, leader)
 }
 
-/// A server on the far side appends entries that no other server has, and the near majority commits a different entry
-/// in a newer term. Then the far server campaigns.
+/// Tests that a voter refuses a candidate whose log ends in an older term. `rival` appends entries that no other server
+/// has, and a majority without it commits a different entry in a newer term. Then `rival` campaigns.
 pub(super) fn older_log(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Far);
     let [pivot, near, rival] = cast.heads();
@@ -184,7 +187,8 @@ fn challenge_with_outdated_log(
     let [pivot, _, rival] = cast.heads();
     director.commit(leader, &near_majority)?;
     if context.has(Compacted) {
-        // The pivot's snapshot will cover either its whole log, or all but the last entry.
+        // Let the pivots apply every entry so far, so that the snapshot taken below covers their whole log. Sometimes
+        // commit one more entry, which the snapshot will not cover.
         director.catch_up(leader, &cast.pivots)?;
         if director.chance(0.3) {
             director.commit(leader, &near_majority)?;
@@ -192,7 +196,8 @@ fn challenge_with_outdated_log(
     }
     context.compact_and_restart(director, &cast.pivots);
 
-    // Sometimes make the pivot a candidate itself, or let it win a term in which it then reaches no other server.
+    // Vary the pivot's state before `rival` asks for its vote. Sometimes the pivot times out and becomes a candidate.
+    // Sometimes it wins an election, but then reaches no other server during that term.
     if !director.cluster.leads(pivot) && !context.has(SameCandidate) {
         match director.draw(0..4) {
             0 => director.expire(&[pivot]),
@@ -208,7 +213,8 @@ fn challenge_with_outdated_log(
     director.network.lose(|_| true);
     director.nominate(rival, director.next_term(&far_majority), &far_majority)?;
     let requests = director.network.delay(&[rival], &far_majority)?;
-    // Sometimes the pivot learns the rival's term from a reply before the vote request arrives.
+    // If `pivot` is the leader, sometimes let it learn the new term from a reply to its heartbeat, before the rival's
+    // vote request arrives.
     if director.cluster.leads(pivot) && director.chance(0.5) {
         director.exchange_until(pivot, &[rival], || !director.cluster.leads(pivot));
     }
@@ -217,7 +223,8 @@ fn challenge_with_outdated_log(
     Some(())
 }
 
-/// The pivot campaigns, and is one vote short of a majority. All other servers vote for a rival, and refuse the pivot.
+/// Tests that a candidate needs a majority. The pivot (the server under test) campaigns, and gets one vote too few. The
+/// remaining servers vote for a rival, and so refuse the pivot.
 pub(super) fn too_few_votes(
     director: &Director<'_>,
     context: Context,
@@ -249,8 +256,8 @@ pub(super) fn too_few_votes(
     Some(())
 }
 
-/// The pivot campaigns, but its messages are delayed. The votes arrive only after it has moved on to a later term,
-/// which another server wins.
+/// Tests that a candidate ignores votes from an earlier term. The pivot (the server under test) campaigns, but its
+/// messages are delayed. The votes arrive only after the pivot has entered a later term, which another server wins.
 pub(super) fn stale_votes(
     director: &Director<'_>,
     context: Context,
@@ -262,7 +269,8 @@ pub(super) fn stale_votes(
     let others = without(&all, pivot);
 
     director.nominate(pivot, director.next_term(&all), &all)?;
-    // In a larger cluster, sometimes let the pivot count one vote before the rest are delayed.
+    // If the cluster is large enough that one more vote is not a majority, sometimes let `pivot` receive one vote now.
+    // The other votes are delayed below.
     if cast.far.len() > 1 && director.chance(0.5) {
         director.deliver(&[pivot], &cast.far[1..])?;
         director.deliver(&cast.far[1..], &[pivot])?;
