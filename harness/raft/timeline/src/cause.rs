@@ -37,6 +37,10 @@ pub(crate) enum Cause {
     TermSaved,
     /// A server has announced a vote that is not on its disk.
     VoteSaved,
+    /// A server without a view votes for two candidates in one term, with a restart in between.
+    VoteKept,
+    /// A server grants a vote, although neither its view nor its disk has a vote for that candidate.
+    VoteRecorded,
     /// A server has acknowledged or committed an entry that is not on its disk.
     LogSaved,
     /// A server saves its state without its snapshot, saves a trimmed log without the matching snapshot, or replies to
@@ -266,6 +270,15 @@ impl Cause {
             Cause::VoteSaved => {
                 "that votedFor is saved whenever it changes (even within a term), before the reply \
                  or request is sent, and is restored on startup (Figure 2)"
+            }
+            Cause::VoteKept => {
+                "that votedFor is saved whenever it changes (even within a term), before the reply \
+                 or request is sent, and is restored on startup (Figure 2). If it is, check that \
+                 only a newer term clears it"
+            }
+            Cause::VoteRecorded => {
+                "the reply to RequestVote (Figure 2): it grants the vote only if this request \
+                 passed every check, and votedFor must then be the candidate"
             }
             Cause::LogSaved => {
                 "that the log is saved whenever it changes, in start() and before replying to \

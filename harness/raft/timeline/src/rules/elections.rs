@@ -104,6 +104,7 @@ impl Elections {
 pub(super) fn check_reply(context: &mut Context, message: &Message) {
     if message.way == Way::ReplyLeaves && message.method != Method::Other {
         check_term_of_reply(context, message);
+        check_granted_vote(context, message);
         check_refused_vote(context, message);
     }
 }
@@ -184,6 +185,25 @@ fn check_term_of_reply(context: &mut Context, message: &Message) {
     {
         let text = format!("{server} is in {term}, but tells {other} that it is in {replied}");
         context.report(Rule::NewerTerm, Act::Term, text).cause(Cause::ReplyTerm);
+    }
+}
+
+/// Reports a server that grants a vote without having cast it. Otherwise, the candidate would be blamed for counting it.
+fn check_granted_vote(context: &mut Context, message: &Message) {
+    let Message { server, other, .. } = *message;
+    let Some(term) = message.request.term() else { return };
+    // A pre-vote is granted without being recorded.
+    let is_vote = message.reply.granted == Some(true) && context.run.extensions.is_empty();
+    // The view may be out of date while the server's lock is held, but a correct server has saved its vote by now.
+    let lacks_vote = |state: &State| state.term() == term && state.vote() != Some(other);
+    if is_vote
+        && context.past.shows_votes
+        && lacks_vote(context.memory())
+        && context.disk().is_some_and(lacks_vote)
+    {
+        let vote = context.memory().vote().map_or("nobody".to_owned(), |vote| vote.to_string());
+        let text = format!("{server} grants {other} its vote in {term}, but has voted for {vote}");
+        context.report(Rule::OneVote, Act::Vote, text).cause(Cause::VoteRecorded);
     }
 }
 

@@ -356,9 +356,9 @@ impl InferredServer {
             seconds(context.at)
         );
         let found = if first.incarnation != self.incarnation {
-            // The server forgot its first vote in a restart, so it had sent that vote without saving it.
+            // Messages do not show whether the crash lost the first vote, or the server had already cleared it.
             let text = format!("{text}; it was restarted in between");
-            context.report(Rule::Persistence, Act::Save, text).cause(Cause::VoteSaved)
+            context.report(Rule::Persistence, Act::Save, text).cause(Cause::VoteKept)
         } else if candidate == server {
             context.report(Rule::OneVote, Act::Campaign, text)
         } else {
