@@ -129,19 +129,23 @@ fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
     let confirms = |real: &Finding, found: &Finding| {
         // Its hint names both reasons for an old term in a reply.
         let is_old_reply = (found.rule, real.rule) == (Rule::OnlyForward, Rule::NewerTerm);
-        real.server == found.server && (real.rule == found.rule || is_old_reply)
+        // Its hint names both reasons for a second vote after a restart.
+        let is_lost_vote =
+            (found.rule, found.index, real.rule) == (Rule::Persistence, None, Rule::OneVote);
+        real.server == found.server && (real.rule == found.rule || is_old_reply || is_lost_vote)
     };
-    // Views show which votes were given. The specification also knows which of them had arrived.
-    let unelected =
-        labspec::check(with_view).refusal.filter(|refusal| refusal.conjunct == Conjunct::Elected);
+    // A reply may grant a vote that the view never shows. The specification checks the reply too.
+    let refusal = labspec::check(with_view).refusal;
     let is_refused = |found: &Finding| {
-        found.rule == Rule::Majority
-            && unelected.as_ref().is_some_and(|refusal| refusal.server == found.server)
+        refusal.as_ref().is_some_and(|refusal| {
+            (found.rule, refusal.conjunct, refusal.server)
+                == (Rule::BetterLog, Conjunct::VoteLogOk, found.server)
+        })
     };
     let first = findings(without_view)
         .into_iter()
         .take(1)
-        .filter(|found| !is_refused(found) && !states::applies_uncommitted(with_view, found));
+        .filter(|found| !is_refused(found) && !states::lacks_majority(with_view, found));
     let wrong = first.filter(|found| !real.iter().any(|real| confirms(real, found)));
     wrong
         .map(|found| {

@@ -1,10 +1,10 @@
 //! Compares what is read in the messages of a server with the states that its view has shown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use timeline::Run;
 use timeline::fields::Entry;
-use timeline::model::{EventKind, Role};
+use timeline::model::{EventKind, Micros, Role};
 use timeline::replay::{Replay, Server};
 use timeline::rules::{Finding, Rule};
 
@@ -18,11 +18,12 @@ enum Fact {
     Commits(u64),
 }
 
-/// Returns the facts about each server in the states of a run, be they observed or derived.
-fn shown(run: &Run) -> BTreeSet<(usize, Fact)> {
+/// Returns the facts about each server in the states of a run, be they observed or derived, each with the time at which
+/// it first held.
+fn shown(run: &Run) -> BTreeMap<(usize, Fact), Micros> {
     let initial = [Fact::InTerm(0), Fact::Holds((0, 0)), Fact::Commits(0)];
-    let mut facts: BTreeSet<_> =
-        (0..run.servers).flat_map(|server| initial.map(|fact| (server, fact))).collect();
+    let mut facts: BTreeMap<_, _> =
+        (0..run.servers).flat_map(|server| initial.map(|fact| ((server, fact), 0))).collect();
     let mut replay = Replay::new(run.servers);
     for event in &run.events {
         let Some(server) = event.server.filter(|server| *server < run.servers) else { continue };
@@ -43,7 +44,9 @@ fn shown(run: &Run) -> BTreeSet<(usize, Fact)> {
         if let Some((kept, terms)) = &change.log {
             new.extend((kept + 1..).zip(terms.iter().copied()).map(Fact::Holds));
         }
-        facts.extend(new.into_iter().map(|fact| (server, fact)));
+        for fact in new {
+            facts.entry((server, fact)).or_insert(event.at);
+        }
     }
     facts
 }
@@ -65,18 +68,53 @@ fn said(run: &Run) -> BTreeSet<(usize, Fact)> {
 
 /// Returns the first fact that is inferred without a view, and that the view has never shown.
 pub(super) fn first_false(with_view: &Run, without_view: &Run) -> Option<String> {
-    let inferred = &shown(without_view) | &said(without_view);
-    let (server, fact) = *inferred.difference(&shown(with_view)).next()?;
+    let real = shown(with_view);
+    let mut inferred = shown(without_view).into_keys().chain(said(without_view));
+    let (server, fact) = inferred.find(|fact| !real.contains_key(fact))?;
     Some(format!("S{server}: {fact:?}"))
 }
 
-/// Returns `true` if a follower is said to apply an entry too early, and no other view had shown it as committed.
-pub(super) fn applies_uncommitted(with_view: &Run, found: &Finding) -> bool {
-    let mut before = with_view.events.iter().take_while(|event| event.at <= found.at);
-    found.rule == Rule::Stored
-        && found.role != Role::Leader
-        && !before.any(|event| {
-            event.server != Some(found.server)
-                && matches!(&event.what, EventKind::State(it) if it.commit >= found.index)
-        })
+/// Returns `true` if the views confirm that a server led or applied an entry before it could know of a majority.
+///
+/// The rules for views miss this if a majority has already voted or stored the entry, and only the replies are still on
+/// their way.
+pub(super) fn lacks_majority(with_view: &Run, found: &Finding) -> bool {
+    match (found.rule, found.index) {
+        (Rule::Majority, _) => {
+            let vote = Fact::Votes { term: found.term, candidate: found.server };
+            !has_heard_from_majority(with_view, found, |fact| fact == vote)
+        }
+        (Rule::Stored, Some(index)) => {
+            let holds = |fact| matches!(fact, Fact::Holds((held, _)) if held == index);
+            !another_leader_has_committed(with_view, found, index)
+                && (found.role != Role::Leader || !has_heard_from_majority(with_view, found, holds))
+        }
+        _ => false,
+    }
+}
+
+/// Returns `true` if enough peers had replied to the accused server after their views showed such a fact. The contents
+/// of the replies are ignored, so that this does not depend on the code that it checks.
+fn has_heard_from_majority(run: &Run, found: &Finding, is_such: impl Fn(Fact) -> bool) -> bool {
+    let has_replied = |peer, since| {
+        let own = run.calls.iter().filter(|call| (call.from, call.to) == (found.server, peer));
+        own.filter_map(|call| call.reply.as_ref())
+            .any(|reply| reply.sent >= since && reply.arrived.is_some_and(|at| at <= found.at))
+    };
+    let peers: BTreeSet<usize> = shown(run)
+        .into_iter()
+        .filter(|&((peer, fact), since)| is_such(fact) && has_replied(peer, since))
+        .map(|((peer, _), _)| peer)
+        .collect();
+    2 * (peers.len() + 1) > run.servers
+}
+
+fn another_leader_has_committed(run: &Run, found: &Finding, index: u64) -> bool {
+    let mut replay = Replay::new(run.servers);
+    run.events.iter().take_while(|event| event.at <= found.at).any(|event| {
+        replay.step(event);
+        let other = event.server.filter(|server| *server != found.server);
+        let state = other.and_then(|server| replay.servers.get(server)).map(|own| &own.memory);
+        state.is_some_and(|state| state.role == Role::Leader && state.commit >= index)
+    })
 }
