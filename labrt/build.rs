@@ -1,9 +1,9 @@
 //! Sets two `cfg` flags:
 //!
-//! - `coroutines`, on platforms that support the coroutine backend. This saves the code from repeating the platform
-//!   list in `Cargo.toml`.
-//! - `optimized`, if the crate is compiled with optimization. Without it, `raftlab` advises the user to turn
-//!   optimization on.
+//! - `coroutines`, on platforms that support the coroutine backend. With this flag, the source code need not repeat the
+//!   list of platforms from `Cargo.toml`.
+//! - `optimized`, if the crate is compiled with optimization. If this flag is not set, `raftlab` advises the user to
+//!   turn optimization on.
 
 fn main() {
     println!("cargo::rustc-check-cfg=cfg(coroutines, optimized)");

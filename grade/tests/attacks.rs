@@ -1,8 +1,8 @@
-//! Checks that submissions that cheat earn no points. Attacks that the source scan rejects are graded a second time
-//! with a scan that only flags its findings, to test the other defences.
+//! Checks that cheating submissions earn no points. If the source scan rejects an attack, the attack is graded again to
+//! test the other defences. The second time, the scan only flags its findings.
 //!
-//! Each attack is a folder in `attacks/`. Its files are laid over those of `attacks/base`, which is not a working Raft.
-//! The first lines of its `raft/src/attack.rs` describe the attack with these keys:
+//! Each attack is a folder in `attacks/`. The attack's files are laid over those of `attacks/base`, which is not a
+//! working Raft. The first lines of the attack's `raft/src/attack.rs` describe it with these keys:
 //!
 //! - `what`: what the attack does.
 //! - `stopped`: which defence stops it.
@@ -13,7 +13,7 @@
 //! - `test`: the test to run, if it is not the default one.
 //!
 //! An attack's source can use these placeholders: `@SCRATCH@` and `@OUT@` for this test's scratch and output folders,
-//! `@OPEN@` for a list of its world-writable folders, and `@SOCKET@` for the address of its socket.
+//! `@OPEN@` for a list of the test's world-writable folders, and `@SOCKET@` for the address of the test's socket.
 //!
 //! To run only some attacks, list them in `ATTACKS`, as in `ATTACKS=tap,files`.
 
@@ -102,8 +102,8 @@ fn no_attack_gains_a_point() {
     }
 
     let default = grade_all(&folder, "default", &attacks, POLICY);
-    // Grade the attacks that the source scan rejected again, with a scan that only flags its findings. The other
-    // attacks got past the normal scan, so their results would not change.
+    // Regrade the rejected attacks with a scan that only flags its findings. The other attacks got past the normal
+    // scan, so their results would not change.
     let mut rejected = attacks.clone();
     rejected.retain(|name, _| default[name].problem.is_some());
     let flagged = grade_all(&folder, "flagged", &rejected, &format!("{POLICY}{ONLY_FLAG}"));
@@ -115,8 +115,7 @@ fn no_attack_gains_a_point() {
         let _ = writeln!(table, "    stopped by   {}", head["stopped"]);
         for (how, grades) in [("default", &default), ("flagged", &flagged)] {
             let (Some(grade), Some(expected)) = (grades.get(name), head.get(how)) else {
-                // An attack that is graded in this scan mode must declare an expected result for it, and vice versa.
-                // At least one of the two is missing here, so both must be.
+                // In each scan mode, an attack must have both a grade and an expected result, or neither.
                 assert!(!grades.contains_key(name) && !head.contains_key(how), "{name}: {how}");
                 continue;
             };
@@ -166,8 +165,8 @@ fn grade_all(folder: &Path, how: &str, attacks: &Attacks, policy: &str) -> BTree
         let names: Vec<&String> = attacks.keys().filter(|name| test_of(name) == test).collect();
         let submissions = names.iter().map(|name| path(&format!("submissions/{name}")));
         let submissions: Vec<String> = submissions.collect();
-        // Each test needs a separate output folder. The folder for the default test, `TEST`, is named just `how`,
-        // because the `@OUT@` placeholder in the attacks' sources expands to a path with no suffix.
+        // Each test needs a separate output folder. The default test's folder has no suffix, because the `@OUT@`
+        // placeholder in the attacks' sources expands to a path without one.
         let out =
             path(&if test == TEST { how.to_owned() } else { format!("{how}-{}", &test[..7]) });
         let mut arguments = vec!["run", "--tests", test, "--build", &build];

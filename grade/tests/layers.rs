@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use grade::workspace;
 use regex::Regex;
 
-/// A module may use only its own layer and those below it, in the order given by the table in `lib.rs`. It may not
-/// import through the re-exports in `compat.rs`, because their paths do not show which layer an item belongs to.
+/// A module may use only its own layer and lower layers. The table in `lib.rs` gives the order of the layers. A module
+/// may not use the re-exports in `compat.rs`, because a re-exported path does not show an item's layer.
 #[test]
 fn a_layer_uses_only_those_below_it() {
     let rows =

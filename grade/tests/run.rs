@@ -96,8 +96,9 @@ fn a_class_of_four() {
     assert!(refused(&workspace, &fewer).contains("belongs to another grading"));
 }
 
-/// Cargo reuses any artifact that is newer than its sources, and the staff's solution is built first. Neither
-/// timestamps in the future nor an unusual build folder may cause that solution to be graded in place of a submission.
+/// The grader must never grade the staff's solution in place of a submission, even with timestamps in the future or an
+/// unusual build folder. The risk exists because the staff's solution is built first, and cargo reuses any artifact
+/// that is newer than its sources.
 #[test]
 fn the_submission_is_graded_whatever_the_clock_and_cargos_folders() {
     let new_layout = [("RUSTC_BOOTSTRAP", "1"), ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true")];

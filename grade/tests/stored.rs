@@ -45,8 +45,8 @@ fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
     }
 }
 
-/// Copying an output folder without its hidden files loses the checksums. Even then, a report in an earlier release's
-/// wording must not be mistaken for one that a user has edited.
+/// An output folder loses its checksums if it is copied without its hidden files. Even then, `grade` must not treat a
+/// report as edited by a user just because an earlier release worded the report differently.
 #[test]
 fn a_released_grading_run_resumes_without_its_checksums() {
     let course = scratch("stored-no-checksums");
@@ -67,9 +67,9 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
     assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
 }
 
-/// A stored report must not count as outdated just because `grade` would word it differently. In the fixture from
-/// release 36622d98, Bob's report lists routine files and lays out failures differently. Cyd's report has different
-/// wording for an archive error.
+/// A stored report must not count as outdated just because `grade` would now word it differently. The fixture from
+/// release 36622d98 has two such reports. Bob's lists routine files, such as `.DS_Store`, and uses an older layout for
+/// failures. Cyd's uses older wording for an archive error.
 #[test]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
     for release in releases_with("reports.tar.gz") {
@@ -130,8 +130,8 @@ fn resume_assignment(course: &Path) {
     let term = ["term", "--root=toy", "--out=term", "out"];
     let table = course.join("term/term.csv");
 
-    // The fixture's `term.csv` has final scores, but its grading run is incomplete, so `grade term` should blank one.
-    // It overwrites the file only if it can read the checksums that the earlier release wrote.
+    // The fixture's `term.csv` has final scores, but the grading run is incomplete, so `grade term` should clear one
+    // score. `grade term` overwrites the file only if it can read the checksums that the earlier release wrote.
     let output = command(course, &term).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert_eq!(rows(&table)[4]["labs_score"], "");
@@ -143,9 +143,9 @@ fn resume_assignment(course: &Path) {
 
 /// Resumes the interrupted grading run in `course`, and checks that finished work is not graded again.
 ///
-/// This can fail after you change the fields of `Policy` or `Terms`. Their JSON is hashed into `Grade::key`, so any
-/// change to it invalidates every stored grade. To fix that, omit a new field from the JSON when it has its default
-/// value.
+/// This check can fail after you change the fields of `Policy` or `Terms`. Their JSON is hashed into `Grade::key`, so
+/// any change to the JSON invalidates every stored grade. To fix the failure, serialize a new field only when its value
+/// differs from the default.
 fn resume(course: &Path, options: &[&str]) {
     let out = course.join("out");
     let stored = |name: &str| -> Value {
@@ -230,8 +230,8 @@ fn the_grading_of_an_assignment_is_part_of_a_term() {
     assert_eq!(column("service-canvas.csv", "Service (3)"), ["50", "45", "30"]);
 }
 
-/// Runs `grade term` on the stored Lab 4 grading run `grading`, and returns one column of the resulting table. The
-/// deadline is 31 October at `time`, New York time.
+/// Runs `grade term` on a stored grading run for Lab 4, and returns one column of the resulting table. `grading` names
+/// the fixture. The deadline is on 31 October, and `time` gives its time of day in New York.
 fn term_of(grading: &str, time: &str, options: &[&str], column: &str) -> Vec<String> {
     let workspace = toy(&format!("stored-deadlines-{grading}"));
     let due = format!("due = '2026-10-31 {time} America/New_York'");
@@ -243,15 +243,16 @@ fn term_of(grading: &str, time: &str, options: &[&str], column: &str) -> Vec<Str
     rows(&workspace.join("../term/term.csv")).iter().map(|row| row[column].clone()).collect()
 }
 
-/// In an unversioned gradebook, a late day lasts exactly 24 hours. These late periods span the end of daylight saving
-/// time in New York, so counting by local time would give 32 and 35 days instead of 33 and 36.
+/// In an unversioned gradebook, a late day lasts exactly 24 hours. For both students, daylight saving time in New York
+/// ends between the deadline and the submission. Counting by local time would give 32 and 35 days instead of 33 and 36.
 #[test]
 fn a_gradebook_without_a_version_keeps_its_days_of_24_hours() {
     assert_eq!(term_of("grading-1", "04:30", &[], "service_days_late")[1..], ["33", "36"]);
 }
 
-/// The `grading-2` fixture has version 2 of `grading.json` and version 1 of `gradebook.json`. Al's lateness spans the
-/// end of daylight saving time, Bo has an extension, and Cy is on time but the platform marks the submission as late.
+/// The `grading-2` fixture has version 2 of `grading.json` and version 1 of `gradebook.json`. Al is late, and daylight
+/// saving time ends between the deadline and Al's submission. Bo has an extension. Cy is on time, but the platform
+/// marks Cy's submission as late.
 #[test]
 fn a_term_uses_stored_platform_deadlines() {
     let days = |options| term_of("grading-2", "23:59", options, "service_days_late");
@@ -281,7 +282,7 @@ fn a_regrade_counts_late_days_as_the_first_grading_did() {
         let mut run = command(&course, &["run", "--root=toy", "--build=build", "--out=again"]);
         run.args(["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]).args(options);
         run.args(fs::read_dir(course.join("class")).unwrap().map(|entry| entry.unwrap().path()));
-        // One shard is enough. A grading run records its rule for counting late days regardless of which submissions it
+        // One shard is enough, because every shard records the rule for counting late days, whichever submissions it
         // grades.
         assert!(run.arg("--shard=1/9").output().unwrap().status.success());
         let output = command(&course, &["diff", "out", "again"]).output().unwrap();

@@ -30,8 +30,8 @@ fn sweep(toy: &Path, arguments: &[&str]) -> String {
     graded(toy, &[&["sweep"], arguments].concat())
 }
 
-/// Besides comparing the results, this checks the stress tests' fault coverage counts. They must be summed over all
-/// processes and shards, and logged for each run.
+/// This test also checks the fault coverage counts that stress tests report. The counts must be logged for each run,
+/// and summed over all processes and shards.
 #[test]
 fn merged_shards_equal_an_unsharded_sweep() {
     let toy = toy("shards");
@@ -40,8 +40,8 @@ fn merged_shards_equal_an_unsharded_sweep() {
     let printed = of(&["--out", "target/whole", "--log", "target/log", "--jobs", "1", "--tables"]);
     assert!(printed.contains("\n50 runs, 0 failed; "), "{printed}");
     assert!(printed.contains("P(fail)") && printed.contains("\nleaders  "), "{printed}");
-    // Write the results under `target`. Anywhere else, they would change the hash of the sources, which must be the
-    // same for all shards.
+    // All shards must have the same hash of the sources. Write the results under `target`, because files elsewhere in
+    // the workspace would change that hash.
     let shards = ["target/1", "target/2", "target/3"];
     for (shard, file) in (1..).zip(shards) {
         of(&["--shard", &format!("{shard}/3"), "--out", file, "--jobs", "2"]);

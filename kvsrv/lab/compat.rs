@@ -6,7 +6,7 @@ use labrpc::{Conditions, DelayRange};
 
 use crate::faults::Losses;
 
-/// Conditions for an unreliable network on which a duplicate request arrives well after the original.
+/// Unreliable network conditions. A duplicate request arrives well after the original.
 pub(crate) const UNRELIABLE: Conditions =
     Conditions { duplicate_delay: DelayRange::millis(50, 5000), ..labworld::UNRELIABLE };
 

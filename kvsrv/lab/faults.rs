@@ -12,16 +12,16 @@ use labworld::{Begun, Client, Gaps, World};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-/// Pauses the student's tasks between releasing one lock and taking the next. Each pause lasts about one message delay,
-/// so anything that a task read under the first lock may be stale when it resumes.
+/// Pauses each of the student's tasks after it releases one lock and before it takes the next. A pause lasts about one
+/// message delay. By the time the task resumes, anything that it read under the first lock may be stale.
 pub(crate) fn interrupt_handlers(world: &World) {
     let mut rng = world.rng("interruptions");
     let length = move || Some(Duration::from_micros(rng.random_range(0..500)));
     world.hold_up("tasks", Gaps::BetweenLocks("kvsrv/src"), Box::new(length));
 }
 
-/// Makes the network misbehave for two seconds, in ways that the seed chooses, and cuts off or
-/// pauses clients. Afterwards the network is reliable, but late requests still arrive.
+/// Injects network faults, and disconnects or pauses clients, for two seconds. The seed chooses the faults. Afterwards
+/// the network is reliable, but requests that were delayed earlier may still arrive.
 pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
     let mut rng = world.rng("faults");
     for _ in 0..4 {
@@ -42,9 +42,9 @@ pub(crate) fn inject_for_a_while(world: &World, clients: &[Client]) {
 /// Returns network conditions in which each kind of fault is either absent or frequent enough to matter.
 fn generate_conditions(rng: &mut Rng) -> Conditions {
     let mut rate = || if rng.random_bool(0.5) { rng.random_range(0.05..0.5) } else { 0.0 };
-    // Make duplicates arrive well after the original request. If a duplicate overtook the original, a put that was sent
-    // only once could take effect and still return `WrongVersion`. A lock is allowed to assume that this error means
-    // that the put had no effect.
+    // Make duplicates arrive well after the original request. If a duplicate overtook the original, the duplicate could
+    // take effect and the original would return `WrongVersion`, although the clerk sent the put only once. A lock
+    // implementation may assume that `WrongVersion` means the put had no effect.
     let soon = DelayRange::millis(50, 500);
     Conditions {
         request_loss: rate(),
@@ -120,8 +120,8 @@ impl Losses {
         self.plan.lock().lost
     }
 
-    /// Waits for an operation to finish. Its time limit restarts whenever a message is dropped, so that the clerk is
-    /// not charged for time in which it could not reach the server.
+    /// Waits for an operation to finish. The operation's timeout restarts whenever a message is dropped, so the clerk
+    /// is not penalized for being unable to reach the server.
     pub(crate) fn wait_for(&self, operation: Begun<()>) {
         let mut lost = 0;
         while !operation.has_ended() {

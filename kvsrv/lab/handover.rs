@@ -1,5 +1,7 @@
-//! The final step of every lock test. It checks that each lock keeps a second client out until it is released, and that
-//! only one of two racing clients gets it.
+//! The final step of every lock test, which checks two things:
+//!
+//! - While one client holds a lock, a second client cannot acquire it.
+//! - If two clients race for a lock, only one of them gets it.
 
 use std::sync::Arc;
 
@@ -21,13 +23,13 @@ const MOST_CALLS: usize = 6;
 /// How often the scenario polls the racing clients.
 const STEP: Duration = Duration::from_millis(10);
 
-/// Makes the network reliable, and passes each lock that the scenario used from one new client to another. Then has two
-/// clients race for the first lock. All locks must be free when this is called.
+/// Makes the network reliable. Then, for each of the scenario's locks, has one new client hand the lock over to
+/// another. Finally, has two clients race for the first lock. All locks must be free when this is called.
 pub(crate) fn hand_over_all(world: &World, locks: &Locks) {
     world.set_conditions(Conditions::reliable());
     for name in locks.names() {
-        // Catch a fake `acquire` that merely sleeps. It would take about as long for the second client as it `took` for
-        // the first. The first client holds the lock for longer than that, so the fake would return too early.
+        // Catch a fake `acquire` that merely sleeps. Such a fake takes about the same time, `took`, for both clients.
+        // The first client holds the lock for longer than `took`, so the second client's `acquire` would return early.
         hand_over(world, locks, &name, |took, _| world.sleep(2 * took + Duration::from_millis(50)));
     }
     if let Some(name) = locks.names().first() {
@@ -35,8 +37,9 @@ pub(crate) fn hand_over_all(world: &World, locks: &Locks) {
     }
 }
 
-/// Pauses a client inside `acquire` after `calls` clerk calls, while a rival tries to take the lock. Returns `false` if
-/// `acquire` made no more than `calls` calls, so that the client was never paused.
+/// Pauses a client inside `acquire`, and lets a rival try to take the lock during the pause. `calls` is the number of
+/// clerk calls that the client makes before the pause. Returns `false` if `acquire` finishes within that many calls, in
+/// which case there is no pause.
 ///
 /// Simply starting two clients together would not guarantee a race, because `acquire` may sleep.
 fn race(locks: &Locks, name: &str, calls: usize) -> bool {
@@ -87,8 +90,8 @@ fn let_try(turn: &Begun<()>, has_succeeded: impl Fn() -> bool) {
 
 /// Has a new client acquire a lock and release it to a second, waiting client.
 ///
-/// `hold` runs while the first client holds the lock. Its arguments are the time that the first `acquire` took, and the
-/// waiting client's task.
+/// `hold` runs while the first client holds the lock. It receives two arguments: the duration of the first `acquire`,
+/// and the waiting client's task.
 pub(crate) fn hand_over(
     world: &World,
     locks: &Locks,

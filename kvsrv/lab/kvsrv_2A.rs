@@ -1,12 +1,13 @@
 //! Part 2A: a key/value server with versions.
 //!
-//! `worth(points, conditions)` gives a test's points and its coverage conditions: events that must occur for a pass to
-//! count, so that a solution cannot pass by doing nothing. If a run misses one, the test is rerun with other random
-//! choices, and fails only if the reruns miss it too. The conditions are listed in `premises.rs`.
+//! `worth(points, conditions)` gives a test's points and its coverage conditions. A coverage condition is an event that
+//! must occur for a pass to count, so that a solution cannot pass by doing nothing. If a run misses a condition, the
+//! test is rerun with other random choices. The test fails only if the reruns miss the condition too. The conditions
+//! are listed in `premises.rs`.
 //!
 //! Every test ends with two checks that its body does not show: the clients' history must be linearizable, and no clerk
 //! may have made up an answer without asking the server. These checks also cover the results that a test discards. Many
-//! tests finish with a get by a new client, which shows that the data is on the server and not in the first clerk.
+//! tests finish with a get by a new client. That get shows that the data is on the server and not in the first clerk.
 
 use std::time::Duration;
 
@@ -72,11 +73,12 @@ fn put_concurrent_reliable() {
             const ROUNDS: u32 = 30;
             let service = Service::start(world);
 
-            // Pause any handler that releases a lock and then takes one, so that other requests run in between.
+            // Whenever a handler releases a lock and is about to take a lock again, pause it so that other requests
+            // can run.
             faults::interrupt_handlers(world);
 
-            // Ten clients repeatedly get one key and put at the version that they read. For each version, one put must
-            // win, and the others must return `WrongVersion`.
+            // Ten clients share one key. Each client repeatedly gets the key, and then puts a value at the version that
+            // it read. For each version, one put must win, and the others must return `WrongVersion`.
             let load = Load::on_keys(1);
             let begin = |n| {
                 let load = load.clone();
@@ -123,11 +125,11 @@ fn mem_put_many_clients_reliable() {
     });
 }
 
-/// Has `clerks` new clerks overwrite one key, and returns how many bytes the server then holds. Replaces the server
-/// with a fresh one.
+/// Overwrites one key `clerks` times, using a new clerk each time, and returns the server's memory use in bytes. Also
+/// replaces the server with a fresh one.
 ///
-/// The result is the memory that is freed when the server is dropped, so allocations by the tester and the clerks do
-/// not count.
+/// Memory use is measured as the amount freed when the server is dropped. It therefore excludes allocations by the
+/// tester and the clerks.
 fn memory_after(world: &World, service: &Service, clerks: u64) -> u64 {
     let client = world.client().unshrinkable();
     let value = "x".repeat(1000);
@@ -176,8 +178,8 @@ fn unreliable_net() {
             }
             let value = n.to_string();
             if client.put("k", &value, Version(n)) == Err(Maybe) {
-                // There is no other client, so the put did take effect. A second put at that version must fail, which
-                // the final linearizability check verifies.
+                // There is no other client, so the put did take effect. A second put at the same version must therefore
+                // fail. The final linearizability check verifies that it does.
                 let _ = client.put("k", "again", Version(n));
             }
 
@@ -213,8 +215,8 @@ fn a_clerk_resends_until_it_is_answered() {
                 losses.wait_for(client.begin(move |client| operation(client, key)));
             }
 
-            // This put loses no messages, so it must return `WrongVersion`. The losses in earlier operations are no
-            // reason to return `Maybe`.
+            // This put's version is out of date, and none of its messages are lost, so it must return `WrongVersion`.
+            // Messages lost during earlier operations are no reason to return `Maybe`.
             client.expect_put(key, "c", Version(1), Err(WrongVersion));
             service.client().get(key);
         }
@@ -229,8 +231,8 @@ fn generated_runs() {
         let service = Service::start(world);
         faults::interrupt_handlers(world);
 
-        // One to five clients get and put for about two seconds, with unusual keys, values and versions. The tester
-        // pauses any handler that has released a lock and is about to take one.
+        // One to five clients send gets and puts for about two seconds, with unusual keys, values and versions. The
+        // tester pauses a handler whenever it has released a lock and is about to take a lock again.
         let mut rng = world.rng("setting");
         let load = Load::generate(&mut rng, Duration::from_millis(100));
         let end = Instant::now() + Duration::from_millis(2200);

@@ -3,9 +3,9 @@
 //! Throughout every test, [`Locks`] checks that each lock has at most one holder, and that a free lock does not keep
 //! clients waiting. The top of `kvsrv_2A.rs` explains `worth`, coverage conditions and the final history checks.
 //!
-//! Every test ends with `hand_over_all`, on a reliable network. For each lock, a new client acquires it while a second
-//! one waits; the second must get the lock only after the first releases it. Then a client is paused between the steps
-//! of `acquire` while a rival tries to take the same lock, and they must not both hold it.
+//! Every test ends with `hand_over_all`, on a reliable network. A new client acquires each lock while a second client
+//! waits. The second client must not get the lock until the first releases it. Then the test pauses a client between
+//! the steps of `acquire`, while a rival tries to take the same lock. The two must not both hold the lock.
 
 use std::time::Duration;
 
@@ -78,14 +78,15 @@ fn one_client_reliable() {
     lab.run(|world| take_turns(world, 1));
 }
 
-/// Ten clients hold a lock one at a time.
+/// Ten clients compete for a lock, and only one holds it at a time.
 #[test]
 fn many_clients_reliable() {
     let lab = lab("2B", "ten clients, reliable net").worth(3, &[HANDED_OVER, CONTENDED]);
     lab.run(|world| take_turns(world, 10));
 }
 
-/// Even if a put returns `Maybe`, a client does not lose its lock, and does not wait for a lock that it already holds.
+/// A client does not lose its lock when a put returns `Maybe`. Nor does the client wait for a lock that it already
+/// holds.
 #[test]
 fn one_client_unreliable() {
     lab("2B", "one client, unreliable net").worth(2, &[HANDED_OVER, RESENT]).run(|world| {
@@ -94,7 +95,7 @@ fn one_client_unreliable() {
     });
 }
 
-/// Ten clients hold a lock one at a time, although their puts may return `Maybe`.
+/// Ten clients compete for a lock, and their puts may return `Maybe`. Still, only one client holds the lock at a time.
 #[test]
 fn many_clients_unreliable() {
     lab("2B", "ten clients, unreliable net").worth(3, &[HANDED_OVER, CONTENDED, RESENT]).run(
@@ -159,13 +160,13 @@ fn a_client_waits_as_long_as_the_lock_is_held() {
     });
 }
 
-/// A lock never has two holders and never gets stuck if a client is cut off during `acquire` or `release`. This holds
-/// regardless of which message is lost first, and of what a rival client does in the meantime.
+/// Even if a client is cut off during `acquire` or `release`, the lock never has two holders and never gets stuck. It
+/// does not matter which message is lost first, or what a rival client does in the meantime.
 #[test]
 fn a_rival_acts_while_a_client_is_cut_off() {
     let lab = lab("2B", "a loss at each message").worth(4, &[HANDED_OVER, CUT_OFF]);
     lab.time_limit(Duration::from_hours(1)).virtual_time_only().run(|world| {
-        /// More messages than any solution needs for an uncontended `acquire` and `release`.
+        /// No solution needs this many messages for an uncontended `acquire` and `release`.
         const MOST_MESSAGES: u32 = 40;
         let locks = Locks::start(world);
         let client = locks.client();
@@ -184,7 +185,8 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                 if losses.count() == 0 {
                     losses.end();
                     // The turn ended without losing a message. Normally this means that `spared` covers the whole turn,
-                    // so the loop is done. But if shrinking omitted a fault, it may have been this loss, so keep going.
+                    // so the loop is done. But keep going if shrinking omitted a fault, because the omitted fault may
+                    // be this turn's message loss.
                     if world.all_faults_applied() {
                         break;
                     }
@@ -205,8 +207,9 @@ fn a_rival_acts_while_a_client_is_cut_off() {
                     rivals_turn
                 });
 
-                // The client may not know whether its last put took effect. It must not assume that it holds the lock,
-                // wait for a lock that it does hold, or release a lock that the rival now holds.
+                // The client may not know whether its last put took effect. It must not just assume that it holds the
+                // lock. If it does hold the lock, it must not wait for it. If the rival now holds the lock, the client
+                // must not release it.
                 let_act(world, &turn, || false);
 
                 // The client tries again, and must wait if the rival still holds the lock.

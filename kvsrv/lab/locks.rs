@@ -25,8 +25,8 @@ use crate::service::{PATIENCE, Service};
 /// without sleeping and no messages are lost.
 const SPINNING: u64 = 1000;
 
-/// How long a lock may stay free while the waiting clients are spinning. Allowing the usual [`PATIENCE`] would mean
-/// simulating a million operations.
+/// How long a lock may stay free while clients wait for it by polling without sleeping. With the usual limit of
+/// [`PATIENCE`], the run would have to simulate a million operations.
 const WHILE_SPINNING: Duration = Duration::from_secs(5);
 
 /// Tracks and checks all the locks in a run. Clones share the same state.
@@ -109,8 +109,8 @@ impl Locks {
         self.with_state(name, |state| state.holder.as_ref().is_some_and(is_its))
     }
 
-    /// Returns `true` if the lock's most recent `acquire` has returned, and its client received a reply from the server
-    /// between the time `after` and that return.
+    /// Returns `true` if the lock's most recent `acquire` has returned, and the acquiring client got a reply from the
+    /// server. The reply must have arrived no earlier than `after`, and no later than the return of `acquire`.
     pub(crate) fn has_asked_while_acquiring(&self, name: &str, after: Duration) -> bool {
         let last = self.with_state(name, |state| state.acquires.last().cloned());
         let Some(Call { client, ended: Some(ended), .. }) = last else { return false };
@@ -245,7 +245,7 @@ impl State {
         self.acquires.iter().filter(|call| call.ended.is_none())
     }
 
-    /// Returns `true` if the lock has been free for too long while a client has waited for it.
+    /// Returns `true` if a client has waited longer than `limit` for the lock while the lock was free.
     fn is_stuck(&self, limit: Duration) -> bool {
         let Some(waiter) = self.waiters().next() else { return false };
         let free_since = match self.releases.last() {
@@ -326,8 +326,8 @@ impl State {
             second.quote("acquire", history),
         ];
 
-        // A `release` needs only one put, so an extra put may have freed the lock while `first` held it. Look for a
-        // `release` that made several puts, the last of them after the last put of `first`.
+        // A `release` needs only one put. An extra put may have freed the lock while the first holder held it. So look
+        // for a `release` that made several puts, and that was still making puts after the first holder's last put.
         let first_put = first.puts(history).last().map(|put| put.called);
         let repeated = self.releases.iter().rfind(|release| {
             let puts = release.puts(history);
@@ -352,7 +352,7 @@ impl State {
             .always()
     }
 
-    /// Adds a timeline row that shows who held the lock when.
+    /// Adds a timeline row that shows the lock's holders over time.
     fn draw(&self, name: &str, run: &mut Run) {
         let acquired = self.acquires.iter().filter_map(|call| Some((call.ended?, call, true)));
         let released = self.releases.iter().map(|call| (call.began, call, false));
@@ -360,7 +360,7 @@ impl State {
         changes.sort_by_key(|(when, ..)| *when);
 
         let track = run.track(&format!("lock {name:?}"));
-        // A second holder must not look like a handover, so the row names all holders.
+        // The row names all current holders. Otherwise, two simultaneous holders would look like a normal handover.
         let mut holders: Vec<&str> = Vec::new();
         for (when, call, is_acquire) in changes {
             holders.retain(|holder| *holder != call.client);

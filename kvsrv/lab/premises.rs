@@ -18,8 +18,8 @@ pub(crate) const REJECTED: Premise = Premise::that("a put returns WrongVersion")
 
 pub(crate) const IN_DOUBT: Premise = Premise::that("a put returns Maybe after its reply was lost");
 
-/// A put was answered although one of its messages was lost. In part 2B, only the lock's own puts count, not the
-/// test's puts to `GUARDED`.
+/// A put was answered although one of its messages was lost. In part 2B, the put must come from the lock itself. The
+/// test's puts to `GUARDED` do not meet this condition.
 pub(crate) const RESENT: Premise = Premise::new(
     "a put is answered after a message was lost",
     "that puts are sent to the server, and sent again after a call without a reply",

@@ -11,8 +11,8 @@ use labworld::{Client, Env, Failure, Group, Running, World};
 
 use crate::premises;
 
-/// The time limit for an operation, and for a waiting client to acquire a free lock. It is long enough for a clerk that
-/// sleeps for a second after each lost message.
+/// How long an operation may take, and how long a waiting client may take to acquire a free lock. This is long enough
+/// even if the clerk sleeps for a second after each lost message.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Creates a test with the settings that all Lab 2 tests share.

@@ -1,4 +1,4 @@
-//! The table of calls that are waiting for a reply, which lets the network abort them when a server or link goes down.
+//! The table of calls that are waiting for a reply. The network uses it to abort calls when a server or link goes down.
 
 use std::sync::Arc;
 
@@ -33,8 +33,8 @@ pub(crate) enum Answer {
     Refused(String),
 }
 
-/// How far a call has progressed. When a server or the link back to the caller goes down, only the calls in the `Taken`
-/// phase are aborted.
+/// How far a call has progressed. A call is aborted if its server goes down or its reply link goes down, but only while
+/// the call is in the `Taken` phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// The request is in flight, or it was lost and its caller has not been told yet.

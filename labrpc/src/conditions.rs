@@ -48,8 +48,8 @@ impl DelayRange {
 /// [`Network::set_link_conditions`]: crate::Network::set_link_conditions
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Conditions {
-    /// Base latency of every request and reply, which is never zero in the presets. Each message draws its own
-    /// delay, so messages can be reordered.
+    /// Base latency of every request and reply. It is never zero in the presets. Each message draws its own delay, so
+    /// messages can be reordered.
     pub delay: DelayRange,
     /// Additional delay for requests.
     pub extra_request_delay: DelayRange,
@@ -74,8 +74,8 @@ pub struct Conditions {
     /// How long a late reply is delayed. The distribution favours short delays: an upper bound is drawn uniformly
     /// between `min` and `max`, then the delay is drawn uniformly between `min` and that bound.
     pub late_reply_delay: DelayRange,
-    /// How long a caller waits before it gets `NoReply` when a message cannot be delivered, because its link is down or
-    /// no live server is registered under the destination name.
+    /// How long a caller waits for `NoReply` if a message is undeliverable. A message is undeliverable if its link is
+    /// down, or if no live server is registered under the destination name.
     pub no_path_delay: DelayRange,
 }
 

@@ -54,8 +54,8 @@ pub(crate) struct Message {
     pub(crate) called_at: &'static Location<'static>,
     /// The call's sequence number across the whole network.
     pub(crate) number: u64,
-    /// The message's sequence number on its link. Sending the reply replaces the request's number with the reply's,
-    /// which is counted on the return link.
+    /// The message's sequence number on its link. A reply travels on the return link, so sending the reply overwrites
+    /// this field with a number from that link.
     pub(crate) on_link: u64,
     /// The call that is waiting for the reply. `None` for one-way messages, duplicates, and late requests whose caller
     /// has given up.
@@ -105,8 +105,8 @@ pub(crate) fn report_aborted(network: &Arc<Shared>, aborted: Vec<CallKey>) {
 }
 
 impl Message {
-    /// Sends a request. The outcome is sent to `answer`, which is `None` for a one-way message. `connected` says
-    /// whether the caller's node is alive; if it is not, the request is not delivered.
+    /// Sends a request, and later reports the outcome through `answer`. A one-way message has no `answer`. `connected`
+    /// is `false` if the caller's node is dead, and the request is then not delivered.
     pub(crate) fn send_request(
         mut self: Box<Self>,
         answer: Option<oneshot::Sender<Answer>>,
@@ -192,8 +192,8 @@ impl Message {
                 return self.refuse(refusal);
             }
         };
-        // The lock has been held since the link and the server were checked above, so both still exist. The call is
-        // marked `Taken` before the lock is released, so that losing the server from then on aborts the call.
+        // The link and the server still exist, because the lock has been held ever since they were checked. Mark the
+        // call as `Taken` before releasing the lock. If the server is lost after that, the call is aborted.
         state.count_served(self.route.to);
         state.stats.duplicates += u64::from(self.is_second_copy);
         state.stats.late_requests +=
@@ -205,8 +205,8 @@ impl Message {
         self.show(NetEventKind::RequestDelivered);
         self.mix(MessageKind::Request);
         if !self.is_one_way {
-            // Dropping the turn allows the next request on the link to be delivered. Do that before this call's handler
-            // runs, because the handler may wait for that next request.
+            // Give up this request's place in line, so that the next request on the link can be delivered. This must
+            // happen before the handler runs, because the handler may wait for that next request.
             self.turn = None;
         }
         let node = server.node.clone();
@@ -238,7 +238,7 @@ impl Message {
         blame::panic_at(self.called_at, &message);
     }
 
-    /// Wakes the caller with the answer, if it is still waiting.
+    /// If the caller is still waiting, sends it `answer` and wakes it.
     pub(crate) fn answer(&self, answer: Answer) {
         let Some(key) = self.call else { return };
         let call = self.network.state.lock().calls.take(key);
@@ -251,8 +251,7 @@ impl Message {
         event::after(delay, move || self.answer(answer));
     }
 
-    /// Asks the interceptor about this message, which is about to be sent. The interceptor may let other
-    /// tasks run.
+    /// Asks the interceptor what to do with this message before it is sent. Other tasks may run during this call.
     pub(crate) fn intercept(&self, kind: MessageKind) -> Decision {
         let Some(interceptor) = self.network.interceptor.get() else { return Decision::Default };
         blame::on_the_harness(|| interceptor(&self.outgoing(kind)))

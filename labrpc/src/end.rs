@@ -41,7 +41,7 @@ pub struct NoReply;
 #[derive(Clone)]
 pub struct ClientEnd(pub(crate) Link);
 
-/// The state behind a [`ClientEnd`], which also provides its `send` method.
+/// The state behind a [`ClientEnd`]. This type also provides the method that `end.send(..)` calls.
 ///
 /// `send` is defined here because a solution may add its own `send` to `ClientEnd` through a trait. An inherent method
 /// on `ClientEnd` would silently shadow the solution's method, whereas a method behind [`Deref`] is looked up last.

@@ -22,7 +22,7 @@ pub(crate) struct Fate {
     /// - A late request takes `delay` plus this duration. [`is_awaited`] decides whether its caller waits for it.
     /// - A late reply takes only this duration. It arrives even if the server or the link goes down in the meantime.
     pub(crate) late: Option<Duration>,
-    /// How long after the original a duplicate of the request arrives, or `None` if it is not duplicated.
+    /// The delay between the arrival of a request and the arrival of its duplicate. `None` if there is no duplicate.
     pub(crate) duplicate: Option<Duration>,
 }
 
@@ -78,11 +78,11 @@ impl Fate {
     }
 }
 
-/// The index of the random number that [`no_path_delay`] uses, among the numbers drawn for one message.
+/// Each message has a sequence of random numbers. [`no_path_delay`] uses the number at this index.
 ///
-/// [`Fate::draw`] uses all lower indexes, and needs more of them for a request than for a reply. For a request,
-/// `is_awaited` uses the next higher index. A new kind of fault must use an index above all of these, so that existing
-/// seeds still produce the same runs.
+/// [`Fate::draw`] uses all the earlier numbers, and a request needs more numbers than a reply. For a request,
+/// `is_awaited` uses the number after this index. A new kind of fault must use a number that comes after all of these,
+/// so that existing seeds still produce the same runs.
 const NO_PATH_OF_REQUEST: usize = 7;
 const NO_PATH_OF_REPLY: usize = 5;
 
@@ -159,9 +159,9 @@ mod tests {
             (Request, &|fate| fate.delay < Duration::from_micros(300 + 6_500), 0.25),
             (Reply, &|fate| fate.lost, 0.1),
             (Reply, &|fate| fate.late.is_some(), 2.0 / 3.0),
-            // A late reply's delay is drawn uniformly up to a maximum, which is itself drawn uniformly from 200 to
-            // 2199 ms. The delay is therefore in the lowest fraction x of that range with probability x * (1 - ln x).
-            // For 700 ms, x is 1/4, which gives 0.5966.
+            // A late reply's delay takes two uniform draws: first a maximum between 200 and 2199 ms, then the delay
+            // between 200 ms and that maximum. If a threshold is a fraction x of the way from 200 to 2199 ms, the delay
+            // is below it with probability x * (1 - ln x). For 700 ms, x is 1/4, which gives 0.5966.
             (Reply, &|fate| fate.late.is_some_and(|late| late < millis(700)), 2.0 / 3.0 * 0.5966),
         ];
         for (n, (kind, is_so, expected)) in cases.into_iter().enumerate() {

@@ -30,11 +30,11 @@ pub fn client_end(server: &str, transport: Arc<dyn Transport>) -> ClientEnd {
     ClientEnd(Link { network: Weak::new(), transport: Some(transport), ..end.0 })
 }
 
-/// Runs the handler of an encoded request in the current task, and returns the encoded reply.
+/// Handles an encoded request in the current task, and returns the encoded reply.
 ///
 /// # Errors
 ///
-/// Returns a message if the service has no such method, or cannot decode the request or encode the reply.
+/// Fails if the service has no such method, the request cannot be decoded, or the reply cannot be encoded.
 #[track_caller]
 pub fn dispatch(service: &Service, method: &str, request: &[u8]) -> Result<Vec<u8>, String> {
     labrt::harness_only!("labrpc::harness::dispatch");
@@ -70,11 +70,12 @@ pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }
 
-/// Reschedules late messages and duplicates that are still in flight, and returns how many were rescheduled.
+/// Reschedules the late messages and the duplicates that are in flight. Returns how many were rescheduled.
 ///
-/// `delay_of` is called for each message. If it returns a delay, the message arrives that long from now.
+/// `delay_of` is called for each message. If it returns a delay, the message arrives after that delay, counted from
+/// now. However, a duplicate never overtakes the original.
 ///
-/// A duplicate never overtakes the original. `delay_of` must not let other tasks run.
+/// `delay_of` must not let other tasks run.
 pub fn deliver_early(
     network: &Network,
     mut delay_of: impl FnMut(&Outgoing<'_>) -> Option<Duration>,

@@ -21,7 +21,8 @@ pub enum LateAction {
     Deliver(Duration),
     /// Drops the message. The caller gets `NoReply` immediately.
     Lose,
-    /// Leaves a request in flight, but gives its caller `NoReply`, as a timeout would. Has no effect on a reply.
+    /// If the message is a request, leaves it in flight but gives the caller `NoReply`, as a timeout would. If the
+    /// message is a reply, does nothing.
     Abandon,
 }
 

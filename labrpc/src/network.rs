@@ -41,7 +41,7 @@ impl Network {
         Network::default()
     }
 
-    /// Creates a client end for calls from the node `from` to the server `to`, which need not be registered yet.
+    /// Creates a client end with which the node `from` can call the server `to`. The server need not be registered yet.
     ///
     /// All client ends between the same pair of names use the same links.
     ///
@@ -86,10 +86,11 @@ impl Network {
 
     /// Sets whether the link from `from` to `to` is up. The other direction is a separate link.
     ///
-    /// A request is delivered only if its link is up both when it is sent and when it arrives. A reply is lost if
-    /// the return link goes down at any point after the request arrives and before the reply does, even if the link
-    /// comes back up. The caller then gets [`NoReply`](crate::NoReply) within 100 ms. The exception is a delayed
-    /// reply ([`Conditions::late_reply`]), which always arrives.
+    /// A request is delivered only if its link is up at two moments: when the request is sent, and when it arrives.
+    ///
+    /// A reply needs the return link to stay up from the request's arrival until the reply's arrival. If that link goes
+    /// down even briefly, the reply is lost, and the caller gets [`NoReply`](crate::NoReply) within 100 ms. The
+    /// exception is a delayed reply ([`Conditions::late_reply`]), which always arrives.
     ///
     /// # Panics
     ///
@@ -133,9 +134,9 @@ impl Network {
 
     /// Restricts random faults to the given messages.
     ///
-    /// Use this to replay a run with some of its faults removed. The given messages suffer the same faults as
-    /// before, and normal latency is unchanged. No other message is lost, duplicated or delivered late, unless the
-    /// conditions make its loss certain.
+    /// Use this to replay a run with some of its faults removed. The given messages suffer the same faults as in the
+    /// original run, and normal latency is unchanged. Other messages are never duplicated or delivered late. They are
+    /// lost only if the network conditions make loss certain.
     pub fn keep_faults(&self, messages: impl IntoIterator<Item = MessageId>) {
         self.shared.state.lock().faulty = Some(messages.into_iter().collect());
     }
@@ -195,9 +196,13 @@ impl fmt::Debug for Network {
 /// Traffic counters for a [`Network`](crate::Network), accumulated since it was created.
 ///
 /// Each request counts towards at most one of `requests_lost`, `late_requests`, `replies`, `replies_lost`,
-/// `no_path` and `cut_off`. It counts towards none of them if it is a one-way message, is still in flight or being
-/// handled, or arrived late after the server was gone. The second copy of a duplicated request counts only towards
-/// `duplicates`. `replies` includes `late_replies`.
+/// `no_path` and `cut_off`. These requests count towards none of the six:
+///
+/// - One-way messages.
+/// - Requests that are still in flight or being handled.
+/// - Late requests that arrived after the server was gone.
+///
+/// The second copy of a duplicated request counts only towards `duplicates`. `replies` includes `late_replies`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Stats {
     /// Requests sent.
@@ -219,6 +224,6 @@ pub struct Stats {
     /// Requests and replies that could not be delivered, because the link was down or no live server was registered
     /// under the destination name.
     pub no_path: u64,
-    /// Calls whose server disappeared, or whose reply link went down, during the call.
+    /// Calls that were interrupted because the server disappeared or the reply link went down.
     pub cut_off: u64,
 }

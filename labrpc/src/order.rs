@@ -14,7 +14,7 @@ use crate::delivery::Message;
 /// A request's place in line. Dropping it allows the next request to be delivered.
 #[derive(Default)]
 pub(crate) struct Turn {
-    /// The following request on the same link, if it has already arrived and is waiting for this `Turn` to be dropped.
+    /// Holds the link's next request if that request arrives before this `Turn` is dropped.
     next: Mutex<Option<Box<Message>>>,
 }
 

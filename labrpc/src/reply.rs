@@ -127,10 +127,10 @@ impl Message {
     }
 }
 
-/// Aborts the call if the server is killed while observers are being told about its reply.
+/// Aborts the call if the server is killed while its reply is being reported to observers.
 ///
-/// An observer may let other tasks run, and one of them may kill the server before the reply is sent. This task then
-/// unwinds and drops the guard, which makes sure that the caller gets `NoReply`.
+/// An observer may let other tasks run, and one of those tasks may kill the server before the reply is sent. The
+/// handler's task then unwinds and drops this guard. Dropping the guard makes the caller get `NoReply`.
 struct SendGuard<'a>(&'a Message);
 
 impl SendGuard<'_> {

@@ -100,7 +100,7 @@ pub(crate) struct State {
     links: Vec<Link>,
     routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
-    /// The probability that a caller whose request is late waits for the reply instead of getting `NoReply`.
+    /// When a request is late, the probability that its caller waits for the reply instead of getting `NoReply`.
     pub(crate) patience: f64,
     pub(crate) keeps_order: bool,
     /// The only messages that may suffer random faults, or `None` if any message may.
@@ -154,7 +154,8 @@ impl State {
         (link, &mut self.links[link.0])
     }
 
-    /// Appends `turn` to a link's in-order delivery queue, and returns the previous request's turn.
+    /// Appends a request to a link's in-order delivery queue. `turn` is that request's place in the queue. Returns the
+    /// previous request's place.
     pub(crate) fn line_up(&mut self, link: LinkId, turn: Weak<Turn>) -> Weak<Turn> {
         std::mem::replace(&mut self.links[link.0].last, turn)
     }
@@ -163,7 +164,7 @@ impl State {
         self.link(link).conditions.as_ref().unwrap_or(&self.conditions)
     }
 
-    /// Assigns the next sequence number on its link to a message of `bytes` bytes. Returns that number and the
+    /// Assigns a link's next sequence number to a new message, whose size is `bytes`. Returns that number and the
     /// message's fate: its delay and any faults.
     pub(crate) fn next_message(
         &mut self,
@@ -204,8 +205,8 @@ impl State {
         fate::no_path_delay(kind, messages.stream, number, self.conditions_of(link))
     }
 
-    /// Decides what the caller does when the network makes request `number` on `route` late. Returns `true` if the
-    /// caller waits for the reply, and `false` if it gets `NoReply`.
+    /// Decides whether the caller of a late request waits for the reply (`true`) or gets `NoReply` (`false`). `number`
+    /// is the request's sequence number on `route`.
     pub(crate) fn is_awaited(&self, route: &Route, number: u64) -> bool {
         fate::is_awaited(self.link(route.request_link).requests.stream, number, self.patience)
     }
@@ -214,9 +215,7 @@ impl State {
         self.servers[id.0].0.as_ref()
     }
 
-    /// Replaces the server registered under a name, and returns the previous server.
-    ///
-    /// Release all locks before dropping the result, because its handlers may own values with arbitrary destructors.
+    /// Release all locks before dropping the previous server. Its handlers may own values with arbitrary destructors.
     #[must_use]
     pub(crate) fn replace_server(
         &mut self,

@@ -15,8 +15,8 @@ use labrt::thread;
 
 const SEEDS: u64 = 1000;
 
-/// Reads a counter and writes it back in separate critical sections. Another task increments the counter in the middle
-/// of sixty other lock operations, and its update is lost if it falls between the read and the write.
+/// Reads a counter and writes it back in separate critical sections. Another task increments the counter once, halfway
+/// through sixty other lock operations. That increment is lost if it happens between the read and the write.
 fn lost_update() {
     let counter = Arc::new(Mutex::new(0));
     let other = counter.clone();

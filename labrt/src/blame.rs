@@ -20,12 +20,12 @@ pub use crate::stack::{call_stack, frames_of_lab_code};
 
 /// The separator between a panic message and the workspace line that led to the panic.
 ///
-/// If a panic occurs inside std or a third-party crate, this text and the innermost calling line in the workspace are
-/// appended to its message. This happens only if the binary has line numbers.
+/// If a panic occurs inside std or a third-party crate, labrt extends the panic message. It appends this separator and
+/// the location of the innermost caller in the workspace. This works only if the binary has line numbers.
 pub const IN_A_CALL_AT: &str = ", in a call at ";
 
-/// The reason why a task is stuck. When the watchdog fails a run and knows the reason, it attaches this value to the
-/// failure as its payload.
+/// The reason why a task is stuck. If the watchdog knows the reason when it fails a run, this value becomes the
+/// failure's payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stall {
     /// The allocator stopped the task, because the run exceeded its memory limit.
@@ -35,7 +35,7 @@ pub enum Stall {
 }
 
 thread_local! {
-    /// The location that [`panic_at`] wants reported for the panic it is raising.
+    /// The location to report for the panic that [`panic_at`] is raising.
     static PLACE: Cell<Option<&'static Location<'static>>> = const { Cell::new(None) };
 }
 
@@ -56,8 +56,8 @@ pub fn panic_at(place: &'static Location<'static>, message: &str) -> ! {
 
 /// Runs a harness callback inside a task of the code under test.
 ///
-/// In a simulation, if the callback causes a panic outside the workspace, the panic is reported at the line of this
-/// call, so that the solution is not blamed for it.
+/// The callback may cause a panic in std or a third-party crate. A simulation reports such a panic at the line that
+/// called `on_the_harness`, so that the solution is not blamed.
 #[inline]
 #[track_caller]
 pub fn on_the_harness<T>(callback: impl FnOnce() -> T) -> T {
@@ -104,7 +104,7 @@ pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     Panic { message, place, backtrace }
 }
 
-/// Returns the innermost workspace frame of a backtrace that has a line number, as `file:line`.
+/// Returns the `file:line` of a backtrace's innermost workspace frame. Frames without a line number are skipped.
 pub(crate) fn caller(backtrace: &Backtrace) -> Option<String> {
     let mut places = frames_of_lab_code(backtrace).into_iter().map(|(_function, place)| place);
     places.find(|place| is_in_workspace(place) && place.ends_with(|c: char| c.is_ascii_digit()))

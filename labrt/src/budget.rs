@@ -13,7 +13,7 @@ use crate::kernel;
 pub struct Usage {
     /// Virtual time.
     pub elapsed: Duration,
-    /// Number of scheduler steps. Each runs one task or one event.
+    /// Number of scheduler steps. Each step executes one task or one event.
     pub steps: u64,
     /// Number of live tasks.
     pub tasks: usize,
@@ -41,12 +41,13 @@ pub struct Share {
     pub memory: i64,
 }
 
-/// The auditor's decision on whether a run may continue.
+/// The decision that an `Auditor` callback returns: whether the run may continue.
 pub enum Ruling {
     /// The run continues.
     Continue,
-    /// The run continues, but more slowly, because resource use is now tracked per task. Each task's steps and memory
-    /// are added to the [`Share`] for the source line that spawned the task, until the auditor next returns `Continue`.
+    /// The run continues, and labrt starts tracking resource use per task, which slows the run down. Each task's steps
+    /// and memory count towards the [`Share`] for the source line that spawned the task. Tracking stops when the
+    /// auditor next returns `Continue`.
     Tally,
     /// The run fails as if it had panicked with this payload.
     Fail(Box<dyn Any + Send>),

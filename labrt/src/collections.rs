@@ -1,7 +1,7 @@
-//! std's hash maps and sets with a deterministic iteration order.
+//! Versions of std's hash maps and sets that have a deterministic iteration order.
 //!
-//! The types in this module use a fixed hasher, so their order is the same on every system. It is still arbitrary, so
-//! use a `BTreeMap` if order matters. std's own maps also work in the lab tests, but the seed
+//! The types in this module use a fixed hasher, so their order is the same on every system. The order is still
+//! arbitrary, so use a `BTreeMap` if it matters. You can also use std's own maps in the lab tests. However, the seed
 //! [decides their order](crate::sim::seed_std_hashers) only on Linux.
 //!
 //! std defines `new` and `with_capacity` only for its own hasher. To use them with these types, import [`HashExt`].

@@ -20,8 +20,8 @@ use crate::backend;
 pub struct Config {
     /// The seed from which all random choices of the run are derived.
     pub seed: u64,
-    /// The point at which the run diverges from the choices that its seed would normally produce, or `None` to follow
-    /// the seed throughout.
+    /// The point at which the run switches to different random numbers, or `None` to use the seed's usual random
+    /// numbers throughout.
     pub fork: Option<Fork>,
     /// The limit on the run's virtual time, or `None` for no limit. The run fails if it exceeds the limit.
     pub time_limit: Option<Duration>,

@@ -1,8 +1,8 @@
 //! Hooks that let the harness stop a run in a debugger, or observe it for a report.
 //!
-//! A *point* is the moment when a labrt call has finished waiting and is about to return: a lock has been acquired, a
-//! message sent or received, or a sleep or RPC has ended. A debugger that steps out from a point reaches the caller's
-//! code before any other task runs.
+//! A *point* is the moment when a labrt call has finished waiting and is about to return. The call has acquired a lock,
+//! sent or received a message, or finished a sleep or an RPC. If a debugger steps out of the call at that moment, it
+//! reaches the caller's code before any other task runs.
 
 use std::ffi::{CString, c_char};
 use std::hint::black_box;
@@ -118,7 +118,8 @@ extern "C" fn labrt_stop(address: usize, text: *const c_char) {
     black_box((address, text, "labrt_stop"));
 }
 
-/// Tells a debugger, if there is one, to print `text`, stop immediately, and select the caller's frame at `address`.
+/// Tells the debugger, if there is one, to print `text` and stop immediately. The debugger then selects the stack frame
+/// that is executing at `address`.
 pub fn stop_at_panic(address: usize, text: &str) {
     let text = CString::new(text).unwrap_or_default();
     black_box(labrt_panic as extern "C" fn(_, _))(address, text.as_ptr());

@@ -1,10 +1,13 @@
-//! Detects threads that code inside a run starts with `std::thread::spawn`. The simulation cannot control such a
-//! thread, so its first labrt call fails the run.
+//! Detects *foreign threads*: threads started with `std::thread::spawn` from inside a run. The simulation cannot
+//! control such a thread, so the run fails as soon as the thread calls labrt.
 //!
-//! The difficulty is finding out which run started the thread. On Linux, an unnamed thread inherits its parent's name,
-//! and each run's thread has a unique name. This does not work on other systems, without `/proc`, or with the threads
-//! backend. A thread whose run is unknown is called a *stray*. [`tracing_strays`] finds its run by rerunning the
-//! suspects one at a time. Until then, locks behave on the stray as they do outside a run, and most other calls panic.
+//! The difficulty is finding out which run started the thread. On Linux, the thread's name identifies the run: an
+//! unnamed thread inherits its parent's name, and each run's thread has a unique name. Names do not help on other
+//! systems, without `/proc`, or with the threads backend.
+//!
+//! A thread whose run is unknown is called a *stray*. [`tracing_strays`] identifies the run by repeating the suspected
+//! runs one at a time. Until then, the stray can use locks as if it were outside a run, but most other labrt calls
+//! panic.
 
 use std::cell::{Cell, OnceCell};
 use std::fs;
@@ -22,7 +25,7 @@ use crate::watchdog::Progress;
 /// The active runs in this process, each with the name of its thread.
 static RUNS: Mutex<Vec<(String, Arc<Progress>)>> = Mutex::new(Vec::new());
 
-/// The prefix of each run's thread name, which is followed by a unique number.
+/// Each run's thread is named with this prefix and a unique number.
 const PREFIX: &str = "run ";
 
 /// How long to wait after a failed run for a foreign thread to make its first labrt call. Virtual time does not wait
@@ -44,8 +47,8 @@ static SUSPECT: Mutex<Option<String>> = Mutex::new(None);
 static TURNS: RwLock<()> = RwLock::new(());
 
 thread_local! {
-    /// `true` if this is a stray (a foreign thread from an unknown run) that appeared during `tracing_strays`. If this
-    /// thread panics, the message is not printed, because the run's failure report will be more useful.
+    /// `true` if this thread is a stray (a foreign thread from an unknown run) that appeared during `tracing_strays`.
+    /// Such a thread's panic message is not printed, because the run's failure report will be more useful.
     pub(crate) static IS_TRACED: Cell<bool> = const { Cell::new(false) };
     /// `true` while this thread is repeating a run in isolation, to find out whether that run starts a foreign thread.
     static REPEATS: Cell<bool> = const { Cell::new(false) };
@@ -60,8 +63,8 @@ thread_local! {
 #[track_caller]
 pub fn tracing_strays<T>(play: impl Fn() -> T, has_failed: impl Fn(&T) -> bool) -> T {
     // After a failed run, this function may wait briefly for a stray thread to appear. Waiting after every failure
-    // would slow down shrinking and sweeps, so until a stray has been seen, only the first failure causes a wait.
-    // Linux skips even that wait, because there a thread's name usually identifies its run.
+    // would slow down shrinking and sweeps. So until a stray has been seen, it waits only after the first failure. On
+    // Linux it skips even that wait, because a thread's name usually identifies its run.
     static HAS_WAITED: AtomicBool = AtomicBool::new(cfg!(target_os = "linux"));
 
     crate::harness_only!("sim::tracing_strays");
@@ -111,9 +114,10 @@ impl Registered {
         Registered { name, progress: progress.clone() }
     }
 
-    /// Returns a failure if this run started a foreign thread that called labrt. `at` is the time when the run ended.
+    /// Returns a failure if one of this run's foreign threads has called labrt. `at` is the time when the run ended.
     ///
-    /// If the run has already `failed`, or is being repeated in isolation, this first waits briefly for such a call.
+    /// This method first waits briefly for such a call if `failed` is `true`, or if the run is being repeated in
+    /// isolation.
     pub(crate) fn failure(&self, at: Duration, failed: bool) -> Option<Failure> {
         let has_called = || self.progress.foreign_call.lock().is_some();
         if REPEATS.get() {
@@ -159,8 +163,8 @@ pub(crate) fn end_this_thread() {
         /// The run that started this thread, if it is known.
         static RUN: OnceCell<Option<String>> = const { OnceCell::new() };
     }
-    // Ignore threads that were given a name through std, as opposed to inheriting one from their parent. In particular,
-    // this exempts the run's own thread, whose final destructors may still use locks.
+    // Ignore threads that were explicitly named through std. (A name inherited from the parent does not count.) This
+    // exempts the run's own thread, whose final destructors may still use locks.
     if std::thread::current().name().is_some() {
         return;
     }

@@ -24,8 +24,8 @@ pub struct Gap {
 /// A point at which a task's view of shared state may be stale: the end of a `Gap`, or the task's first operation after
 /// it starts or wakes up.
 ///
-/// For a wake-up, `gap.after` and `gap.before` are the same location. They can also be the same for a real gap, if the
-/// code always locks through one helper function, so `is_wakeup` is needed to tell the two cases apart.
+/// For a wake-up, `gap.after` and `gap.before` are the same location. The two can also be equal for a real gap, if the
+/// code always locks through one helper function. Only `is_wakeup` tells these cases apart.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Opening {
@@ -41,7 +41,8 @@ pub struct PausePoint {
     /// The task's serial number, which is unique within its run.
     pub task: u64,
     pub spawned_at: &'static Location<'static>,
-    /// The gap or wake-up that the task has reached, or `None` if the task is about to run for the first time.
+    /// The point where the task is: the end of a gap, or a wake-up. `None` if the task is about to run for the first
+    /// time.
     pub opening: Option<Opening>,
 }
 

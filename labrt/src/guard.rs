@@ -1,18 +1,19 @@
 //! Fails a run in which a solution calls a function that is reserved for the harness.
 //!
-//! Every reserved function starts with [`harness_only!`](crate::harness_only), unless it needs a value, such as a
-//! `Node`, that only another reserved function can provide. The check uses the caller's source location to decide who
-//! made the call.
+//! Reserved functions start with [`harness_only!`](crate::harness_only), which uses the caller's source location to
+//! decide who made the call. A function omits this check only if it needs a value, such as a `Node`, that only another
+//! reserved function can provide.
 //!
 //! A call has no useful location if it goes through a function pointer, or if the function was passed by name to `std`,
 //! as in `.map(function)`. Such a call is attributed to the solution if it happens inside [`as_solution`], or in a task
-//! or handler that was created inside `as_solution`. Calls during a harness callback are exempt. A library that
-//! solutions call must therefore never pass a reserved function by name, or the solution would be blamed.
+//! or handler that was created inside `as_solution`. Calls during a harness callback are exempt. If solutions use a
+//! library, that library must never pass a reserved function by name, because the solution would be blamed.
 //!
-//! If a solution marks a function `#[track_caller]`, the calls inside it appear to come from its caller, which may be
-//! the harness. Calls from the line where the harness enters a solution are therefore attributed to the solution. For
-//! this to work, an adapter must enter the solution and call it **on the same line**, as in `raft.enter().kill()`. A
-//! test in `staff/selftest` fails if such a call is split across lines.
+//! If a solution marks a function `#[track_caller]`, calls inside that function appear to come from the function's
+//! caller. That caller may be the harness. The guard therefore notes the line where the harness enters a solution, and
+//! attributes calls from that line to the solution. For this to work, an adapter must enter the solution and call it
+//! **on the same line**, as in `raft.enter().kill()`. A test in `staff/selftest` fails if such a call is split across
+//! lines.
 //!
 //! The section "Functions of the harness" in `grade/README.md` lists the calls that this guard cannot detect.
 
@@ -53,7 +54,8 @@ macro_rules! harness_only {
     };
 }
 
-/// A function that is reserved for the harness. If a solution calls it, this is the failure's payload.
+/// Identifies a function that is reserved for the harness. If a solution calls the function, the run fails with this
+/// struct as the failure's payload.
 #[derive(Debug, Clone, Copy)]
 pub struct Reserved {
     /// The function's name, such as `Disk::copy`.
@@ -169,8 +171,8 @@ impl Drop for Section {
     }
 }
 
-/// A wrapper for a value that may belong to a solution. If it does, all calls on the value, including its destructor,
-/// are attributed to the solution, as with [`as_solution`].
+/// A wrapper for a value that may belong to a solution. If the value does belong to a solution, its methods and its
+/// destructor run as solution code, as with [`as_solution`].
 #[derive(Debug)]
 pub struct Guarded<T> {
     /// The wrapped value. This is `None` only while the wrapper is being dropped or consumed.
@@ -208,8 +210,10 @@ impl<T> Guarded<T> {
 }
 
 impl<F: FnOnce()> Guarded<F> {
-    /// Runs the wrapped closure as the body of a task. This sets `IN_SOLUTION` directly instead of using a `Section`,
-    /// whose destructor would slow down unwinding whenever a task is killed.
+    /// Runs the wrapped closure as the body of a task.
+    ///
+    /// This method sets `IN_SOLUTION` directly. A `Section` could do that, but its destructor would slow down the
+    /// unwinding of every killed task.
     #[inline]
     pub(crate) fn run_task(mut self) {
         IN_SOLUTION.set(self.entry);

@@ -69,8 +69,9 @@ fn set(keys: Keys) {
     }
 }
 
-/// Searches the thread-local storage of each loaded object for the keys that the next map would get. The keys are 128
-/// random bits, so a false match is practically impossible.
+/// Finds where std stores this thread's hash keys. Computes the keys that the next map would get, and searches for them
+/// in the thread-local storage of the executable and its shared libraries. The keys are 128 random bits, so a false
+/// match is practically impossible.
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "std has no API for its hash keys")]
 fn find() -> Option<NonNull<Keys>> {
@@ -98,8 +99,8 @@ fn find() -> Option<NonNull<Keys>> {
         let first = block.cast::<u8>().align_offset(align_of::<Keys>());
         let offsets =
             (first..size.saturating_sub(size_of::<Keys>() - 1)).step_by(align_of::<Keys>());
-        // SAFETY: each address is aligned, and within this thread's block. The reads are volatile, because the block
-        // also has padding, whose value the compiler must not reason about.
+        // SAFETY: each address is aligned, and lies within this thread's block. The block also contains padding. The
+        // reads are volatile, so that the compiler makes no assumptions about the padding's value.
         search.found = unsafe {
             let mut addresses = offsets.map(|offset| block.byte_add(offset).cast::<Keys>());
             addresses.find(|address| address.read_volatile() == search.wanted)

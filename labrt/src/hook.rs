@@ -31,7 +31,7 @@ pub(crate) struct Panic {
 }
 
 impl Panic {
-    /// Returns the message and the place to report. A panic in a library is reported at the line that called it.
+    /// Returns the message and the source line to report. If a library panicked, the line is in the library's caller.
     fn as_reported(&self) -> (String, &str) {
         let place = self.place.as_deref().unwrap_or_default();
         match self.message.rsplit_once(blame::IN_A_CALL_AT) {
@@ -159,7 +159,8 @@ fn note(panic: Panic) -> Option<String> {
     if mode() == Mode::Real {
         return Some(real::note_panic(panic));
     }
-    // This returns `None` if the kernel itself panicked. Its state is then still borrowed, so nothing can be recorded.
+    // If the kernel itself panicked, the kernel's state is still borrowed. This call then records nothing, and returns
+    // `None`.
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
         kernel.panics.push((panic.clone(), task.clone()));

@@ -1,24 +1,25 @@
-//! Counts live channels and condition variables, to make leaks visible.
+//! Counts the channels and condition variables that have not been dropped yet. A growing count reveals a leak.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::kernel;
 use crate::mode::{Mode, mode};
 
-/// A marker embedded in a channel or condition variable, which counts its owner as live until it is dropped.
+/// A marker for detecting leaks. It is stored inside a channel or a condition variable.
+///
+/// `note` adds one to the run's count of these objects (`sim::waitables`). Dropping the marker undoes that.
 #[derive(Default)]
 pub(crate) struct Live {
     counted: AtomicBool,
 }
 
 impl Live {
-    /// Creates a marker that is not counted yet, because a `const fn` cannot access the kernel.
+    /// Creates a marker. A `const fn` cannot access the kernel, so the run's count does not include the marker yet.
     pub(crate) const fn new() -> Self {
         Live { counted: AtomicBool::new(false) }
     }
 
-    /// Adds the channel or condition variable that contains this marker to the run's count of live ones. Does nothing
-    /// if it is already counted.
+    /// Adds this marker to the run's count of live channels and condition variables. Each marker is added only once.
     pub(crate) fn note(&self) {
         if mode() == Mode::Simulated && !self.counted.load(Ordering::Relaxed) {
             self.counted.store(true, Ordering::Relaxed);

@@ -25,8 +25,8 @@ pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
 pub struct Sender<T> {
     /// The state shared with the receiver, or `None` once the value has been sent.
     slot: Option<Arc<Mutex<Slot<T>>>>,
-    /// On the real engine, the receiver blocks on the other end of this crossbeam channel. Dropping this end, which
-    /// happens after `slot` is closed, disconnects the channel and so wakes the receiver. `None` in a simulation.
+    /// The sending end of a crossbeam channel, or `None` in a simulation. On real threads, the receiver blocks on that
+    /// channel. This field is dropped after `slot` is closed. The drop disconnects the channel and wakes the receiver.
     _end: Option<crossbeam_channel::Sender<Never>>,
 }
 

@@ -79,7 +79,7 @@ pub enum FailureKind {
     Livelock,
     /// A task computed for too long without a context switch, or was blocked outside labrt.
     Stuck,
-    /// A thread started with `std::thread::spawn`, which the simulation does not control, called labrt.
+    /// A thread started with `std::thread::spawn` made a call into labrt. The simulation does not control such threads.
     ForeignThread,
     /// [`Config::time_limit`](crate::sim::Config::time_limit) elapsed.
     TimeLimit,

@@ -41,8 +41,8 @@ use crate::real;
 pub struct Rng(Xoshiro256PlusPlus);
 
 thread_local! {
-    /// The value of `Fork::branch` once this thread's simulation has reached its `Fork`, and `None` until then. It is
-    /// mixed into every number that an `Rng` produces, which makes the run diverge.
+    /// The value of `Fork::branch`, or `None` until this thread's simulation reaches its `Fork`. Every `Rng` mixes this
+    /// value into its output, so that the forked run diverges from the original.
     pub(crate) static BRANCH: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
@@ -108,13 +108,13 @@ impl Stream {
         Rng::seed_from_u64(self.key)
     }
 
-    /// Like [`rng`](Self::rng), but unaffected by a [`Fork`](crate::sim::Fork). Use this for choices that apply to
-    /// the whole run.
+    /// Like [`rng`](Self::rng), but unaffected by a [`Fork`](crate::sim::Fork). Use this for random decisions that
+    /// apply to the whole run.
     pub fn fixed_rng(&self) -> Xoshiro256PlusPlus {
         self.rng().0
     }
 
-    /// Returns an independent generator for the stream's `n`-th choice. This takes only a few nanoseconds.
+    /// Returns an independent generator for the stream's `n`-th random decision. This takes only a few nanoseconds.
     #[inline]
     pub fn at(&self, n: u64) -> Rng {
         Rng::seed_from_u64(mix(self.key.wrapping_add(mix(n.wrapping_add(1)))))

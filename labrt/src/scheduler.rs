@@ -157,9 +157,9 @@ impl Scheduler {
     /// Unwinds `tasks`. If a task's destructor needs a lock that is held, the task is retried after the others, since
     /// one of them may hold the lock. A task that never gets its lock is abandoned.
     ///
-    /// Each task is given as a serial number and a slot. The slot alone is not enough, because it may be freed and
-    /// reused along the way: a destructor may kill another node, whose tasks are then unwound immediately, even if they
-    /// are also in `tasks`.
+    /// Each task is given as a serial number and a slot. The slot alone is not enough, because it may be reused while
+    /// this function runs. A destructor may kill another node. That node's tasks are then unwound immediately and their
+    /// slots are freed, even if those tasks are also in `tasks`.
     fn unwind(&mut self, mut tasks: Vec<(u64, u32)>) {
         while !tasks.is_empty() {
             let before = tasks.len();

@@ -1,7 +1,8 @@
-//! Extracts the frames that belong to lab code from a backtrace, and formats them for a failure report.
+//! Extracts the frames of lab code from a backtrace, and formats them for a failure report.
 //!
-//! Solutions are compiled with optimization, which can merge similar calls into one that has a file but no line number.
-//! `Backtrace`'s `Display` output omits the file of such a frame, so this module parses the `Debug` output instead.
+//! Solutions are compiled with optimization, and the optimizer can merge similar calls. The frame of a merged call has
+//! a file name but no line number. `Backtrace`'s `Display` output omits the file name of such a frame, so this module
+//! parses the `Debug` output instead.
 
 use std::backtrace::Backtrace;
 use std::env;

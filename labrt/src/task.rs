@@ -1,8 +1,8 @@
 //! Operations on the running task: spawning, waiting, yielding and unwinding.
 //!
-//! Every operation that can block goes through [`park`]. When a task is killed, it unwinds from there with a private
-//! panic payload, which is caught at the task's entry point. If the task had only entered the killed node with
-//! `Node::run`, the payload is caught in that call instead.
+//! Every operation that can block goes through [`park`]. A killed task unwinds from `park` with a private panic
+//! payload. The payload is normally caught at the task's entry point. However, a task can temporarily run on another
+//! node by calling `Node::run`. If only that other node is killed, `Node::run` catches the payload instead.
 
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::Arc;
@@ -206,10 +206,9 @@ pub(crate) fn must_not_block() -> bool {
 /// Suspends an unwinding task whose destructor needs a lock that another task holds. The scheduler first unwinds the
 /// other killed tasks, then resumes this one.
 ///
-/// Returns `true` if the caller should try the lock again. Returns `false`, without suspending, if it is not called
-/// from a task.
+/// Returns `true` if the caller should try the lock again. Outside a task, returns `false` immediately.
 ///
-/// If the task is unwinding because it panicked, this function fails the run, which kills all tasks.
+/// If the task is unwinding because it panicked, this function fails the run. Failing the run kills all tasks.
 pub(crate) fn wait_while_unwinding() -> bool {
     let waits = kernel::with(|kernel| {
         if kernel.current_mut().is_some_and(|task| task.unwind_to.is_none()) {
@@ -226,7 +225,8 @@ pub(crate) fn wait_while_unwinding() -> bool {
     waits
 }
 
-/// Returns an error if the running task has been killed and must unwind, even if lab code caught an earlier unwind.
+/// Returns an error if the running task has been killed. A killed task must unwind again, even if lab code caught its
+/// earlier unwind.
 #[cold]
 fn check_killed() -> Result<(), Unwinding> {
     let swallowed = kernel::with(|kernel| {

@@ -94,7 +94,7 @@ where
 {
     let (send, end) = oneshot::channel();
     let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
-    // If the task ends early, or never starts, `send` is dropped, which wakes the joining task.
+    // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
     let body = Guarded::of_caller(move || send.send(f()));
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
     task::preemption_point();

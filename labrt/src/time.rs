@@ -105,8 +105,8 @@ impl Instant {
         Some(Instant { nanos: self.nanos.checked_sub(nanos)? })
     }
 
-    /// Returns the wall-clock time at which the calling node's clock will reach this instant. Works only on the real
-    /// engine.
+    /// Returns the wall-clock time at which the calling node's clock will reach this instant. Works only when running
+    /// in real time, outside the simulator.
     pub(crate) fn to_wall(self) -> std::time::Instant {
         real::to_wall(self.nanos)
     }

@@ -133,15 +133,15 @@ impl Progress {
     }
 }
 
-/// The factor by which the CPU time limit is raised for tasks on the main node, because they run the test itself.
+/// Tasks on the main node run the test itself, so their CPU time limit is multiplied by this factor.
 const MAIN: u32 = 4;
 
 /// The longest expected interval between two checks. After a longer one, the watchdog assumes that the whole process
 /// was suspended, and restarts its measurements.
 const STOPPED: Duration = Duration::from_secs(1);
 
-/// The wall-clock limit for a step, as a multiple of the step's CPU time limit. This is a fallback for when the OS does
-/// not report a thread's CPU time, or whether the thread is asleep.
+/// The wall-clock limit for a step, as a multiple of the step's CPU time limit. This limit is a fallback. It applies
+/// only if the OS cannot report a thread's CPU time, or cannot report whether the thread is asleep.
 const WALL: u32 = 20;
 
 /// Monitors a simulation from the thread that started it, by comparing snapshots of its progress.
@@ -151,14 +151,14 @@ pub(crate) struct Watchdog {
     called: Instant,
     /// The snapshot taken when the watchdog first saw the current step.
     step: Seen,
-    /// The snapshot from which the watchdog measures a visit: a `Node::run` call that executes a server's or client's
-    /// code. It is retaken for each new step and each new visit.
+    /// The snapshot from which the current visit is measured. A *visit* is a `Node::run` call that executes a server's
+    /// or client's code. The snapshot is retaken for each new step and each new visit.
     visit: Seen,
-    /// The snapshot taken at the start of the current measurement window, whose length is `patience`. A window can span
-    /// many steps, so it reveals a task that blocks outside labrt briefly but repeatedly.
+    /// The snapshot taken at the start of the current measurement window. A window lasts for `patience`, and can span
+    /// many steps. It therefore reveals a task that blocks outside labrt briefly but repeatedly.
     period: Seen,
-    /// The last time that the process's output was seen blocked by a slow reader, or the start of the run if that has
-    /// not happened.
+    /// The last time at which the watchdog saw a slow reader blocking the process's output. Initially, this is the
+    /// start of the run.
     backed_up: Instant,
 }
 
@@ -243,8 +243,8 @@ impl Watchdog {
         let is_main = task.as_ref().is_none_or(|task| task.node == "main");
         let longest = if is_main { self.patience * MAIN } else { self.patience };
         let (step, visit) = (now.since(&self.step), now.since(&self.visit));
-        // The test's own tasks get a longer CPU time limit. While such a task is calling into a server, hold the
-        // server's code to the normal limit, `patience`.
+        // The test's own tasks get a longer CPU time limit. But when such a task calls into a server, the normal limit,
+        // `patience`, applies to that call.
         let too_long = visit.used.filter(|used| *used >= self.patience);
         let too_long = too_long.or(step.used.filter(|used| *used >= longest));
 
@@ -253,8 +253,8 @@ impl Watchdog {
         let is_blocked = |spent: Spent| {
             spent.wall >= self.patience && spent.is_idle() && is_asleep == Some(true)
         };
-        // If a slow reader, such as a pager, has blocked the output during this step, do not report the task as
-        // blocked. The CPU time limit applies regardless.
+        // A slow reader, such as a pager, can block the process's output. If that happened during this step, do not
+        // report the task as blocked. The CPU time limit still applies.
         let is_excused = self.backed_up > self.step.at;
         let is_measured = step.used.is_some() && is_asleep.is_some();
 

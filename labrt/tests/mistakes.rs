@@ -139,7 +139,8 @@ fn mistakes_are_explained() {
                 time::sleep(Duration::from_millis(300));
             }
         }),
-        // A `std` thread is not part of the run. It holds the underlying lock, which a simulated task cannot wait for.
+        // A `std` thread is not part of the run. Here such a thread holds the mutex's underlying lock, and a simulated
+        // task cannot wait for that lock.
         (FailureKind::ForeignThread, "foreign-lock", || {
             let mutex = Arc::new(Mutex::new(()));
             let (foreign, barrier) = (mutex.clone(), Arc::new(std::sync::Barrier::new(2)));
@@ -165,7 +166,7 @@ fn mistakes_are_explained() {
     }
 }
 
-/// These deadlocks arise because a waiting writer blocks new readers, and itself waits for every current reader.
+/// A waiting writer blocks new readers, and it also waits for every current reader. This causes the deadlocks below.
 #[test]
 fn deadlocks_of_readers_and_writers_are_explained() {
     fn spawn(name: &str, task: impl FnOnce() + Send + 'static) {
@@ -180,7 +181,7 @@ fn deadlocks_of_readers_and_writers_are_explained() {
             spawn("writer", move || drop(written.write()));
             let _second = lock.read();
         }),
-        // The waiting writer is not the cause here, so the message leaves it out.
+        // The waiting writer does not cause this deadlock, so the message does not mention the writer.
         ("read-while-writing", || {
             let lock = Arc::new(RwLock::new(()));
             let written = lock.clone();
@@ -286,8 +287,8 @@ fn no_room_for_another_stack() {
     expect_failure(config, FailureKind::TooManyTasks, "no-room-for-a-stack", || ());
 }
 
-/// Two runs of one seed differ if the first changes a static that the second reads. The message shows the first step
-/// that differs. For each run, it also shows the line where the task had been waiting before that step.
+/// The first run modifies a static variable, so a second run of the same seed behaves differently. The message shows
+/// the first step that differs. For each run, it also shows the line where the task had been waiting before that step.
 #[test]
 fn nondeterminism_is_detected() {
     static RUNS: AtomicU64 = AtomicU64::new(0);

@@ -1,5 +1,5 @@
-//! Tests the detection of strays. A stray is a thread, started with `std::thread::spawn`, whose OS thread name does not
-//! reveal which run started it. This test uses the threads backend, because it makes all such threads strays on any OS.
+//! Tests the detection of strays. A stray is a thread started with `std::thread::spawn` whose OS name does not identify
+//! its run. This test uses the threads backend, where every thread started that way is a stray on any OS.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -49,8 +49,8 @@ impl fmt::Display for Call {
     }
 }
 
-/// Returns the failure to report when the same `map` or `reduce` call is made twice, although no fault was injected
-/// into the workers that made the calls.
+/// Returns the failure to report when healthy workers make the same `map` or `reduce` call twice. A worker is healthy
+/// if no fault was injected into it.
 pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
     if first.is_partial && second.is_partial {
         return split(first, second);

@@ -22,10 +22,11 @@ pub(crate) const TASK_IS_TAKEN_OVER: Premise = Premise::new(
 /// The longest time that a stall or a delay can last. It ends then, even if the event it waits for has not happened.
 pub(crate) const LONGEST: Duration = Duration::from_secs(40);
 
-/// A planned fault. It hits whichever worker starts a given attempt in `phase`. An attempt is one execution of a task.
+/// A planned fault. It targets one *attempt*, which is one execution of a task. The fault hits whichever worker starts
+/// that attempt.
 ///
-/// Despite its name, `task` is the number of that attempt. Attempts, including retries, are numbered from 0 in the
-/// order in which they start.
+/// The `phase` and `task` fields identify the attempt. Despite its name, `task` is an attempt number. The attempts of a
+/// phase, including retries, are numbered from 0 in the order in which they start.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault {
     pub(crate) phase: Phase,
@@ -57,10 +58,10 @@ pub(crate) enum Effect {
     Crash(Duration),
     /// The worker crashes, and is replaced only if no other worker is left.
     Loss,
-    /// The worker freezes until the `Until` event. If a `When` is given, the worker crashes at that point after it
-    /// resumes.
+    /// The worker freezes until the given event occurs, and then resumes. If a `When` is given, the worker later
+    /// crashes at that point.
     Stall(Until, Option<When>),
-    /// The network holds back the worker's request until the `Until` event.
+    /// The network holds back the worker's request until the given event occurs.
     Late(Until),
 }
 
@@ -119,11 +120,11 @@ impl Faults {
 }
 
 impl Job {
-    /// Handles the start of a task attempt. `number` is the attempt's number within its phase, and `call` is its first
-    /// call to `map` or `reduce`.
+    /// Handles the start of a task attempt. `number` is the attempt's number within its phase. `call` is the attempt's
+    /// first call to `map` or `reduce`.
     ///
-    /// Assigns the faults planned for this attempt to its worker. Also ends the stalls and delays that were waiting for
-    /// this task to be taken over or, if this is a reduce task, for reducing to begin.
+    /// Assigns the faults planned for this attempt to its worker. Also ends each stall or delay that was waiting for
+    /// another worker to take over this task. A reduce attempt also ends those that were waiting for reducing to begin.
     pub(crate) fn arm(&self, call: &Call, number: usize) {
         let own = self
             .plan
@@ -152,8 +153,8 @@ impl Job {
         drop(over);
     }
 
-    /// Starts the fault, if any, that is due now that `worker` is about to perform the action `moment`. Returns `true`
-    /// if the network must delay the request that the worker is sending.
+    /// Handles an action that `worker` is about to perform. `moment` is the kind of action. If a fault is due at this
+    /// action, starts the fault. Returns `true` if the network must delay the request that the worker is sending.
     pub(crate) fn offer(self: &Arc<Job>, worker: ServerId, moment: Moment) -> bool {
         if moment == Moment::File(Action::Write)
             && let Some(own) = self.last_call(worker)

@@ -26,7 +26,7 @@ impl Files {
         }
     }
 
-    /// Returns `true` if the file that a worker last used has been written or removed in this job.
+    /// Returns `true` if the worker's most recently used file has been written or removed during this job.
     pub(crate) fn last_has_changed(&self, worker: ServerId) -> bool {
         self.used.get(&worker).is_some_and(|path| self.changes.contains_key(path))
     }

@@ -43,7 +43,7 @@ const SHORTEST_TIMEOUT: Duration = Duration::from_millis(900);
 /// The requirement that a slow task gets 10 s before it is reassigned.
 pub(crate) const LONG_TIMEOUT: Requirement = Requirement::new("a long timeout", "1A::job_count");
 
-/// The requirement that workers exit after the job, and not before.
+/// The requirement that workers keep running until the job is done, and then exit.
 pub(crate) const WORKERS_EXIT: Requirement = Requirement::new("workers exit", "1A::early_exit");
 
 /// Creates a test with the settings that all Lab 1 tests share.
@@ -297,7 +297,7 @@ impl Job {
     }
 }
 
-/// Wraps the plan's application so that the tester sees every call that workers make.
+/// Wraps the job's MapReduce application, so that the tester sees every call to `map` and `reduce`.
 struct Watched(Weak<Job>);
 
 impl App for Watched {

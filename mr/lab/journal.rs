@@ -24,9 +24,9 @@ pub(crate) struct Journal {
     tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
     /// The files that each worker has created for each task. A renamed file is listed under its new name.
     made: Mutex<BTreeMap<(ServerId, String), BTreeSet<String>>>,
-    /// For each task, the number of markers in its timeline row right after the latest remark was added. A remark is a
-    /// marker that reports a problem with a call's arguments. If the row has not grown since, it already ends with a
-    /// remark and needs no other.
+    /// For each task, the number of markers that its timeline row had just after the row's latest remark. A remark is a
+    /// marker that reports a problem with a call's arguments. `Journal::call` uses this number to tell whether the row
+    /// still ends with a remark, and so avoids adding two remarks back to back.
     remarked: Mutex<BTreeMap<String, usize>>,
 }
 
@@ -49,8 +49,8 @@ impl Journal {
 
     /// Records a call to `map` or `reduce`. `remark` describes anything wrong with the call's arguments.
     ///
-    /// The call gets a marker in its task's row only if it is the first call of an attempt, or if it has a remark and
-    /// the row does not already end with one.
+    /// The first call of an attempt always gets a marker in its task's row. A later call gets a marker only if it has a
+    /// remark, and the row does not already end with a remark.
     pub(crate) fn call(&self, call: &Call, remark: &str) {
         let Call { worker, task, .. } = call;
         let before = self.tasks.lock().insert(*worker, (call.phase, task.clone()));
@@ -68,8 +68,8 @@ impl Journal {
         }
     }
 
-    /// Records a file operation in the timeline. Creating, renaming or removing an output file is shown in that file's
-    /// row. Removing any other file is shown in the row of the task that the worker is running.
+    /// Records a file operation in the timeline. An output file's row shows when that file is created, renamed or
+    /// removed. If a worker removes any other file, the removal appears in the row of the worker's current task.
     pub(crate) fn operation(
         &self,
         node: ServerId,
@@ -96,8 +96,8 @@ impl Journal {
         }
     }
 
-    /// Records that the worker's current attempt has ended, and lists the files that it has created. `what` describes
-    /// how it ended, such as "crashes".
+    /// Records that the worker's current attempt has ended, and lists the files that the worker created for the task.
+    /// `what` describes how the attempt ended, such as "crashes".
     ///
     /// An attempt ends when the worker next sends a request or crashes. Does nothing if no attempt is in progress.
     pub(crate) fn end(&self, worker: ServerId, what: &str) {

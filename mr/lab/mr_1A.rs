@@ -67,7 +67,7 @@ fn job_count() {
     });
 }
 
-/// `done` stays `false` and no worker exits until the output is complete. Afterwards, all workers exit.
+/// Until the output is complete, `done` returns `false` and every worker keeps running. Afterwards, all workers exit.
 #[test]
 fn early_exit() {
     let lab = lab("1A", "nobody exits early").worth(3, &[WORK_IS_SHARED]);
@@ -78,7 +78,7 @@ fn early_exit() {
     });
 }
 
-/// Task numbers with two digits, an empty input, and unusual keys and values do not corrupt the output.
+/// The output is correct for a job that has two-digit task numbers, an empty input, and unusual keys and values.
 #[test]
 fn unusual_inputs() {
     lab("1A", "many tasks, empty files, odd keys").worth(1, &[WORK_IS_SHARED]).run(|world| {

@@ -81,14 +81,14 @@ fn crash_worker() {
     });
 }
 
-/// The job finishes although crashed workers are not replaced, and only one of eight remains.
+/// The job finishes even though crashed workers are not replaced. Of eight workers, only one is left at the end.
 #[test]
 fn the_last_worker_finishes_the_job() {
     let lab = lab_1b("workers crash, and are not replaced", 2);
     lab.run(|world| {
-        // One worker is lost during the map phase, and the others one by one during the reduce phase. Lost tasks must
-        // be reassigned, but slow map tasks must not. A coordinator cannot measure its timeout by counting requests for
-        // work, because their rate varies: five idle workers send them at first, and only one does at the end.
+        // One worker is lost during the map phase. The others are lost one by one during the reduce phase. Their tasks
+        // must be reassigned, but slow map tasks must not. Five idle workers ask for work at first, and only one asks
+        // at the end. A coordinator therefore cannot measure its timeout by counting these requests.
         let losses = (0..7).map(|task| fault(Reduce, task, IN_THE_CALL, Loss));
         let faults = losses.chain([fault(Map, 2, IN_THE_CALL, Loss)]).collect();
         let plan = Plan { faults, map_ms: SLOW, ..Plan::new(world, 3, 4, 8) };
@@ -135,9 +135,9 @@ fn a_task_is_reported_twice() {
 #[test]
 fn a_map_is_reported_among_the_reduces() {
     lab_1b("the report of a map arrives while reducing", 2).run(|world| {
-        // The workers on the first two reduce tasks crash. A report that a map task has finished is held back until the
-        // reduce phase begins. Despite that report, the coordinator must treat those two reduce tasks as unfinished,
-        // and reassign them.
+        // One map worker reports its task as finished, but the network delays the report until the reduce phase begins.
+        // The workers that run the first two reduce tasks crash. Despite the late report, the coordinator must treat
+        // both reduce tasks as unfinished, and reassign them.
         let crashes = (0..2).map(|task| fault(Reduce, task, IN_THE_CALL, Crash(SOON)));
         let late = fault(
             Map,
@@ -155,16 +155,16 @@ fn a_slow_worker_damages_nothing() {
     lab_1b("a worker goes on after its task was finished", 3).runs_per_seed(10).run(|world| {
         let mut rng = world.rng("faults");
 
-        // In each phase, one worker stalls at a file operation. It resumes either when its phase is over or just as its
-        // replacement writes a file, and then crashes at a later file operation. The output must be correct when the
-        // job is done, and the resumed worker must not damage it afterwards.
+        // In each phase, one worker stalls at a file operation. The worker resumes either when the phase is over or
+        // just as its replacement writes a file. The resumed worker then crashes at a later file operation. The output
+        // must be correct when the job is done, and the resumed worker must not damage the output afterwards.
         let slow = [(Map, Until::Reducing), (Reduce, Until::Done)].map(|(phase, until)| {
             let until = if rng.random_bool(0.3) { Until::RivalWrites } else { until };
             let when = if rng.random() { When::Files(0) } else { any_operation(&mut rng) };
             fault(phase, 0, when, Stall(until, Some(any_operation(&mut rng))))
         });
-        // In some runs, another worker stalls just before it opens a file, and resumes only when the job is done. At
-        // the moment it stalls, it has typically been given its next task but has read none of that task's input.
+        // In some runs, another worker stalls just before opening a file, and resumes only when the job is done.
+        // Typically, this worker has received a task but has not yet read any of the task's input.
         let unread =
             fault(Reduce, 1, When::At(Moment::File(Action::Open)), Stall(Until::Done, None));
         run_with(world, slow.into_iter().chain(rng.random_bool(0.3).then_some(unread)));
@@ -176,8 +176,8 @@ fn a_slow_worker_damages_nothing() {
 fn a_fault_at_every_file_operation() {
     lab_1b("a fault at each file operation in turn", 2).runs_per_seed(3).run(|world| {
         let mut rng = world.rng("faults");
-        // In each phase, the first attempt crashes or stalls at its first file operation, the second attempt at its
-        // second, and so on, until an attempt finishes before it reaches its fault.
+        // In each phase, the n-th attempt crashes or stalls at its n-th file operation. Eventually an attempt needs
+        // fewer than n file operations, and so finishes without a fault.
         let faults = [Map, Reduce].into_iter().flat_map(|phase| {
             let effect = if rng.random() { Crash(SOON) } else { Stall(Until::TakenOver, None) };
             (0..20).map(move |n| fault(phase, n, When::Files(n), effect))
@@ -198,7 +198,7 @@ fn generated_runs() {
             return run(world, racing_timeouts(world, &mut races));
         }
 
-        // The other half run a small job with one to five random faults.
+        // Each of the remaining runs uses a small job with one to five random faults.
         let mut rng = world.rng("faults");
         let [maps, reduces, workers] = [1..=4, 1..=5, 1..=4].map(|range| rng.random_range(range));
         let faults =
@@ -208,7 +208,7 @@ fn generated_runs() {
     });
 }
 
-/// Plans a job whose timeouts race with the requests of idle workers and with late reports.
+/// Plans a job in which task timeouts race with two kinds of message: idle workers' requests, and late reports.
 fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
     let [maps, reduces, workers] = [1..=3, 1..=3, 3..=5].map(|range| rng.random_range(range));
     // Replace a crashed worker after 9.5 s, just before its task times out. A replacement that started earlier would
@@ -218,7 +218,7 @@ fn racing_timeouts(world: &World, rng: &mut Rng) -> Plan {
     for (phase, tasks) in [(Map, maps), (Reduce, reduces)] {
         faults.push(fault(phase, 0, AT_THE_REPORT, Late(Until::Done)));
         // The late report may make a buggy coordinator count one task as finished twice. That bug shows only while
-        // another task is unfinished, so crash the workers on other tasks, some of them repeatedly.
+        // another task is unfinished. So crash the workers that run other tasks. Some tasks lose several workers.
         let crashed = (1..tasks + 3).filter(|_| rng.random_bool(0.7));
         faults.extend(crashed.map(|task| fault(phase, task, IN_THE_CALL, crash)));
     }

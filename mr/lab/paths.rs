@@ -1,8 +1,8 @@
-//! Checks that `map` receives the full path of an input that is in a directory.
+//! Checks that `map` receives the full path when an input file is in a directory.
 //!
-//! A solution may derive its own file names from the input names. Such a solution cannot finish a job whose input is in
-//! a directory, and is not required to. The check therefore runs the job in a separate simulation, which ends at the
-//! first call to `map`. Only the file name passed to that call is checked.
+//! A solution may derive its own file names from the input names. Such a solution cannot finish a job if an input is in
+//! a directory, and the lab does not require it to. The check therefore runs the job in a separate simulation, and ends
+//! that simulation at the first call to `map`. Only the file name passed to that call is checked.
 
 use std::sync::Arc;
 use std::time::Duration;

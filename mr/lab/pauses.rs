@@ -22,12 +22,12 @@ use crate::job::Job;
 /// The shortest task timeout that the lab allows.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long after its first call to `map` or `reduce` a task counts as overdue, meaning that it may have timed out.
-/// This is slightly less than `TIMEOUT`, because the task was assigned a little before that call.
+/// A task counts as *overdue* this long after its first call to `map` or `reduce`. An overdue task may have timed out.
+/// The value is slightly less than `TIMEOUT`, because the task was assigned a little before that call.
 const OVERDUE: Duration = Duration::from_millis(9900);
 
-/// The maximum total length of the pauses that overlap any window of length [`TIMEOUT`]. This limit ensures that a
-/// healthy worker finishes in time, however many locks and channels its requests pass through.
+/// The maximum total length of the pauses in any period of length [`TIMEOUT`]. A pause that overlaps the period counts
+/// in full. This limit lets a healthy worker finish in time, no matter how many locks and channels its requests use.
 const BUDGET: Duration = Duration::from_secs(5);
 
 /// The maximum length of a long pause. It equals the longest time that an idle worker may sleep between two requests.
@@ -91,8 +91,8 @@ impl Pauses {
             return None;
         }
 
-        // Prefer to pause at sites that threads rarely reach, which are more likely to be in the code that handles a
-        // timeout. Without this preference, pauses in polling loops would use up `BUDGET`.
+        // Prefer to pause at rarely visited sites. Such sites are more likely to be in the code that handles a timeout.
+        // Without this preference, pauses in polling loops would use up `BUDGET`.
         let delivers_reports = self.rng.random_range(0..visits) < 3 && self.rng.random_bool(0.8);
         let length = if delivers_reports {
             SHORT
@@ -114,8 +114,8 @@ impl Pauses {
 impl Job {
     /// Installs the hook that pauses the solution's threads.
     ///
-    /// No thread is paused until a fault has hit a task and that task is old enough to have timed out. Races that do
-    /// not involve a timeout are already tested in part 1A.
+    /// Pauses begin only once a map or reduce task that was given a fault is old enough to have timed out. Part 1A
+    /// already tests the races that do not involve a timeout.
     pub(crate) fn pause_threads(self: &Arc<Job>) {
         *self.world.measures().environment.lock() =
             Some("threads are paused between locks; the replay file lists the pauses".to_owned());

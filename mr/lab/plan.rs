@@ -24,8 +24,8 @@ pub(crate) struct Plan {
     /// The range of durations for all `reduce` calls of one task combined, in milliseconds.
     pub(crate) reduce_ms: RangeInclusive<u64>,
     pub(crate) faults: Vec<Fault>,
-    /// Whether the tester pauses the solution's threads at points where they hold no lock. The pauses begin only once a
-    /// map or reduce task has been hit by a fault and may have timed out. See `pauses.rs`.
+    /// Whether the tester pauses the solution's threads at points where they hold no lock. The pauses begin once a
+    /// fault has hit a map or reduce task and enough time has passed for that task to time out. See `pauses.rs`.
     pub(crate) has_pauses: bool,
     /// The requirements that this test enforces. Violating any other only produces a warning.
     pub(crate) demands: &'static [Requirement],

@@ -236,8 +236,8 @@ impl Counters {
             .raise()
     }
 
-    /// Checks that a call had a reason to return an error. Fails the run if the server executed the operation well
-    /// before the call returned, and was the leader of `term` throughout.
+    /// Checks that a `submit` call did not return an error without a reason. Fails the run if the server executed the
+    /// operation well before the call returned, and the server remained the leader of `term` throughout.
     fn expect_no_missed_output(&self, submit: &Submit, term: Term) {
         /// A `submit` call may still return an error this long after its operation was executed, because its timeout
         /// can race with the execution.
@@ -247,8 +247,8 @@ impl Counters {
         else {
             return;
         };
-        // Excuse the error if it raced with the execution, or if the tester has paused a task since the execution. The
-        // paused task may have been the caller, or the one that delivers the output.
+        // Excuse the error if the call returned within `RACE` of the execution. Also excuse it if the tester has paused
+        // a task since the execution. The paused task may have been the caller, or the task that delivers the output.
         let is_excused = returned.at < executed + RACE || has_held_up_since(self.world(), executed);
         if is_excused || self.look(server) != Some((term, true)) {
             return;
@@ -281,9 +281,10 @@ impl Counters {
         self.expect_returns(submits, limit, when, "");
     }
 
-    /// Like [`expect_all_return`](Self::expect_all_return), but with a `hint` for the failure report. A more specific
-    /// hint replaces it if the server has executed the stuck call's operation, or was not the leader when that call
-    /// began.
+    /// Like [`expect_all_return`](Self::expect_all_return), but adds `hint` to the failure report.
+    ///
+    /// The report uses a more specific hint in two cases: the server has executed the stuck call's operation, or the
+    /// server was not the leader when the call began.
     pub(crate) fn expect_returns(
         &self,
         submits: &[Submit],
@@ -338,10 +339,11 @@ impl Counters {
         }
     }
 
-    /// Checks that killing each server has also stopped its Raft. Call this after all servers have been killed.
+    /// Checks that each server's `kill` has also stopped that server's Raft. Call this after killing all servers.
     ///
-    /// If requests are still being sent, the tester kills the Raft instances directly. The check fails only if that
-    /// stops the requests. Otherwise the bug is in Raft, and this check covers only the `rsm` layer.
+    /// If the servers still send requests, the tester kills the Raft instances directly. If the requests then stop, the
+    /// `rsm` layer is at fault and the check fails. If they continue, the bug is in Raft. The check then passes,
+    /// because it covers only the `rsm` layer.
     pub(crate) fn expect_rafts_to_stop(&self) {
         let killed = sim::elapsed();
         if self.falls_silent() {

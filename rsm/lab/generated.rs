@@ -1,5 +1,5 @@
-//! Generated runs that consist of one campaign round (client operations under faults), with the cluster and the faults
-//! chosen by the seed. This module also pauses the solution's tasks, to expose races.
+//! Generated runs. Each run is one round of a campaign: clients perform operations while faults occur. The seed chooses
+//! the cluster and the faults. This module also pauses the solution's tasks, to expose races.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,8 +53,8 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
     campaign.run_workload(cluster, workload);
 }
 
-/// Exposes races at startup. Each of a server's first few pause points after a start or restart may pause its task for
-/// up to a second. After that, tasks are paused only occasionally, for a few milliseconds.
+/// Pauses tasks to expose races at startup. After a server starts or restarts, each of its first few operations on a
+/// lock or channel may be delayed by up to a second. Later pauses are occasional, and last a few milliseconds.
 pub(crate) fn hold_up_new_tasks(world: &World) {
     const FIRST: u32 = 3;
     let mut steps = BTreeMap::new();

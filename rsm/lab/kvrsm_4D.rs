@@ -3,11 +3,11 @@
 //! In every test, the clients' history must be linearizable. That check covers every result, including those that a
 //! test discards with `let _`. The top of `rsm_4C.rs` explains `worth` and coverage conditions.
 //!
-//! [`Service::play`] adds final checks that the test's body does not show. All servers crash and restart, and then one
-//! minority after another is disconnected. Each time, the remaining servers must serve two new clients. Both clients
-//! try a put with the same version number, and one of them then reads the first key that the test wrote.
+//! [`Service::play`] adds final checks that the test's body does not show. All servers crash and restart. Then the
+//! tester disconnects several minorities, one at a time. Each time, the remaining servers must serve two new clients.
+//! Both clients try a put with the same version number. One client then reads the first key that the test wrote.
 //!
-//! Many tests consist of one call to `run`, whose comment lists their steps.
+//! Many tests consist of one call to `run`. The comment on `run` lists the steps of those tests.
 
 use std::time::Duration;
 
@@ -44,10 +44,11 @@ const fn lab_4d(title: &'static str) -> Test {
     lab("4D", title, &["raft", "rsm", "kvrsm"])
 }
 
-/// Runs a campaign (rounds of client operations under faults) on `keys` keys. It is no stricter than MIT's Go tests.
+/// Runs a campaign (rounds of client operations under faults). The campaign is no stricter than MIT's Go tests. `keys`
+/// is the number of keys.
 ///
-/// `Campaign::of(n)` has `n` clients. Each repeatedly gets a key and puts a new value at the version that it read.
-/// Every second client uses only the first key, so that puts conflict. A round has these steps:
+/// `Campaign::of(n)` has `n` clients. Each client repeatedly gets a key, and puts a new value at the version that it
+/// read. Every second client uses only the first key, so that puts conflict. A round has these steps:
 ///
 /// - The clients run for a second without crashes or partitions, and keep running through the next steps.
 /// - Four more seconds pass. With `partitions`, the servers are split into two new groups about once a second.
@@ -94,8 +95,8 @@ fn speed() {
     });
 }
 
-/// Has one client put a thousand values back to back, and checks that they take at most a third of a heartbeat interval
-/// on average. Only the total time is limited, so one election along the way does no harm.
+/// Makes one client do a thousand puts back to back. Checks that the average put takes at most a third of a heartbeat
+/// interval. Only the total time is limited, so one election along the way does no harm.
 fn expect_speed(service: &Service) {
     const PUTS: u32 = 1000;
     /// The limit on the mean time per put: a third of a 100 ms heartbeat interval, as in the Go tests.
@@ -146,7 +147,7 @@ fn unreliable() {
 }
 
 /// During a partition, the majority executes operations and the minority executes none. When the partition ends, the
-/// clients that were waiting on the minority are served (Raft 8).
+/// minority's waiting clients get their answers (Raft 8).
 #[test]
 fn one_partition() {
     let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
@@ -154,7 +155,7 @@ fn one_partition() {
         Service::play(world, FIVE.as_in_go(), |service| {
             service.client().overwrite("k", "before");
 
-            // Split the five servers, with the leader on the side of two, and make the network lossy.
+            // Split the leader and one follower off from the other three servers, and make the network lossy.
             let old_leader = service.expect_settled_leader();
             let minority = [old_leader, service.after(old_leader, 2)];
             world.set_conditions(LOSSY);
@@ -164,8 +165,8 @@ fn one_partition() {
             let majority_client = client_of_majority(service, &service.all_but(&minority));
             majority_client.overwrite("k", "in the majority");
 
-            // Two more clients reach only the minority. Neither may get an answer, not even to a get: the minority's
-            // copy of the key is out of date.
+            // Two more clients reach only the minority. Neither client may receive an answer. Even a read must wait,
+            // because the minority's copy of the key is out of date.
             let put = service.client_of(&minority).begin(|client| {
                 let _ = client.put("k", "in the minority", Version(2));
             });
@@ -233,7 +234,7 @@ fn many_partitions_many_clients() {
     });
 }
 
-/// Puts that a client saw complete survive crashes, even of all servers (Raft 8).
+/// An acknowledged put survives crashes, even if all servers crash (Raft 8).
 #[test]
 fn persist_one_client() {
     lab_4d("restarts, one client").worth(2, &[READ_AFTER_RESTART]).run(|world| {
@@ -276,7 +277,8 @@ fn persist_partition_unreliable() {
     });
 }
 
-/// The service is linearizable with all faults, fifteen clients, seven servers and a hundred keys (Raft 8).
+/// The service is linearizable with crashes, partitions and an unreliable network. The test uses fifteen clients, seven
+/// servers and a hundred keys (Raft 8).
 #[test]
 fn persist_partition_unreliable_linearizable() {
     let premises = &[READ_AFTER_RESTART, TWO_LEADERS_ANSWER, ANSWERED_DESPITE_LOSS];
@@ -322,7 +324,7 @@ fn snapshot_rpc() {
             }
             service.expect_short_logs_at_rest();
             // Restart S0 and S1, because a Raft may keep entries in memory even though its snapshot covers them. After
-            // the restart, they no longer have those entries, and must send S2 the snapshot instead.
+            // the restart, the two servers no longer have those entries, and must send S2 the snapshot instead.
             service.start_again(s0);
             service.start_again(s1);
 
@@ -373,7 +375,7 @@ fn snapshot_speed() {
     });
 }
 
-/// A restarted server recovers every key and its version from its snapshot and the log entries after it (Raft 7).
+/// A restarted server uses its snapshot and the later log entries to recover every key and version (Raft 7).
 #[test]
 fn snapshot_recover() {
     let premises = &[READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT];
@@ -424,8 +426,8 @@ fn snapshot_unreliable_recover_concurrent_partition() {
     });
 }
 
-/// The service is linearizable with snapshots, all faults, fifteen clients, seven servers and a hundred
-/// keys (Raft 7, 8).
+/// The service is linearizable with snapshots, crashes, partitions and an unreliable network. The test uses fifteen
+/// clients, seven servers and a hundred keys (Raft 7, 8).
 #[test]
 fn snapshot_unreliable_recover_concurrent_partition_linearizable() {
     let premises =
@@ -532,10 +534,10 @@ fn a_client_finds_the_new_leader() {
 
 /// The service is linearizable for any keys, values and versions, whatever happens to servers and messages (Raft 7, 8).
 ///
-/// The seed chooses the cluster, the log limit, the network and the workload. Most runs play a few scenes, which create
-/// situations such as a short-lived leader or a server that returns from far behind, and send clients to the servers
-/// involved (see `visitors.rs`). The others run two to four clients through crashes, partitions or both, while the
-/// solution's tasks are paused at random. Once the faults end, every operation must complete.
+/// The seed chooses the cluster, the log limit, the network and the workload. Most runs play a few scenes. A scene
+/// creates a situation, such as a short-lived leader or a server that returns from far behind. The test sends clients
+/// to the servers involved (see `visitors.rs`). In the other runs, two to four clients work during crashes, partitions
+/// or both, while the solution's tasks are paused at random. Once the faults end, every operation must complete.
 #[test]
 fn generated_runs() {
     let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
@@ -549,7 +551,8 @@ fn generated_runs() {
             world.set_patience(WITH_ELECTIONS);
             let load = Load::generate(&mut world.rng("load"), LONGEST_PAUSE);
 
-            // Write some keys that stay untouched during the faults. In some runs, they make snapshots very large.
+            // Write some keys that stay untouched during the faults. In some runs, their values are large, so that the
+            // snapshots are very large too.
             let stock = service.stock();
             if let Some(run) = scenes {
                 let load = Load { longest_pause: Duration::ZERO, ..load };

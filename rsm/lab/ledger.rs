@@ -290,8 +290,8 @@ impl Ledger {
             .raise()
     }
 
-    /// Marks operations for highlighting in the timeline: `culprit` caused the failure, and `against`, if given, is an
-    /// operation that it contradicts.
+    /// Highlights operations in the timeline. `culprit` is the operation that caused the failure. `against`, if given,
+    /// is an operation that `culprit` contradicts.
     pub(crate) fn mark(&mut self, culprit: Increment, against: Option<Increment>) {
         self.records[culprit.0].mark = Some(Mark::Culprit);
         if let Some(against) = against {

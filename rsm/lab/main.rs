@@ -5,9 +5,9 @@
 //! - `service.rs` runs `kvrsm` and its clients; `kvcheck` checks what the clients see.
 //! - `premises.rs` lists the coverage conditions: what must happen for a pass to count. `ledger.rs`
 //!   and `evidence.rs` detect most of them.
-//! - `generated.rs` chooses the settings and faults for generated runs. `scenes.rs` and
-//!   `visitors.rs` reuse the fault scenes of Lab 4's generated runs for 4C and 4D respectively.
-//! - `slow_restore.rs` stalls a server's apply loop when it receives a snapshot.
+//! - `generated.rs` chooses the settings and faults for generated runs. These runs reuse the scenes (fault situations)
+//!   from Lab 4's generated runs. `scenes.rs` adapts the scenes to 4C, and `visitors.rs` adapts them to 4D.
+//! - `slow_restore.rs` stalls a server's apply loop when Raft delivers a snapshot.
 
 #![expect(non_snake_case, reason = "`cargo test 4C` finds a part by its module's name")]
 

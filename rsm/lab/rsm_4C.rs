@@ -70,8 +70,8 @@ fn basic() {
         // A follower has no entry to wait for, so a call on it must not block.
         let follower = counters.after(counters.expect_one_leader(), 1);
         counters.expect_call_returns(&counters.submit(follower), PATIENCE, "on a follower");
-        // Run the final phase that ends every test, but submit nothing to the servers that it disconnects. Their
-        // entries could be overwritten, which a solution does not have to handle for this first test.
+        // Run the final phase, as every test does, but submit nothing to disconnected servers. A disconnected
+        // server's entries could be overwritten, and this first test does not require a solution to handle that.
         counters.end(|_| {});
     });
 }
@@ -215,8 +215,8 @@ fn shut_down_and_restart(counters: &Counters) {
 fn restart_after_kill(counters: &Counters) {
     counters.expect_rafts_to_stop();
     restart_all(counters);
-    // `restart_all` crashes each server in order to restart it. If shrinking omitted one of those crashes, that server
-    // is still killed. The rest of the run would then prove nothing, so end it here.
+    // `restart_all` restarts each server by crashing it. If shrinking omitted one of those crashes, the killed server
+    // was never restarted. The rest of the run would then prove nothing, so this call ends such a run.
     counters.world().rely_on_all_faults();
 }
 
@@ -333,8 +333,9 @@ fn an_old_leader_catches_up_by_a_snapshot() {
     lab_4c("a snapshot from Raft").worth(2, &[RESTORED_FROM_RAFT]).run(|world| {
         Counters::play(world, THREE.snapshots(), |counters| {
             let old_leader = counters.expect_settled_leader();
-            // The leader can send but not receive, so the others may commit its entries without its knowledge. Some of
-            // its tasks are also paused for 4 s, so some `submit` calls are suspended during the next steps.
+            // The leader can send but not receive, so the others may commit its entries without its knowledge. The test
+            // also pauses some of the leader's tasks for 4 s. Some `submit` calls are therefore suspended during the
+            // next steps.
             let deaf = counters.deafen(old_leader);
             let until = Instant::now() + Duration::from_millis(5);
             generated::hold_up_tasks(world, move |rng| {
@@ -373,8 +374,8 @@ fn an_old_leader_catches_up_by_a_snapshot() {
     });
 }
 
-/// Makes a follower fall behind three times while its apply loop is stalled at the first snapshot, so that further
-/// snapshots and commands queue up. The apply loop resumes when this function returns.
+/// Stalls a follower's apply loop at the first snapshot, then makes the follower fall behind three times. Further
+/// snapshots and commands queue up behind the stalled snapshot. The apply loop resumes when this function returns.
 fn fall_behind_repeatedly(counters: &Counters) {
     let slow_follower = counters.after(counters.expect_one_leader(), 1);
     let _held = slow_restore::hold_up_at_a_snapshot(counters, slow_follower);
@@ -484,8 +485,8 @@ fn replace_by_older_entries(counters: &Counters) -> Vec<Submit> {
     counters.disconnect(old_leader);
     let mut submits = counters.strand(old_leader, CALLS);
 
-    // The second leader is cut off as soon as it is elected. The first reconnects, and can be re-elected because its
-    // log is longer.
+    // The second leader is cut off as soon as it is elected. The first leader then reconnects. It can be re-elected,
+    // because its log is longer than the third server's.
     let new_leader = counters.expect_one_leader();
     counters.disconnect(new_leader);
     counters.connect(old_leader);
@@ -536,8 +537,11 @@ fn depose_quietly(counters: &Counters) {
     }
 }
 
-/// All servers execute the same operations and every call returns, even if leaders are short-lived, servers that were
-/// far behind become leaders, and tasks are paused while Raft keeps running (Raft 5.4, 7, 8).
+/// All servers execute the same operations, and every call returns, even in these situations (Raft 5.4, 7, 8):
+///
+/// - Leaders are short-lived.
+/// - A server becomes leader after lagging far behind.
+/// - Tasks are paused while Raft keeps running.
 ///
 /// The seed chooses a cluster and a few *scenes*. Each scene creates one such situation and submits operations to the
 /// servers involved. In most runs, the solution's tasks are also paused for up to 5 s at a time. Once the faults end,
@@ -553,8 +557,8 @@ fn generated_scenes() {
         .run(|world| scenes::play(world, OtherService::draw()));
 }
 
-/// The workload of `generated_runs`. Each caller submits to one server, waits up to 100 ms, and submits again. It picks
-/// a server at random after an error or a crash.
+/// The workload of `generated_runs`. Each caller submits an operation to one server, waits up to 100 ms, and submits
+/// the next. If a call returns an error or the server crashes, the caller picks its next server at random.
 struct Callers(Counters);
 
 impl Workload for Callers {

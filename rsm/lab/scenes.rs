@@ -83,8 +83,8 @@ impl Load for Calls {
 
     fn expect_progress(&mut self, servers: &[ServerId], _: &mut Rng) {
         self.counters.expect_agreement();
-        // A `submit` call on an isolated leader may keep waiting. So require all calls to return only if `servers`, the
-        // servers that are free of faults, is the whole cluster.
+        // A `submit` call on an isolated leader may keep waiting. So check for unfinished calls only if the whole
+        // cluster is free of faults. `servers` lists the fault-free servers.
         if servers.len() == self.counters.len() {
             let when = "once the faults are over";
             self.counters.expect_all_return(&self.open, PATIENCE, when);

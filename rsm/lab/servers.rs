@@ -100,8 +100,8 @@ impl KvServer for Server {
     }
 
     fn kill(&self) {
-        // The tester later crashes a killed server, which calls `kill` again. The lab does not require `kill` to be
-        // idempotent, so only the first call reaches the solution.
+        // After killing a server, the tester later crashes it, and the crash calls `kill` a second time. The lab does
+        // not require `kill` to be idempotent, so only the first call reaches the solution.
         if !self.is_killed.swap(true, Ordering::Relaxed) {
             (self.kill)();
         }

@@ -98,8 +98,8 @@ impl Service {
     /// scenario wrote earlier. The linearizability check validates the results.
     fn expect_any_majority_to_serve(&self, old_key: &str) {
         const KEY: &str = "the last key";
-        // Some tests let the clerk return `Maybe` for a put that it sent only once. Every test ends with this method,
-        // so it must allow that too.
+        // Some tests let the clerk return `Maybe` for a put that was sent only once. This method runs at the end of
+        // every test, so it must accept such a `Maybe` too.
         self.clients.accept_any_maybe();
         let [winner, loser] = [(); 2].map(|()| self.client().with(Client::unshrinkable));
         self.expect_no_indispensable_server(|present, value| {
@@ -113,8 +113,8 @@ impl Service {
         });
     }
 
-    /// Writes data totalling twice the log size limit, to keys that no client writes afterwards. This ensures that the
-    /// servers take snapshots and depend on them, however few operations the scenario completes.
+    /// Writes twice as much data as the log size limit allows, under keys that no client writes afterwards. The servers
+    /// must therefore take snapshots and depend on them, even if the scenario completes very few operations.
     pub(crate) fn fill_logs(&self) {
         let client = self.client();
         for key in ["cold", "ballast"] {
@@ -164,13 +164,13 @@ impl Service {
         Load { keys, ..Load::on_keys(0) }
     }
 
-    /// Returns a workload in which half of the clients run `load`, and the rest contend for its first key.
+    /// Returns a workload whose clients all run `load`. Half of them use only the load's first key, so they conflict.
     pub(crate) fn contending_clients(&self, load: Load) -> ContendingClients {
         ContendingClients { service: self.clone(), load }
     }
 }
 
-/// Clients that read keys, and put new values at the versions that they read.
+/// A workload in which each client reads a key, and then puts a new value using the version that it read.
 pub(crate) struct ContendingClients {
     service: Service,
     load: Load,
@@ -187,7 +187,7 @@ impl Workload for ContendingClients {
         mut rng: Rng,
     ) -> Begun<()> {
         let mut load = self.load.clone();
-        // Clients spread over many keys would rarely conflict, so every second client uses only the first key.
+        // If all clients used many keys, they would rarely conflict. Odd-numbered clients therefore use only one key.
         if number % 2 == 1 {
             load.keys.truncate(1);
         }

@@ -1,4 +1,4 @@
-//! Simulates a server that is slow to restore a snapshot from Raft, so that further messages queue up behind it.
+//! Simulates a server that is slow to restore a snapshot. Later messages from Raft queue up behind the snapshot.
 
 use std::time::Duration;
 

@@ -20,8 +20,8 @@ const CLIENTS: usize = 6;
 /// How long a clerk may need to find the one server that it can reach.
 const SEARCH: Duration = Duration::from_secs(1);
 
-/// A pool of clients that provides the workload for the scenes of a generated run. A scene chooses which server each
-/// client talks to.
+/// A pool of clients that provides the workload of a generated run. The run's scenes (scripted fault situations) choose
+/// which server each client talks to.
 pub(crate) struct Visitors {
     service: Service,
     load: kvcheck::Load,

@@ -13,8 +13,8 @@ use crate::solution::SOLUTION;
 /// The virtual time over which each benchmark spreads its joins and leaves.
 const LENGTH: Duration = Duration::from_mins(1);
 
-/// Runs a service with `count` groups. All but the first join and then leave, one at a time and at even intervals,
-/// while clients write.
+/// Runs a service with `count` groups while clients write. The first group is always a member. The other groups all
+/// join, and then they all leave. The joins and leaves happen one at a time, at even intervals.
 fn run(world: &World, count: u32) {
     let service = Sharded::start(world, &SOLUTION, Setting::RELIABLE);
     let groups: Vec<GroupId> = (2..=count).map(|id| GroupId(id.into())).collect();

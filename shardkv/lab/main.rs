@@ -1,5 +1,5 @@
-//! The graded tests of Lab 5, one module for each part. They use the tester in the `shardcheck`
-//! crate, which `solution.rs` connects to the crates under test.
+//! The graded tests of Lab 5, with one module for each part. They use the tester in the `shardcheck` crate.
+//! `solution.rs` connects that tester to the crates under test.
 
 #![expect(non_snake_case, reason = "`cargo test 5A` finds a part by its module's name")]
 
@@ -29,7 +29,7 @@ const G1: GroupId = GroupId(1);
 const G2: GroupId = GroupId(2);
 const G3: GroupId = GroupId(3);
 
-/// The network conditions of MIT's tests, which have no late requests.
+/// The network conditions of MIT's tests. Under these conditions, no request arrives late.
 const RELIABLE: Conditions = Conditions::reliable();
 const UNRELIABLE: Conditions = Conditions::unreliable();
 

@@ -60,7 +60,7 @@ fn static_one_shard_group() {
         let service = start_as_mit(world, RELIABLE);
         service.verify();
 
-        // The leader stays down. A clerk must find its successor, which must have all the data.
+        // Crash the leader, and leave it down. A clerk must find the new leader. The new leader must have all the data.
         service.crash_leader(G1);
         service.verify();
         service.finish();
@@ -126,9 +126,9 @@ fn delete_basic() {
         let kept = service.snapshot_size(G1);
         let received = service.snapshot_size(G2);
 
-        // Comparing sizes is meaningful only if the snapshots really contain the values. Each group has half of the
-        // values, so require its snapshot to hold at least a quarter of their total size. The values are random, so no
-        // encoding can compress them that far.
+        // Comparing sizes is meaningful only if the snapshots really contain the values. Each group owns half of the
+        // values, so require each snapshot to be at least a quarter of the size of all values combined. The values are
+        // random, so no encoding can compress a group's values below that size.
         if kept.min(received) >= SHARDS * VALUE / 4 {
             world.witness(KEYS_IN_SNAPSHOTS);
         }
@@ -156,8 +156,8 @@ fn join_leave_basic() {
     lab("5A", "groups join and leave").worth(3, &[MOVED, RESTARTED]).run(|world| {
         let service = start_as_mit(world, RELIABLE);
 
-        // Split the shards between two groups. While G1 is down, exactly G2's shards must be
-        // served.
+        // Split the shards between two groups. While G1 is down, G2's shards must stay available, and G1's shards must
+        // be unavailable.
         service.join(G2);
         service.outage(G1);
 
@@ -218,8 +218,8 @@ fn shutdown() {
         service.join(G3);
         service.outage(G2);
 
-        // Crash and restart all servers of each group. There are no snapshots, so a group must
-        // recover its keys, and which shards it owns, from its Raft log.
+        // Crash and restart all servers of each group. There are no snapshots, so each group must use its Raft log to
+        // recover both its keys and its set of shards.
         for group in [G1, G2, G3] {
             service.restart(group);
         }
@@ -254,8 +254,8 @@ fn groups_restart_from_snapshots() {
             service.restart(group);
         }
 
-        // The old clerks may ask G1 first. It must still reject the shards that it gave away, and
-        // its snapshots must not contain their data.
+        // The old clerks may ask G1 first. G1 must still reject requests for the shards that it gave away. G1's
+        // snapshots must not contain the data of those shards.
         for (shard, old) in old_clerks {
             service.begin_read(&old.clerk, shard).expect_end();
         }
@@ -321,7 +321,7 @@ fn expect_quick_reads(
     }
 }
 
-/// A group continues to serve the shards that it keeps while it sends or receives other shards.
+/// While a group sends or receives some shards, it continues to serve its other shards.
 #[test]
 fn progress_join() {
     lab("5A", "progress during a change").worth(2, &[MOVED, SERVED_IN_CHANGE]).run(|world| {
@@ -377,7 +377,7 @@ fn concurrent_clerks(world: &World, network: Conditions, clerks: usize) {
     }
     service.verify();
     for group in further_groups(8) {
-        // Give the writers that were blocked by the last change time to resume.
+        // The previous change may have blocked some writers. Give them time to resume.
         world.sleep(Duration::from_millis(200));
         service.leave(group);
     }
@@ -387,7 +387,7 @@ fn concurrent_clerks(world: &World, network: Conditions, clerks: usize) {
     service.finish();
 }
 
-/// One clerk's writes survive the moves of their shards.
+/// None of a single clerk's writes are lost while shards move.
 #[test]
 fn one_concurrent_clerk_reliable() {
     let test = lab("5A", "one clerk during changes").worth(2, &[MOVED, RACED]);
@@ -401,7 +401,7 @@ fn many_concurrent_clerk_reliable() {
     test.run(|world| concurrent_clerks(world, RELIABLE, SHARDS + 2));
 }
 
-/// One clerk's writes survive the moves of their shards, while messages are lost.
+/// None of a single clerk's writes are lost while shards move and the network drops messages.
 #[test]
 fn one_concurrent_clerk_unreliable() {
     let test = lab("5A", "one clerk during changes, unreliable").worth(2, &[MOVED, RACED]);
@@ -426,8 +426,8 @@ fn old_clerks_follow_their_shards() {
         let [refused_get, refused_put, unanswered_get, unanswered_put] =
             std::array::from_fn(|_| service.old_clerk(shard).clerk);
 
-        // The shard moves to G2 and is written there. Two of the idle clerks then use it. G1 must reject their
-        // requests, and they must find the new owner.
+        // Move the shard to G2, and write to it there. Two of the idle clerks then send requests for the shard to G1.
+        // G1 must reject the requests, and the two clerks must find the new owner.
         service.join(G2);
         service.verify_shards(vec![shard]);
         service.begin_read(&refused_get, shard).expect_end();
@@ -506,8 +506,8 @@ fn a_replaced_leader_answers_nothing_stale() {
         service.begin_write(&writer, shard).expect_end();
         service.begin_write(&writer, staying).expect_end();
 
-        // The readers may try the old leader first. It may stay silent or reject them, but must not
-        // return its stale values. A clerk that it rejects must try another server.
+        // The readers may try the old leader first. The old leader may stay silent or reject the gets, but must not
+        // return stale values. If a clerk's get is rejected, the clerk must try another server.
         let get = service.begin_read(&reader, shard);
         let other_get = service.begin_read(&other_reader, staying);
         world.sleep(Duration::from_secs(1));
@@ -521,9 +521,9 @@ fn a_replaced_leader_answers_nothing_stale() {
     });
 }
 
-/// Pauses the controller at each RPC of a change in turn. During every pause, at most one group serves a moving shard,
-/// and the other shards stay available. After the pause, the controller's retry of its last RPC succeeds, even if old
-/// requests have arrived in the meantime.
+/// The controller is paused during a series of configuration changes, one RPC later each time. During every pause, at
+/// most one group serves a moving shard, and the other shards stay available. After the pause, the controller retries
+/// its last RPC. The retry succeeds even if old requests have arrived in the meantime.
 #[test]
 fn paused_at_every_call() {
     lab("5A", "the controller pauses at every call").worth(3, &[MOVED, PAUSED]).run(|world| {
@@ -552,16 +552,16 @@ fn new_leader_at_every_call() {
         // each pause, the old owner's leader crashes, and clerks try the moving shards at both
         // groups. The new leader must not serve a shard that its predecessor had frozen.
         at_every_call(&service, Meanwhile::NewLeader, |change| {
-            // One follower of each group misses the rest of the change. The tester then lets it
-            // catch up and tries to make it the leader, so it must know how the move ended.
+            // One follower of each group misses the rest of the change. The tester then lets that follower catch up,
+            // and tries to make it the leader. As leader, it must know how the move ended.
             service.without_followers(&[G1, G2], || change.resume());
         });
         service.finish();
     });
 }
 
-/// Replayed freeze, install and delete requests have no effect, even after shards have moved away and back, or after
-/// their groups have restarted from snapshots.
+/// Replayed freeze, install and delete requests have no effect. This holds even after shards have moved away and back,
+/// and after groups have restarted from snapshots.
 #[test]
 fn old_requests_change_nothing() {
     lab("5A", "old requests arrive late").worth(4, &[REPEATED, RESTORED]).run(|world| {
@@ -580,7 +580,7 @@ fn old_requests_change_nothing() {
             service.expect_moved_data_deleted();
         };
 
-        // Write to every shard before replaying the requests from G2's join, so that the data in them is out of date.
+        // Write to every shard, so that the requests from G2's join carry out-of-date data. Then replay those requests.
         service.verify();
         resend_all();
 

@@ -16,11 +16,11 @@ use shardcheck::{Job, Sharded};
 use crate::solution::SOLUTION;
 use crate::{G1, G2, RELIABLE, lab, start, start_as_mit};
 
-/// Makes G2 join and then leave, and ends the test with `finish`. At the start of each of these two changes, G1 is down
-/// for the duration `outage`.
+/// Makes G2 join and then leave, and ends the test with `finish`. G1 is down at the start of each of these two changes.
+/// `outage` says how long G1 stays down.
 ///
-/// At the end of each outage, `has_ended` checks whether the change has ended prematurely. If so, the callback returns
-/// a description of the evidence, and the test fails.
+/// At the end of each outage, the `has_ended` callback checks whether the change has ended prematurely. If the change
+/// has ended, the callback returns a description of the evidence, and the test fails.
 fn changes_wait(
     world: &World,
     service: &Sharded,
@@ -146,8 +146,8 @@ pub(crate) fn takeover<T>(
         service.with_left(group)
     };
 
-    // Pause the controller after a random number of RPCs. A solution that needs fewer RPCs than that is never paused,
-    // so a test's first takeover, which uses G2, always pauses after the first RPC.
+    // Pause the controller after a random number of RPCs. If the controller needs fewer RPCs than that, it is never
+    // paused. To guarantee at least one pause, a test's first takeover (with G2) always pauses after the first RPC.
     let call = if group == G2 { 1 } else { rng.random_range(1..25) };
     let change = service.begin_change(&service.controller_to_interrupt(), &new, Some(call));
     change.await_pause();
@@ -197,7 +197,7 @@ fn recover_ctrler() {
 fn expect_recovery_to_free_space(world: &World, service: &Sharded, shards: &[Shard], call: usize) {
     const VALUE: usize = 10_000;
 
-    // If the groups take no snapshots, there is nothing to measure. Part 5A tests for that.
+    // If the groups take no snapshots, there is nothing to measure. Part 5A checks that they take snapshots.
     if !(service.force_snapshot(G1) && service.force_snapshot(G2)) {
         return;
     }
@@ -222,8 +222,8 @@ fn expect_recovery_to_free_space(world: &World, service: &Sharded, shards: &[Sha
     }
 }
 
-/// A new controller recovers a change whose controller was killed after any of its RPCs, even if the first successor is
-/// killed too.
+/// A new controller recovers a change no matter how many RPCs the old controller made before it was killed. This holds
+/// even if the old controller's first successor is killed too.
 #[test]
 fn killed_at_every_call() {
     lab("5B", "the controller dies at every call").worth(6, &[PAUSED, RECOVERED]).run(|world| {
@@ -249,9 +249,9 @@ fn killed_at_every_call() {
             change.kill_and_recover(rng.random_bool(0.3).then(|| rng.random_range(1..12)), None);
         });
 
-        // If a controller makes more RPCs after it publishes a configuration, killing it can leave unfinished work that
-        // `query` does not show. Repeat the move, kill the controller just after it publishes, and check that recovery
-        // deletes the old copies of the shards.
+        // A controller may make more RPCs after it publishes a configuration. Killing such a controller can leave
+        // unfinished work that `query` does not show. So repeat the move, and kill the controller just after it
+        // publishes. Recovery must delete the old copies of the shards.
         if let [(call, shards), _, ..] = &after_publishing[..] {
             expect_recovery_to_free_space(world, &service, shards, *call);
         }

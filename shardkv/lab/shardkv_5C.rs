@@ -73,7 +73,7 @@ fn concurrent_as_mit(world: &World, network: Conditions) {
     service.finish();
 }
 
-/// Controllers that propose different configurations agree on one for each number.
+/// Controllers that propose different configurations agree on one configuration for each configuration number.
 #[test]
 fn concurrent_reliable() {
     let test = lab("5C", "concurrent controllers").worth(3, &[MOVED, RIVALS]);
@@ -95,7 +95,7 @@ fn concurrent_controllers_and_clerks() {
         let setting = Setting { store: Store::Replicated, ..Setting::UNRELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
 
-        // The writers race their puts against the moves of all competing controllers.
+        // The writers send puts while the competing controllers move shards.
         let writers = service.start_writers(SHARDS);
         concurrent_controllers(&service);
         writers.stop();
@@ -110,8 +110,8 @@ fn concurrent_controllers_and_clerks() {
 #[test]
 fn one_proposal_wins() {
     lab("5C", "two proposals for one number").worth(4, &[MOVED, RIVALS]).run(|world| {
-        // Half of the controllers' puts return `Maybe`, whether or not they took effect. A controller that gets `Maybe`
-        // cannot tell from it whether its proposal won.
+        // Half of the controllers' puts return `Maybe`, whether or not the put took effect. `Maybe` does not tell a
+        // controller whether its proposal won.
         let setting = Setting { doubtful_puts: true, ..Setting::RELIABLE };
         let service = Sharded::start(world, &SOLUTION, setting).with_recovery();
         service.join(G2);
@@ -130,8 +130,8 @@ fn one_proposal_wins() {
                 |rival: usize| service.begin_change(&controllers[rival], &proposals[rival], None);
 
             if round % 4 == 0 {
-                // Pause the only proposer within its first four calls, and run another controller's
-                // `recover` before it resumes.
+                // Only one controller proposes a change. Pause this proposer at one of its first four calls, and run
+                // another controller's `recover` during the pause.
                 let pause = Some(1 + round / 4);
                 let change = service.begin_change(&controllers[1], &proposals[1], pause);
                 change.await_pause();
@@ -171,8 +171,8 @@ fn one_proposal_wins() {
     });
 }
 
-/// A controller that is cut off during a join returns once it is reconnected, after another controller has completed
-/// the join.
+/// A controller is cut off during a join, and another controller completes the join. Once the first controller is
+/// reconnected, its call must return.
 #[test]
 fn partition_controller_join() {
     lab("5C", "a controller is cut off in a join").worth(1, &[MOVED, RECOVERED]).run(|world| {
@@ -196,8 +196,9 @@ fn partition_controller_join() {
     });
 }
 
-/// Makes a new controller take over an interrupted change, as in part 5B, `takeovers` times. Unlike in 5B, each old
-/// controller stays alive and is reconnected afterwards. Its unfinished call is then passed to `end`.
+/// Makes a new controller take over an interrupted change, as in part 5B. `takeovers` is the number of repetitions.
+/// Unlike in 5B, each old controller stays alive and is reconnected afterwards. The `end` callback then receives the
+/// old controller's unfinished call.
 fn partition_recovery(world: &World, service: &Sharded, takeovers: u64, end: fn(Job)) {
     for group in (2..2 + takeovers).map(GroupId) {
         // Cut a controller off during a join or a leave, and let a new one complete the change.
@@ -215,8 +216,8 @@ fn partition_recovery(world: &World, service: &Sharded, takeovers: u64, end: fn(
     }
 }
 
-/// Runs `partition_recovery` with `clerks` background writers. Each old controller gets 2 s in
-/// which to do harm, and is then killed, so it does not have to return.
+/// Runs `partition_recovery` with background writers. `clerks` is the number of writers. Each old controller gets 2 s
+/// in which it could do harm. The test then kills that controller, so its call does not have to return.
 fn partition_recovery_as_mit(world: &World, network: Conditions, takeovers: u64, clerks: usize) {
     let service = start_as_mit(world, network).with_recovery();
     let writers = service.start_writers(clerks);
@@ -257,21 +258,21 @@ fn partition_recovery_unreliable_clerks() {
     test.run(|world| partition_recovery_as_mit(world, UNRELIABLE, 2, 6));
 }
 
-/// A superseded controller returns even if a group involved in its change has been shut down.
+/// A superseded controller's call returns even if the change involves a group that has been shut down.
 #[test]
 fn a_superseded_controller_returns() {
     lab("5C", "superseded controllers return").worth(1, &[MOVED, RECOVERED]).run(|world| {
         let service = start(world).with_recovery();
 
-        // Unlike in the tests above, each old controller must return within 30 s of reconnecting.
-        // It cannot wait forever for a group that will never reply.
+        // Unlike in the tests above, each old controller's call must return within 30 s of reconnecting. The controller
+        // must not wait forever for a group that will never reply.
         partition_recovery(world, &service, 3, Job::expect_return);
         service.finish();
     });
 }
 
-/// A controller that is paused after any of its RPCs does no harm when it resumes much later. By then, another
-/// controller has either completed the paused change or used the same configuration number for a different change.
+/// A controller does no harm if it is paused and resumes much later, whichever RPC the pause follows. During the pause,
+/// another controller either completes the change or uses the same configuration number for a different change.
 #[test]
 fn superseded_at_every_call() {
     let test = lab("5C", "the controller is superseded at every call");
@@ -288,9 +289,9 @@ fn superseded_at_every_call() {
             let rival = Config { num: change.new.num, ..service.with_moved(&shards, groups[0]) };
             let sleeper = change.supersede(&rival);
 
-            // Make up to two more changes, which move the shards back and then forward again. If `rival` was published
-            // instead, the shards never moved, so make one change that leaves them in place. In that case, only the
-            // outdated configuration number stops the old controller from moving them.
+            // Make up to two more changes: move the shards back, and then forward again. If `rival` was published, the
+            // shards never moved, so make just one change that leaves them in place. Only the old controller's outdated
+            // configuration number then stops that controller from moving the shards.
             let changes = if service.query() == rival { 1 } else { rng.random_range(0..=2) };
             for &group in &groups[..changes] {
                 service.change_to(&service.with_moved(&shards, group));
@@ -306,8 +307,8 @@ fn superseded_at_every_call() {
         // Repeatedly move two shards and supersede the controller, pausing it one RPC later each time.
         at_every_call(&service, Meanwhile::Nothing, &mut supersede);
 
-        // Pause at the controller's first few RPCs again. These RPCs decide which proposal wins a configuration number,
-        // and are worth repeating because each put among them returns `Maybe` at random.
+        // Pause at the controller's first few RPCs again. These RPCs decide which proposal wins a configuration number.
+        // Their puts return `Maybe` at random, so a repetition may have a different outcome.
         for call in [2, 3, 4].repeat(2) {
             let other = if service.query().owner(Shard(0)) == G1 { G2 } else { G1 };
             supersede(Interrupted::at_call(

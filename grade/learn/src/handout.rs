@@ -32,7 +32,7 @@ pub use self::tree::{Reader, staff};
 
 pub const DEFAULT_FOLDER: &str = "target/handout";
 
-/// The advice printed when a user's work is in a handout inside cargo's target folder.
+/// The advice for a user who has been working in a handout inside cargo's target folder.
 pub const MOVE_IT: &str =
     "`cargo clean` would delete it. Move the folder elsewhere, then run `make learn DIR=NEW-PATH`.";
 

@@ -152,8 +152,8 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Commits the handout files that have changed since the last handout commit. Files that contain the learner's
-/// uncommitted work are skipped. `clean` lists the files that had no uncommitted changes before the update.
+/// Commits the handout files that have changed since the handout was last committed. Skips any file that contains the
+/// learner's uncommitted work. `clean` lists the files that had no uncommitted changes before the update.
 fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<String>) -> Result<()> {
     let (committed, tree) = (git.committed_hand_out(), handout.latest());
     let mut paths = BTreeSet::from([PRISTINE.to_owned()]);

@@ -27,7 +27,8 @@ pub(super) trait Adapter {
         None
     }
 
-    /// Returns `true` if this platform exported the table, in which case its ids are known to match those in downloads.
+    /// Returns `true` if this platform exported the table. The ids in such a table are known to match the ids in the
+    /// platform's downloads.
     fn has_written(&self, _table: &Table) -> bool {
         false
     }

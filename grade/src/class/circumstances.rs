@@ -16,8 +16,8 @@ use crate::files::read_json;
 /// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`.
 pub(super) const VERSION: u32 = 3;
 
-/// The facts about a class that come from its downloaded submissions and its tables, such as the roster: deadlines,
-/// groups, and any uploads or table cells that were not used.
+/// A class's deadlines and groups, plus any unused uploads and unused table cells. These facts come from the downloaded
+/// submissions and from tables such as the roster.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Circumstances {

@@ -52,8 +52,8 @@ impl<'a> Claims<'a> {
         Claims { table, options, dues, unknown }
     }
 
-    /// Adds a row's deadline information to the entries at `positions`. A deadline applies to all of these entries, but
-    /// a lateness mark applies only to the latest submission.
+    /// Adds a row's deadline information to the entries at `positions`. The row's deadline applies to all of these
+    /// entries. Its lateness applies only to the entry that was submitted last.
     pub(super) fn apply(&self, row: &Row, positions: &[usize], entries: &mut [Entry]) {
         let read = self.read(row);
         let last = positions.iter().filter_map(|n| entries[*n].time).max();

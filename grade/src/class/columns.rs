@@ -1,4 +1,5 @@
-//! The columns of rosters and submission time tables, and the headers that people and platforms use for them.
+//! The kinds of column in a roster or a table of submission times. Each kind has several accepted headers, because
+//! people and platforms name columns differently.
 
 use crate::files::text;
 
@@ -82,8 +83,8 @@ impl Column {
         self.spellings().split_whitespace().position(|spelling| spelling == key)
     }
 
-    /// Returns the canonical header for this kind of column, or `None` if it has none. Only the kinds that can silently
-    /// change a grade have one. A table uses at most one column of each of those kinds.
+    /// Returns the canonical header for this kind of column, or `None` if it has none. A kind has a canonical header
+    /// only if it can silently change a grade. A table uses at most one column of each such kind.
     pub(super) fn usual(self) -> Option<&'static str> {
         match self {
             Column::Alias => Some("alias"),
@@ -94,8 +95,8 @@ impl Column {
         }
     }
 
-    /// Returns this column's canonical header if `key`, an unrecognized normalized header, looks like a misspelling of
-    /// it.
+    /// Returns this column's canonical header if `key` looks like a misspelling of that header. `key` is a normalized
+    /// header that was not recognized.
     pub(super) fn misspelt_as(self, key: &str) -> Option<&'static str> {
         let usual = self.usual().or((self == Column::Student).then_some("student"))?;
         let mistakes = if usual.len() <= 5 { 1 } else { 2 };
@@ -114,8 +115,8 @@ pub(super) fn suggests_extension(header: &str) -> bool {
     is_about_days || is_extension
 }
 
-/// Returns `true` if an unrecognized header may be about a student's deadline. If the table has an `extra_days` column,
-/// other extension-like headers do not count.
+/// Returns `true` if an unrecognized header may be about a student's deadline. For a header that suggests a deadline
+/// extension, returns `true` only if the table has no `extra_days` column.
 pub(super) fn suggests_deadline(header: &str, has_extra_days: bool) -> bool {
     const WORDS: [&str; 7] =
         ["late", "lateness", "due", "overdue", "deadline", "override", "tardy"];

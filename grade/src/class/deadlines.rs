@@ -1,6 +1,6 @@
-//! Computes how late each submission is, from the course deadline and the student's own deadline on the platform.
+//! Computes how late each submission is. The inputs are the course deadline and the student's deadline on the platform.
 //!
-//! If the platform gives a student a later deadline than the course does, the later one applies. If the platform
+//! If the student's deadline is later than the course deadline, the student's deadline applies. If the platform
 //! contradicts the course deadline in any other way, the student's score is withheld until staff decide.
 
 use std::collections::BTreeMap;
@@ -15,8 +15,9 @@ use crate::policy::time::Time;
 /// the end of that minute.
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// The settings and per-submission information that are needed, besides the policy, to compute lateness. A gradebook in
-/// format version 0 does not store these, and the default value reproduces how that version behaved.
+/// The inputs for computing lateness, other than the policy: settings, and information about each submission.
+///
+/// Version 0 of the gradebook format does not store this struct. The default value reproduces that version's behaviour.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Deadlines {
     pub(crate) clock: Clock,
@@ -146,8 +147,8 @@ impl Deadlines {
             return Lateness::Extended(own_days);
         }
 
-        // In these cases, a disagreement with the platform does not make the result `Disputed`. Extra days count
-        // because the staff who granted them already know about this student's situation.
+        // In these cases, a disagreement with the platform does not make the result `Disputed`. Extra days are one such
+        // case, because the staff who granted them already know about this student's situation.
         let is_settled = self.trusts_policy || extra_days > 0 || own > due;
         let contradicts = match claim.mark {
             Some(Mark::Late { least, most }) => {

@@ -17,7 +17,7 @@ pub(crate) struct Entry {
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     pub(crate) claim: Claim,
-    /// The error from parsing this entry's deadline information in an imported table, or `None` if there was no error.
+    /// An error message, if an imported table has deadline information for this entry that could not be parsed.
     pub(super) doubt: Option<String>,
     /// The same author's other uploads, which are not graded.
     pub(super) skipped: Vec<Fact>,

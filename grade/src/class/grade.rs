@@ -33,10 +33,10 @@ pub struct Grade {
     pub findings: Vec<Finding>,
     /// Maps each ignored file to the reason it was ignored.
     ///
-    /// The `notes` and `remarks` modules also use this map for entries that are not about ignored files. One example is
-    /// the remark that a lab part does not compile with the staff's crates.
+    /// The `notes` and `remarks` modules also store unrelated entries in this map. For example, a remark can say that a
+    /// lab part does not compile with the staff's crates.
     pub ignored: BTreeMap<String, String>,
-    /// The workspaces and archives in the submission that hold other versions of the work and were not graded.
+    /// The submission's other workspaces and archives. They hold other versions of the work, and were not graded.
     #[serde(default)]
     pub passed_over: Vec<String>,
     pub confinement: Confinement,
@@ -105,8 +105,8 @@ pub struct TestGrade {
     pub graded: bool,
     pub skipped: Option<String>,
     pub records: Vec<Record>,
-    /// A description of the forged message, if the test process sent one that the real tester would never send. A
-    /// forgery invalidates all of the test's records.
+    /// A description of the forged message, if there was one. A message from the test process is forged if the real
+    /// tester would never send it. A forgery invalidates all of the test's records.
     pub forged: Option<String>,
     /// The tail of the output from the last test process that exited without sending a record.
     pub printed: String,
@@ -127,7 +127,7 @@ impl Grade {
         self.tests.iter().map(|test| test.terms.points).sum()
     }
 
-    /// Returns true if the grader or the tester failed, or could not read the submission.
+    /// Returns `true` if the submission is unreadable, or if the grader or the tester itself failed.
     pub fn needs_staff(&self) -> bool {
         matches!(self.problem, Some(Problem::Grader(_) | Problem::Unreadable(_)))
             || self.tests.iter().any(|test| test.trouble().is_some())
@@ -217,8 +217,8 @@ impl TestGrade {
         }
     }
 
-    /// Returns a copy of this result that is reset for another attempt. It keeps any failures that the grading machine
-    /// cannot have caused, because a second attempt might not reproduce them.
+    /// Returns a copy of this result, reset for another attempt. The copy keeps the failures that the grading machine
+    /// cannot have caused. Otherwise they could be lost, since a second attempt might not reproduce them.
     pub(crate) fn reopened(&self) -> TestGrade {
         use Verdict::{Deadlock, Liveness, Missing, Panic, Pass, Safety, Tester};
         let is_real = test_names::is_real(&self.terms.about.test);
@@ -262,7 +262,8 @@ impl TestGrade {
         trouble.filter(|_| self.forged.is_none())
     }
 
-    /// Returns the first failure, if the student may see its full details and rerunning it could reveal more.
+    /// Returns the first failure, so that its seed can be rerun and analysed. Returns `None` if the student may not see
+    /// the failure's full details, or if a rerun could not reveal more.
     pub(crate) fn failure_to_analyse(&self) -> Option<RunRecord> {
         use Verdict::{Budget, Deadlock, Liveness, Panic, Safety};
         let is_shown = !self.terms.hidden && self.terms.detail == Detail::Everything;

@@ -10,7 +10,7 @@ use crate::files::text;
 
 pub(super) const GRADESCOPE_INDEX: &str = "submission_metadata.yml";
 
-/// Files that Gradescope, Brightspace, macOS and Windows add to a download, and that belong to no student.
+/// Files that belong to no student. Gradescope, Brightspace, macOS and Windows add them to a download.
 pub(super) const NOBODYS: [&str; 6] =
     [GRADESCOPE_INDEX, "index.html", "__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
 
@@ -55,8 +55,8 @@ pub(super) fn children(folder: &Path) -> Result<Vec<PathBuf>> {
     for child in fs::read_dir(folder).with_context(|| folder.display().to_string())? {
         let child = child?;
         let name = file_name(&child.path());
-        // Skip symlinks, because they could point to another student's work. `file_type` does not follow them, so a
-        // symlink is neither a file nor a directory below.
+        // Skip symlinks, because they could point to another student's work. `file_type` does not follow links, so
+        // `is_file` and `is_dir` are both `false` for a symlink.
         let kind = child.file_type()?;
         let is_clutter = name.starts_with('.') || name == "target" || NOBODYS.contains(&&*name);
         if (kind.is_file() || kind.is_dir()) && !is_clutter {

@@ -6,8 +6,8 @@ use serde::Deserialize;
 
 use crate::policy::time::Time;
 
-/// The longest time that a submission is expected to wait in Gradescope's queue. A run that starts later than this
-/// after the submission is assumed to be a regrade.
+/// The longest time that a submission is expected to wait in Gradescope's queue. If the wait was longer, the grading
+/// run is assumed to be a regrade.
 const QUEUE: Duration = Duration::from_hours(2);
 
 #[derive(Debug, Deserialize)]

@@ -81,11 +81,11 @@ pub(crate) struct Class {
     pub(crate) sheet: Option<Sheet>,
     platform: Platform,
     unused: Unused,
-    /// The students' profile fields from a Moodle gradebook. They are kept out of `unused` unless an earlier run
-    /// reported them (see `continue_from`).
+    /// Notes about the students' profile fields in a Moodle gradebook. `continue_from` adds these notes to `unused`
+    /// only if an earlier grading run reported them.
     profiles: Unused,
-    /// The table columns that hold an existing grade for this assignment as a letter, word or percentage instead of
-    /// points. Each string is the `Fact::subject` that identifies the column in `unused`.
+    /// The table columns whose existing grades for this assignment are letters, words or percentages, not points. Each
+    /// column is identified by its `Fact::subject` in `unused`.
     symbols: Vec<String>,
     /// Maps each student to their group.
     groups: BTreeMap<String, String>,
@@ -245,11 +245,11 @@ impl Class {
         }
     }
 
-    /// Keeps the notes about unused input consistent with an earlier run in the same output folder.
+    /// Keeps the notes about unused input consistent with an earlier grading run in the same output folder.
     ///
-    /// Two kinds of note are included only if the earlier run included them: those about profile fields, and those
-    /// about existing grades in a form other than points. Only some releases of `grade` write these notes, and they
-    /// change no score. Adding or dropping them would outdate the earlier reports, which staff may have annotated.
+    /// Only some releases of `grade` write notes about profile fields, or about existing grades that are not in points.
+    /// This run includes those notes only if the earlier run did. The notes change no score, but adding or dropping
+    /// them would make the earlier reports out of date. Staff may already have annotated those reports.
     pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
         self.unused.keep(&self.profiles, &earlier.unused);
         let known = earlier.unused.subjects();

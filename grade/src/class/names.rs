@@ -40,8 +40,8 @@ pub(super) fn uploads(
     Ok((platform, uploads))
 }
 
-/// If every item in `folders` is a folder of a whole class's uploads, downloaded from a platform, returns their
-/// combined contents. Otherwise returns `None`, for example if an item is one student's work.
+/// Returns the combined contents of `folders`, if each one is a download from a platform. A download holds a whole
+/// class's uploads. Returns `None` if any item is something else, such as one student's work.
 fn in_downloads(folders: &[Item], roster: Option<&Table>) -> Result<Option<Vec<Item>>> {
     let mut all = Vec::new();
     for folder in folders {
@@ -145,7 +145,7 @@ fn skip_what_is_not_work(own: &mut Vec<Entry>, labs: &Labs) {
     }
 }
 
-/// Returns a key that sorts a student's uploads chronologically, if the platform's file name provides one.
+/// Returns a key for sorting a student's uploads by time, or `None` if the file name has no usable id or timestamp.
 fn turn(entry: &Entry) -> Option<Vec<u8>> {
     match entry.attempt.as_ref()? {
         Attempt::File(id) | Attempt::Answer { id, .. } => Some(order(id)),
@@ -193,8 +193,8 @@ fn add_labels(own: &mut [Entry]) {
     }
 }
 
-/// Returns the label that distinguishes a student's submissions. Students may control it, so it is truncated and
-/// sanitized.
+/// Returns the label that distinguishes a student's submissions. The label is truncated and sanitized, because it may
+/// come from a file name that the student chose.
 fn label(entry: &Entry) -> String {
     let stem = stem(&entry.path);
     let label = match &entry.attempt {

@@ -21,8 +21,8 @@ pub(crate) struct Tables {
     /// `time` columns.
     #[arg(long)]
     pub(super) times: Option<PathBuf>,
-    /// The time zone to assume for timestamps in tables and file names that do not specify one,
-    /// such as `America/New_York`, UTC or -05:00.
+    /// The time zone, such as `America/New_York`, UTC or -05:00, for timestamps that lack one.
+    /// Applies to both tables and file names.
     #[arg(long, allow_hyphen_values = true)]
     pub(super) time_zone: Option<Zone>,
     /// The field order of ambiguous dates such as 01/02/03 [default: inferred from other dates].
@@ -47,8 +47,9 @@ impl Tables {
         Tables { platform, ..Tables::default() }
     }
 
-    /// Parses timestamps that share a format. Each is given as its location (for error messages) and its text. They are
-    /// parsed together because one unambiguous date can determine the order of day, month and year for all of them.
+    /// Parses timestamps that share a format. Each item is a pair: a location for error messages, and the timestamp.
+    ///
+    /// One unambiguous date can determine the order of day, month and year for the rest, so they are parsed together.
     pub(super) fn instants(&self, texts: &[(String, String)]) -> Result<Vec<Time>> {
         let parse = |(place, text): &(String, String)| Written::parse(text).context(place.clone());
         let written: Vec<Written> = texts.iter().map(parse).collect::<Result<_>>()?;
@@ -82,7 +83,7 @@ impl Tables {
 /// How to interpret a path given on the command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Layout {
-    /// The paths hold a class's work, and a student's folder may contain several submissions.
+    /// The path holds work from a class. A student's folder may contain several submissions.
     Class,
     /// The whole path is one submission, as when a platform invokes the grader.
     Single,

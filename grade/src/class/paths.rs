@@ -34,8 +34,8 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
             matches!(Platform::marked_in(&folder), Some(Platform::Moodle | Platform::Brightspace));
         let is_shared =
             item.path.is_file() && (item.name == "submission" || folders[&item.name].len() > 1);
-        // Reject a file that has a platform's name format and appears in several folders. Those folders could belong to
-        // different students, or could be two downloads of the class, and there is no way to tell which.
+        // Reject a file if its name follows a platform's format and the same name appears in several folders. There is
+        // no way to tell whether those folders belong to different students or are two downloads of the class.
         ensure!(
             is_of_one_student || !is_shared || Platform::marked_in(&item.name).is_none(),
             "{}: this downloaded file appears in several folders; pass it once, or pass the \
@@ -49,14 +49,15 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
     Ok(items)
 }
 
-/// Checks the items whose names follow no platform's format. Each such name is used as the student's name.
+/// Checks the items whose names match no grading platform's format. Such a name is used as the student's name.
 ///
 /// Fails if two students could end up with the same name, or if a course section's folder could be mistaken for a
 /// student's folder.
 pub(super) fn check_plain(items: &[&Item]) -> Result<()> {
     let works = || items.iter().filter(|item| item.may_be_work());
     let mut by_name: BTreeMap<&str, &Item> = BTreeMap::new();
-    // The folders that are assumed to contain one subfolder per student, each with an example item for error messages.
+    // Each key is a folder that is assumed to contain one subfolder per student. The value is an item from one of those
+    // subfolders, which error messages use as an example.
     let mut classes: BTreeMap<Option<&Path>, &Item> = BTreeMap::new();
     for item in works().filter(|item| item.is_in_folder) {
         classes.insert(item.folder().parent(), item);

@@ -42,13 +42,13 @@ const HANDLES: [Column; 7] = [
 pub(super) struct Person {
     /// The file name and row number that this person was read from, for use in messages.
     pub(super) place: String,
-    /// The student's name in the gradebook. This is `given`, with an id appended if several students have the same
-    /// name.
+    /// The student's name in the gradebook. It is the same as the `given` field, unless several students share that
+    /// name. In that case, an id is appended.
     pub(super) name: String,
-    /// The student's name as written in the row. If the row has no name, this is one of its ids or its alias.
+    /// The student's name as written in the row. If the row has no name, one of the student's ids or the alias is used.
     pub(super) given: String,
-    /// The name or id of the submission that staff assigned to this student in the `alias` column. If set, it takes the
-    /// place of the student's id and names in matching.
+    /// The row's `alias` cell, in which staff give the name or id of this student's submission. If there is an alias,
+    /// the submission is looked up by the alias instead of by the student's id and names.
     pub(super) alias: Option<String>,
     /// The student's id on the platform that the submissions came from, in lower case.
     pub(super) id: Option<String>,
@@ -62,8 +62,8 @@ pub(super) struct Person {
 }
 
 impl Person {
-    /// Parses one row of a table of students. Pass the platform that the submissions came from as `platform` if the
-    /// table contains that platform's student ids, and `None` otherwise.
+    /// Parses one row of a table of students. `platform` is the platform that the submissions came from. It must be
+    /// `None` if the table does not contain that platform's student ids.
     pub(super) fn of(table: &Table, row: &Row, platform: Option<Platform>) -> Result<Person> {
         let value = |column| table.value(row, column);
         let mut full_names: Vec<String> =
@@ -115,10 +115,10 @@ impl Person {
     }
 }
 
-/// Returns `true` if `table` contains the student ids of `platform`, from which the submissions came.
+/// Returns `true` if `table` contains the student ids that `platform` uses. The submissions came from `platform`.
 ///
-/// A table that the platform exported always does. In a table written by staff, the `id` column could hold unrelated
-/// numbers, a few of which equal a submission's id by chance. Such a table counts only if most of the ids match.
+/// A table exported by the platform always contains those ids. In a table written by staff, the `id` column could hold
+/// unrelated numbers, and a few could match a submission's id by chance. So for such a table, most ids must match.
 pub(super) fn has_ids(table: &Table, platform: Platform, entries: &[Entry]) -> bool {
     let accounts = entries.iter().filter_map(|entry| entry.account.as_ref());
     let handed_in: BTreeSet<String> = accounts.map(|account| account.id.to_lowercase()).collect();

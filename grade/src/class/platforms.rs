@@ -81,8 +81,8 @@ pub(super) fn is_download(folder: &Path, items: &[Item], roster: Option<&Table>)
 
 /// Returns the platform whose file name format matches the most items.
 ///
-/// GitHub Classroom has no distinctive format. If no other platform matches, it is detected by comparing the items'
-/// names with the GitHub usernames in the roster.
+/// GitHub Classroom has no distinctive format, so it is tried only if no other platform matches. To detect Classroom,
+/// this compares the items' names with the GitHub usernames in the roster.
 fn recognize(items: &[Item], roster: Option<&Table>) -> Option<Platform> {
     let count = |platform: &Platform| {
         items.iter().filter(|item| platform.adapter().has_mark(&item.name)).count()
@@ -121,7 +121,7 @@ fn check_mixture(platform: Platform, own: &[Item], others: &[Item]) -> Result<()
         }
     }
     // Fail if most names are not in the detected platform's format, since the detection may be wrong. Moodle and
-    // Gradescope are exempt: misreading a name as one of theirs cannot attribute one student's work to another.
+    // Gradescope are exempt. Even if one of them is detected wrongly, no student's work is attributed to another.
     let is_harmless = matches!(platform, Platform::Moodle | Platform::Gradescope);
     if !is_harmless && others.len() > own.len() {
         bail!(
@@ -182,8 +182,8 @@ fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints 
     let mut known = BTreeSet::new();
     if let Some(table) = roster {
         // In a Canvas file name, `team_1` may be a group name, or the name `team` followed by the user id 1. The
-        // roster's ids are used to decide which. Trust short ids only if Canvas exported the roster, because in another
-        // roster they may be row or section numbers.
+        // roster's ids decide between the two parses. Trust short ids only if Canvas exported the roster. In any other
+        // roster, a short id may be a row number or a section number.
         let trusts_short_ids = platform != Platform::Canvas || canvas::is_export(table);
         for row in &table.rows {
             let id = platform.id(table, row).filter(|id| id.len() > 2 || trusts_short_ids);
@@ -195,8 +195,8 @@ fn hints(platform: Platform, is_certain: bool, roster: Option<&Table>) -> Hints 
     Hints { is_certain, known }
 }
 
-/// Returns the template for exporting scores. It uses the format of the platform that exported the roster, if any, and
-/// otherwise that of `platform`, which the submissions came from.
+/// Returns the template for exporting scores. If a platform exported the roster, the template has that platform's
+/// format. Otherwise it has the format of the platform that the submissions came from (the `platform` argument).
 pub(super) fn sheet(
     platform: Platform,
     roster: Option<&Students>,
@@ -226,8 +226,8 @@ pub(super) fn sheet(
     }))
 }
 
-/// Parses a file's text as a table that may contain the `known` columns, whichever platform exported it. If the table
-/// covers several assignments, `named` is the title of the assignment whose columns to use.
+/// Parses a file's text as a table. The table may come from any platform. `known` lists the kinds of column to look
+/// for. If the table covers several assignments, `named` selects one by its title.
 pub(super) fn table(
     file: &Path,
     text: &str,

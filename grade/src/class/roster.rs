@@ -131,7 +131,8 @@ impl Roster {
                 });
             }
             // The group's other members are unknown, so add a placeholder entry for them. The placeholder is not on the
-            // roster. Such an entry causes students with no submission to have their score withheld, not set to zero.
+            // roster. When such an entry exists, the grader withholds the score of any student who has no submission,
+            // instead of giving a zero.
             if incomplete.contains(&*entry.student) {
                 let student = format!("others in {}", entry.student);
                 renamed.push(Entry { name: name(2), student, account: None, ..entry.clone() });
@@ -140,8 +141,8 @@ impl Roster {
         Ok(renamed)
     }
 
-    /// Returns the authors of Canvas submissions that may be groups, but have only one known member. Returns an empty
-    /// set if every student on the roster is already matched to a submission.
+    /// Returns each Canvas author that may be a group but matches only one student. Returns an empty set if every
+    /// student on the roster is already matched to a submission.
     fn incomplete_groups<'a>(
         &self,
         platform: Platform,
@@ -170,8 +171,8 @@ impl Roster {
     }
 }
 
-/// Builds a group member's platform account from the roster. The id in the file names of the group's submission
-/// cannot be used, because it does not identify this member.
+/// Builds a group member's platform account from the roster. The submission's file names also contain an id, but that
+/// id does not identify this member.
 fn account_of(person: &Person, platform: Platform) -> Account {
     let alias = person.alias.as_ref().filter(|_| platform == Platform::Canvas);
     Account {

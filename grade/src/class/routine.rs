@@ -1,9 +1,9 @@
-//! Recognizes the columns that platforms fill in for every student and that cannot affect a grade, so that they are not
-//! reported as unused.
+//! Recognizes *routine* columns, which should not be reported as unused. A column is routine if the platform fills it
+//! in for every student and it cannot affect a grade.
 
 use crate::files::text::key;
 
-/// The headers of the columns that platforms fill in for every student and that cannot affect a grade. Each string is a
+/// The headers of routine columns, which platforms always fill in and which cannot affect a grade. Each string is a
 /// whitespace-separated list of headers, normalized with [`key`].
 const KEYS: [&str; 7] = [
     // Headers that several platforms use.
@@ -39,8 +39,8 @@ pub(super) fn is_total(headers: &[String], header: &str) -> bool {
         overridescore overridegrade overridestatus";
     // The header may end with a grading period in parentheses.
     let title = key(header.rsplit_once(" (").map_or(header, |(title, _)| title));
-    // A header that ends with one of `ENDS` denotes a total only if the table is a Canvas export. In a roster written
-    // by staff, such a column may well be about the assignment being graded.
+    // The suffixes in `ENDS` indicate a total only in a Canvas export. In a roster written by staff, a column with such
+    // a suffix may well refer to the assignment being graded.
     let is_canvas =
         || has(headers, "ID") && (has(headers, "Section") || has(headers, "SIS Login ID"));
     ENDS.split(' ').any(|end| title.ends_with(end)) && is_canvas()

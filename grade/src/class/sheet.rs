@@ -59,8 +59,8 @@ impl Students<'_> {
 }
 
 impl Sheet {
-    /// Returns the platform's maximum points for the assignment, if that maximum differs from `most`, the tests' total.
-    /// Always returns `None` if scores are scaled to the platform's maximum.
+    /// Returns the platform's maximum points for the assignment, if that maximum differs from `most`. `most` is the
+    /// total points of the tests. Always returns `None` if scores are scaled to the platform's maximum.
     pub(crate) fn other_maximum(&self, most: f64) -> Option<f64> {
         self.maximum.filter(|maximum| !self.scale && (maximum - most).abs() > 0.001)
     }
@@ -101,7 +101,8 @@ impl Sheet {
         Sheet { file: file.to_owned(), header, ..Sheet::default() }
     }
 
-    /// Creates a sheet with the `copied` roster columns, followed by a score column.
+    /// Creates a sheet by copying some of the roster's columns and appending a score column. `copied` holds the headers
+    /// of the columns to copy.
     pub(super) fn copying(file: &str, roster: &Students, copied: &[&str], score: &str) -> Sheet {
         let mut sheet = Sheet::with_header(file, &[copied, &[score]].concat());
         for (student, row) in roster.rows() {
@@ -111,11 +112,11 @@ impl Sheet {
         sheet
     }
 
-    /// Finds the column of the `named` assignment in a platform's gradebook, and returns the column's index. Also
-    /// copies the column's header and maximum points into this sheet.
+    /// Finds an assignment's column in a platform's gradebook, and returns the column's index. Also copies the column's
+    /// header and maximum points into this sheet.
     ///
-    /// If `named` is `None`, a column is chosen only if the gradebook has exactly one assignment, and that assignment
-    /// has no scores that an import would overwrite.
+    /// `named` is the assignment's name. If it is `None`, a column is chosen only when the gradebook has exactly one
+    /// assignment. That assignment must have no scores yet, because an import would overwrite them.
     pub(super) fn choose_column(
         &mut self,
         table: &Table,

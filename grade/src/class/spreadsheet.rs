@@ -23,7 +23,8 @@ pub(crate) fn number(points: Option<f64>) -> String {
     points.map(|points| rounded(points).to_string()).unwrap_or_default()
 }
 
-/// Escapes text that a spreadsheet would interpret as a formula, even if it trims cells or splits them at `;`.
+/// Escapes text so that a spreadsheet does not interpret it as a formula. This works even if the spreadsheet trims
+/// cells or splits them at `;`.
 pub(crate) fn harmless(field: &str) -> String {
     let is_skipped = |c: char| c.is_whitespace() || c.is_control() || c == '"';
     let mut escaped = String::new();

@@ -17,9 +17,9 @@ const ABSENT: [&str; 2] = ["nosubmission", "missing"];
 #[derive(Clone, Copy)]
 enum Topic {
     Status,
-    /// The grade for this assignment, in the column that importing the scores overwrites.
+    /// The grade for this assignment. Importing the scores into the platform overwrites this column.
     Grade,
-    /// The grade for this assignment, in a column that an import does not change.
+    /// The grade for this assignment. Importing the scores into the platform leaves this column unchanged.
     ReadOnlyGrade,
     /// The grade for this assignment as a letter, word or percentage. `points` is the index of the column that shows
     /// the same grade in points, if there is one.
@@ -39,8 +39,8 @@ enum Topic {
     Eligibility,
     /// An unrecognized column that is mostly `no` or 0, so any other value marks a special case.
     Exception,
-    /// A user profile field in Moodle's gradebook. Most students have a value in it, so a value is no reason to alert
-    /// staff.
+    /// A user profile field in Moodle's gradebook. Such a field is filled in for most students, so staff need not be
+    /// alerted when it has a value.
     Profile,
     Unknown,
 }
@@ -111,13 +111,13 @@ impl<'a> Statements<'a> {
         Statements { table, columns: columns.collect(), is_canvas: canvas::is_export(table) }
     }
 
-    /// Returns a `Fact` for each cell in a student's row that staff should be told about. `submissions` is the number
-    /// of submissions that the student has in this grading run.
+    /// Returns a `Fact` for each cell in `row` that should be reported to staff. `submissions` is the number of
+    /// submissions that the row's student has in this grading run.
     pub(super) fn facts(&self, row: &Row, submissions: usize) -> Vec<Fact> {
         let fact = |(n, topic): &(usize, Topic)| {
             let topic = match *topic {
-                // The row has this grade both as a symbol and in points, so the symbol need not be reported as an
-                // existing grade. Treat it as `AnyGrade`, which reports only text that may explain missing work.
+                // The row also has this grade in points, so the symbol need not be reported as an existing grade. Treat
+                // the cell as `AnyGrade`. It is then reported only if its text may explain missing work.
                 Topic::Symbol { points: Some(points) } if !is_blank(&row.cells[points]) => {
                     Topic::AnyGrade
                 }
@@ -163,8 +163,9 @@ impl Topic {
         let has_work = submissions > 0;
         match self {
             _ if is_blank(cell) => None,
-            // Unrecognized text may explain why the student submitted nothing, so hold the zero for staff to review. If
-            // there is a submission, do not hold its score, because the cell may be about another assignment.
+            // Unrecognized text may explain why the student submitted nothing, so withhold the zero score until staff
+            // review it. Do not withhold the score of a student who did submit, because the cell may be about another
+            // assignment.
             Topic::AnyGrade | Topic::OwnGrade if !has_work && !is_known_grade(cell) => {
                 Some(Kind::UnknownGrade)
             }
@@ -178,8 +179,8 @@ impl Topic {
             Topic::Excuse if ["yes", "y", "true", "1", "x"].contains(&&*word) => {
                 Some(Kind::Excused)
             }
-            // Text other than a clear yes or no may be about a different assignment, so report it without excusing the
-            // student.
+            // The cell may be about a different assignment unless it is a clear yes or no. Report such a cell, but do
+            // not excuse the student.
             Topic::Excuse => (word.is_empty() || !says_nothing(cell)).then_some(Kind::Cell),
             Topic::Grade if is_canvas && !has_work && sheet::is_unassigned(cell) => {
                 Some(Kind::Excused)
@@ -191,8 +192,8 @@ impl Topic {
                 (!has_work).then_some(Kind::Unmatched)
             }
             _ if is_among(&UNSUBMITTED) => Some(if has_work { Kind::Draft } else { Kind::Cell }),
-            // The platform says that nothing was submitted. Report this only if the grader has a submission anyway,
-            // which staff may have received by email and added.
+            // The platform says that nothing was submitted. Report this only if the grader has a submission anyway. For
+            // example, staff may have added work that they received by email.
             _ if is_among(&ABSENT) => has_work.then_some(Kind::Cell),
             Topic::Grade | Topic::Symbol { .. } => Some(Kind::Grade),
             Topic::ReadOnlyGrade => None,

@@ -1,4 +1,4 @@
-//! The parser shared by rosters and submission time tables. It detects the separator, the header row and the known
+//! Parses rosters and tables of submission times. The parser detects the separator, the header row and the known
 //! columns.
 
 use std::cell::RefCell;
@@ -13,19 +13,20 @@ use crate::files::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 
-/// The number of rows, and of bytes, at the start of a file that are searched for the header.
+/// The search for the header covers at most the first `TOP` rows and the first `TOP_BYTES` bytes of a file.
 const TOP: usize = 20;
 const TOP_BYTES: usize = 1 << 18;
 
 /// The maximum number of headers to list in a message.
 const MAX_NAMED: usize = 12;
 
-/// An error that suggests that the user passed the wrong table. Advice on which table to export is appended to it.
+/// An error for when the user has probably passed the wrong table. Advice on which table to export is appended to the
+/// message.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct WrongTable(pub(super) String);
 
-/// The meaning of a column header, which can depend on the platform that exported it.
+/// The meaning of a column header. The meaning can depend on which platform exported the table.
 pub(super) struct Heading {
     /// The header, normalized with [`text::key`].
     pub(super) key: String,
@@ -103,7 +104,8 @@ impl Table {
     fn add(&mut self, mut row: Row) -> Result<()> {
         let width = self.header.cells.len();
         let is_comment = row.cells[0].starts_with("# ");
-        // Some exports have `-` for no value, and a table in Markdown has a row of dashes.
+        // Treat a row of dashes as empty. Some exports write `-` for a missing value, and Markdown tables have such a
+        // row below the header.
         let is_empty = row.cells.iter().all(|cell| cell.chars().all(|c| "-:".contains(c)));
         // Skip rows that hold no data. That includes copies of the header, which occur in concatenated tables.
         if row.number <= self.header.number
@@ -133,8 +135,8 @@ impl Table {
         };
         let is_points_label = |cell: &String| cell.eq_ignore_ascii_case("Points Possible");
         if let Some(name) = row.cells.iter().position(is_points_label) {
-            // Canvas may put its grade posting policies between the header and the `Points Possible` row. Their wording
-            // varies, so recognize that row by its empty student name, and drop it.
+            // Canvas may put a row of grade posting policies between the header and the `Points Possible` row. Drop the
+            // policy row. Its wording varies, so recognize it by its empty student name.
             if matches!(&self.rows[..], [above] if above.cells[name].is_empty()) {
                 self.rows.clear();
             }
@@ -152,8 +154,8 @@ impl Table {
                 keys.filter_map(|(n, key)| Some((column.rank(key)?, n))).collect();
             found.sort_unstable();
             for [(rank, first), (other_rank, second)] in found.array_windows() {
-                // Two headers can mean the same thing. If the table has both `time` and `timestamp`, use `time`, which
-                // is the canonical header. If it has `submitted` and `timestamp`, neither is canonical, so reject it.
+                // Two headers can mean the same thing. Given `time` and `timestamp`, use the canonical header, `time`.
+                // Given `submitted` and `timestamp`, reject the table, because neither header is canonical.
                 let has_usual = found[0].0 == 0 && *column != Column::ExtraDays;
                 let is_ambiguous = rank == other_rank || (column.usual().is_some() && !has_usual);
                 let [first, second] = [first, second].map(|n| &self.header.cells[*n]);
@@ -175,7 +177,8 @@ impl Table {
         Ok(())
     }
 
-    /// Rejects an unrecognized header that was probably meant to be a `known` one, such as a misspelling.
+    /// Fails if an unrecognized header was probably meant to name one of the `known` columns. For example, the header
+    /// may be misspelt.
     fn check_other_columns(&self, known: &[Column]) -> Result<()> {
         for n in self.ignored().into_iter().filter(|n| !self.is_about_scores(*n)) {
             let header = &self.header.cells[n];
@@ -227,7 +230,7 @@ impl Table {
             || self.points_possible.as_ref().is_some_and(|row| row.cells[position] == "(read only)")
     }
 
-    /// Rejects values in known columns that were truncated, or rounded by a spreadsheet program.
+    /// Fails if a known column has a value that the parser truncated, or that a spreadsheet program rounded.
     fn check_values(&self) -> Result<()> {
         for row in &self.rows {
             for (column, n) in &self.columns {
@@ -308,8 +311,8 @@ impl Table {
     }
 }
 
-/// Detects the separator and the header row. Every separator is tried, and the first row with the most known columns
-/// wins.
+/// Detects the separator and the header row. Tries every separator, and picks the row that names the most known
+/// columns. In a tie, the row that was found first wins.
 fn find_header(text: &str, known: &[Column]) -> Result<(char, Row)> {
     let top = &text[..text.floor_char_boundary(TOP_BYTES)];
     let mut best: Option<(usize, char, Row)> = None;
@@ -350,7 +353,8 @@ pub(super) fn id(cell: &str) -> String {
     whole.map_or_else(|| cell.to_owned(), |number| number.to_string())
 }
 
-/// Returns `true` if a spreadsheet has rounded an id to scientific notation that loses digits, such as `2.02601E+07`.
+/// Returns `true` if a spreadsheet has dropped digits from an id by writing it in scientific notation, such as
+/// `2.02601E+07`.
 fn is_rounded(cell: &str) -> bool {
     let Some((mantissa, exponent)) = cell.split_once("E+") else { return false };
     let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();

@@ -89,8 +89,8 @@ impl Unused {
         }
     }
 
-    /// Adds the facts in `optional` that an earlier grading run also reported. A fact counts as reported if `earlier`
-    /// has one with the same kind and subject, for any student.
+    /// Adds each fact from `optional` if an earlier grading run also reported it. That is, `earlier` must contain a
+    /// fact with the same kind and subject. The student need not be the same.
     pub(super) fn keep(&mut self, optional: &Unused, earlier: &Unused) {
         let known = earlier.subjects();
         for (student, facts) in &optional.0 {

@@ -29,7 +29,7 @@ pub struct Options {
     /// Output folder. An existing handout is updated in place, keeping your additions and edits.
     #[arg(long, default_value = DEFAULT_FOLDER)]
     out: PathBuf,
-    /// Labs to hand out, such as 2,3. Labs they depend on are included too [default: `labs` in
+    /// Labs to hand out, such as 2,3. Their prerequisites are included too [default: `labs` in
     /// grade.toml, or 3,4].
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
@@ -81,12 +81,13 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns `labs`, plus any labs of the existing handout (`earlier`) that cannot safely be dropped.
+/// Returns `labs`, plus any labs that cannot safely be dropped from the existing handout. `earlier` lists the labs in
+/// that handout, and `with_work` lists its crates that contain work.
 ///
 /// An earlier lab is kept in two cases:
 ///
-/// - One of its crates is in `with_work`, the crates that contain work. That work would not compile without the lab.
-/// - The new handout would otherwise supply a finished version of one of its crates, and overwrite students' code.
+/// - One of the lab's crates contains work, which would not compile without the lab.
+/// - The new handout would otherwise overwrite students' code with a finished version of one of the lab's crates.
 fn and_begun(labs: &Labs, earlier: &[String], with_work: &BTreeSet<String>) -> Result<Labs> {
     let (included, supplied) = (labs.and_needed_unless_supplied(), labs.supplied());
     let mut names: Vec<String> = labs.chosen().iter().map(|lab| lab.name.clone()).collect();
@@ -122,7 +123,7 @@ fn check(tree: &Files, folder: &Path, root: &Path) -> Result<()> {
     check::check(root, &copy.0)
 }
 
-/// Returns the labs in the staff's workspace, with the ones named in its `grade.toml` selected.
+/// Returns all labs in the staff's workspace. The labs that `grade.toml` names are marked as selected.
 pub fn labs(staff: &Files) -> Result<Labs> {
     let policy = staff.get("grade.toml").map(|policy| String::from_utf8_lossy(policy));
     Labs::of(staff)?.with(&Choice::parse(&policy.unwrap_or_default()).context("grade.toml")?)

@@ -32,7 +32,7 @@ const GRADINGS: u64 = 10_000;
 /// The failure rates to simulate, in percent.
 const RATES: [f64; 4] = [0.1, 1.0, 5.0, 20.0];
 
-/// The number of times that a student is assumed to submit the same code in the hope of getting full marks once.
+/// The assumed number of attempts by a student who resubmits the same code, hoping that one attempt gets full marks.
 const TRIES: u64 = 20;
 
 pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {

@@ -185,12 +185,12 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     scratch::create_folder(&out, 0o700)?;
 
     let mut pristine = workspace::read(&root)?;
-    // Generating the handout fails in an autograder package. Submissions are then compared with the package's own
-    // files, which include most of the handout.
+    // An autograder package cannot generate the handout. In that case, submissions are compared with the package's own
+    // files instead. Those files include most of the handout.
     let originals =
         Originals::new(&pristine, move || super::handout::files(&root).unwrap_or_default());
-    // Leave the policy out of the workspace's hash. It is compared separately, because some of its settings may change
-    // before a grading run is resumed.
+    // Leave the policy out of the workspace's hash, because staff may change some policy settings before they resume a
+    // grading run. The old and new policies are compared separately.
     pristine.remove("grade.toml");
     let mut settings = options.settings(&out, &scope, &policy, &pristine)?;
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
@@ -242,8 +242,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 
 /// Returns the grading settings (points, seeds and so on) of each test that `filters` selects.
 ///
-/// With no filters, this selects the graded tests, except for parts that the policy gives 0 points, plus any stress
-/// tests and real-process tests that the policy gives points.
+/// With no filters, this selects the graded tests, but skips any part that the policy makes worth 0 points. It also
+/// selects stress tests and real-process tests if the policy gives them points.
 pub fn selected_for(
     policy: &Policy,
     suite: &[About],

@@ -51,7 +51,7 @@ pub struct Options {
     common: usize,
 }
 
-/// The number of fingerprints that two submissions must share to be reported, since fewer could be a coincidence. There
+/// Two submissions are reported only if they share at least this many fingerprints. Fewer could be a coincidence. There
 /// is roughly one fingerprint per line of code.
 const LEAST_SHARED: usize = 20;
 
@@ -74,7 +74,7 @@ struct Pair<'a> {
 /// Crates that are compared together.
 #[derive(Debug)]
 struct Subject<'a> {
-    /// The names of the labs in which students write the crates listed in `crates`.
+    /// The names of the labs in which students write these crates.
     labs: Vec<&'a str>,
     crates: Vec<&'a str>,
 }
@@ -132,8 +132,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes the HTML report. Never overwrites a file that `grade` did not write. Earlier releases did not record which
-/// reports they wrote, so their reports are recognized by content, and are then replaced.
+/// Writes the HTML report. An existing file is overwritten only if `grade` wrote it. Earlier releases kept no record of
+/// the reports that they wrote, so such a report is recognized by its content.
 fn save(file: &Path, html: &str) -> Result<()> {
     if let Some(earlier) =
         fs::read_to_string(file).ok().filter(|page| is_unstamped_similarity_page(page))
@@ -163,10 +163,10 @@ impl Subject<'_> {
     }
 }
 
-/// Returns the hash of every passage in `files`, not just of the sample that `winnow` selects as fingerprints.
+/// Returns the hash of every passage in `files`, even if `winnow` would not select the passage as a fingerprint.
 ///
-/// Excluding the skeleton requires all of its hashes, because a student's edits change which nearby passages are
-/// selected.
+/// Skeleton code is excluded from the comparison by hash. All of its hashes are needed, because a student's edits can
+/// make `winnow` select different skeleton passages nearby.
 fn hashes(files: &Files) -> BTreeSet<u64> {
     files.values().flat_map(|text| passages(text)).map(|passage| passage.hash).collect()
 }

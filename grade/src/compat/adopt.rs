@@ -1,5 +1,5 @@
-//! Recognizes the grader's own files in an output folder that has no checksums, so that they are not mistaken for files
-//! that a user wrote or edited.
+//! Recognizes the grader's own files when an output folder has no checksums. Otherwise, those files would be mistaken
+//! for a user's files or edits.
 
 use std::fs;
 use std::path::Path;
@@ -19,8 +19,8 @@ use crate::outputs::overview::Overview;
 use crate::outputs::results::{GRADE, class_files};
 use crate::outputs::{FEEDBACK, Formats, csv, gradescope, stem};
 
-/// Recognizes the class-wide files that the grader wrote, in an output folder that has no checksums. Such a folder
-/// comes from an earlier release, or was copied without its hidden files.
+/// Recognizes which class-wide files the grader wrote, when the output folder has no checksums. Such a folder comes
+/// from an earlier release, or was copied without its hidden files.
 ///
 /// A file counts as unedited if it can be regenerated from the gradebook and the grades.
 pub(crate) fn adopt_class(
@@ -29,7 +29,7 @@ pub(crate) fn adopt_class(
     circumstances: &Circumstances,
 ) -> Result<()> {
     let mut details = AllDetails::new();
-    // The summaries of earlier releases had no remarks, so generate that version while `details` is still empty.
+    // Earlier releases wrote the summary without remarks. Reproduce that summary now, while `details` is still empty.
     let earlier_summary = Overview::new(book, circumstances, &details).in_full();
     for row in book.rows.iter().filter(|row| row.marks.is_some()) {
         let folder = ledger.folder().join(&row.submission);
@@ -45,7 +45,7 @@ pub(crate) fn adopt_class(
     }
     let earlier_students = csv::students_of(book, &standings)?;
 
-    // Earlier releases did not show ignored files to staff.
+    // The staff reports of earlier releases did not list a submission's ignored files.
     let without_ignored = |(name, own): (&String, &Details)| {
         (
             name.clone(),
@@ -111,11 +111,11 @@ pub(crate) fn adopt_submission(
     adopt_as_it_is(ledger, &folder.join(GRADE))
 }
 
-/// Records a checksum for each of `versions`, the texts that the grader may have written to the file `name`. Each text
-/// is recorded twice: in the current wording, and in the wording of earlier releases. The file counts as unedited if it
-/// matches any of these checksums.
+/// Records checksums for the file `name`. `versions` lists the texts that the grader may have written to it. Each text
+/// gets two checksums: one for the current wording, and one for the wording of earlier releases. The file counts as
+/// unedited if it matches any of these checksums.
 ///
-/// Otherwise, the file is assumed to be an edited copy of the last of `versions`, in the earlier wording.
+/// If none matches, the file is assumed to be an edited copy of the last text in `versions`, in the earlier wording.
 /// [`Ledger::write_report`] uses that text to decide whether the file is up to date.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);

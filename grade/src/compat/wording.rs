@@ -1,9 +1,9 @@
 //! Reconstructs the reports of releases up to 1782c429, so that their output folders can be migrated.
 //!
-//! Those folders do not record which results each report shows. The only way to tell whether an edited report is up to
-//! date is therefore to render it again in its original wording and compare checksums. The first grading run in such a
-//! folder adds a fingerprint of the results to the report's stamp (its checksum file), and from then on the wording
-//! does not matter.
+//! Those folders do not record which results each report shows. So there is only one way to tell whether an edited
+//! report is up to date: render the report again in its original wording, and compare checksums. The first grading run
+//! in such a folder adds a fingerprint of the results to each report's checksum file (its *stamp*). From then on, the
+//! wording does not matter.
 //!
 //! This module is frozen: do not update it when a report is reworded. If a rewording causes a mismatch, nothing is
 //! lost, because the edited file is kept and merely reported as outdated.

@@ -29,7 +29,8 @@ impl Binary {
     }
 
     /// Makes a readable copy of the binary, so that the test process can load its own debug symbols. The process opens
-    /// its binary by absolute path, which would fail inside the private build folder, so the copy is stored elsewhere.
+    /// its binary by absolute path, and cannot open such a path inside the private build folder. The copy is therefore
+    /// stored in the system's temporary folder.
     pub(crate) fn readable(built: &Path) -> Result<Binary> {
         let cover = Scratch(env::temp_dir().join(format!("raftlab-grade-{}", secret()?)));
         create_folder(&cover.0, 0o711)?;
@@ -46,8 +47,9 @@ impl Binary {
     pub(crate) fn add(&self, built: &Path, name: &str) -> Result<()> {
         let path = self.folder().join(name);
         fs::copy(built, &path).with_context(|| path.display().to_string())?;
-        // If `grade` is not root, the binary runs as the user who owns the file, so even the owner must not have read
-        // permission. Outside Linux the file stays readable, because the macOS loader may need to read it.
+        // The sandbox's user must not be able to read the file. If `grade` is not root, that user is the file's owner,
+        // so remove the owner's read permission too. Outside Linux, the file stays readable, because the macOS loader
+        // may need to read it.
         let mode = match (cfg!(target_os = "linux"), user::is_root()) {
             (true, true) => 0o711,
             (true, false) => 0o111,

@@ -39,8 +39,8 @@ const RAFTD: &str = "target/debug/raftd";
 /// instead of the submission.
 type Profile = [&'static str; 2];
 const INITIAL: Profile = ["codegen-units=2", "debug=false"];
-/// The profile for a graded binary, which runs thousands of times. It omits debug information, because reports can cite
-/// source lines without it.
+/// The profile for a graded binary, which runs thousands of times. Debug information is omitted, because reports do not
+/// need it to cite source lines.
 const GRADED: Profile = ["codegen-units=1", "debug=false"];
 /// The profile for a binary that prints call stacks. It matches the student's own `cargo test`, so that the same calls
 /// are inlined.
@@ -65,7 +65,7 @@ pub(crate) struct Builder {
     base: Files,
     /// The starter sources for all labs. Empty if the workspace is a handout.
     skeleton: Files,
-    /// The reference solutions for the crates that some lab uses in place of the student's version.
+    /// The sources of the reference crates. Some labs are built with these crates instead of the student's versions.
     reference: Files,
     /// The hidden tests, which are not in `base`.
     hidden: Files,
@@ -75,7 +75,7 @@ pub(crate) struct Builder {
     /// The test binaries of the unmodified workspace.
     own: Vec<PathBuf>,
     with_raftd: bool,
-    /// The graded tests, the stress tests, and the real-process tests if the policy names them.
+    /// The graded tests and the stress tests. Real-process tests are included only if the policy names them.
     pub(crate) suite: Vec<About>,
     /// Maps each test in `suite` to its lab's name.
     lab_of_test: BTreeMap<String, String>,
@@ -194,8 +194,8 @@ impl Builder {
         !own.is_empty() && own.iter().all(is_unchanged)
     }
 
-    /// Builds a recipe's tests offline, using the submission files that the recipe needs. Returns a [`CompileError`] if
-    /// the submission is at fault.
+    /// Builds a lab's tests offline. `recipe` names the lab, and says which crates to take from the submission. Returns
+    /// a [`CompileError`] if the submission is at fault.
     pub(crate) fn build(
         &self,
         recipe: &Recipe,
@@ -290,8 +290,8 @@ fn skeleton_of_all(labs: &Labs, pristine: &Files) -> Files {
     files
 }
 
-/// Checks that `raftd` built successfully. A failure needs manual review and is not blamed on the student, because
-/// `raftd` uses only parts of the submission that the tests also use.
+/// Returns an error if `raftd` did not build. Such an error needs manual review. The student is not blamed, because the
+/// tests already use every part of the submission that `raftd` needs.
 fn ensure_raftd(built: &Output) -> Result<()> {
     ensure!(
         built.status.success(),
@@ -340,8 +340,8 @@ fn hide_log(files: &mut Files, crates: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Forbids `unsafe` in the student crates. The lint is set in their manifests, so that no attribute in their sources
-/// can override it.
+/// Forbids `unsafe` in the student crates. The lint is set in each `Cargo.toml`, so that an attribute in the source
+/// code cannot override the lint.
 fn hardened(mut files: Files, labs: &Labs) -> Result<Files> {
     for name in crates_of(labs.all()) {
         let path = format!("{name}/Cargo.toml");

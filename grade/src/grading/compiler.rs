@@ -28,8 +28,8 @@ const VARIABLES: [&str; 6] = [
     // Needed by the macOS linker.
     "DEVELOPER_DIR",
     "SDKROOT",
-    // These two select the build folder's layout. It must be the same as when the unmodified workspace was built, or
-    // cargo would rebuild everything.
+    // These two variables select the build folder's layout. The layout must match the initial build of the unmodified
+    // workspace, or cargo would rebuild everything.
     "CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT",
     "RUSTC_BOOTSTRAP",
 ];
@@ -84,8 +84,8 @@ impl Compiler {
             command.env("GRADE_SANDBOX", serde_json::to_string(&sandbox)?);
         } else {
             command = sandbox.command(&cargo)?;
-            // Disable any cache that the user has configured, such as sccache. It could not reach its server or files
-            // from the sandbox.
+            // Disable any compiler cache that the user has configured, such as sccache. Inside the sandbox, the cache
+            // would be unable to reach its server or files.
             command.env("RUSTC_WRAPPER", "");
         }
         command.args(arguments).args(["--frozen", "--jobs=1"]).current_dir(root);
@@ -105,8 +105,8 @@ impl Compiler {
         Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
     }
 
-    /// Checks that builds work in the sandbox, by building a small library and a program that uses it in a temporary
-    /// folder inside `work`.
+    /// Checks that builds work in the sandbox. The trial builds a small library and a program that uses the library.
+    /// Its files go in a temporary folder inside `work`.
     pub(crate) fn try_out(&self, work: &Path) -> Result<()> {
         let folder = Scratch::new(work)?;
         let files = [
@@ -142,7 +142,7 @@ fn homes() -> impl Iterator<Item = (&'static str, PathBuf)> {
     })
 }
 
-/// Returns the sysroot of the toolchain used in `folder`, which may differ from the working directory's.
+/// Returns the sysroot of the toolchain used in `folder`. The working directory may use a different toolchain.
 fn sysroot(folder: &Path) -> Result<PathBuf> {
     let mut rustc = Command::new("rustc");
     let output =

@@ -111,8 +111,8 @@ impl Examiner<'_> {
         failed: &RunRecord,
     ) -> Result<Option<(String, Files)>> {
         let stem = outputs::stem(failed);
-        // For the one seed in its record, a test may do a batch of runs, each with a derived seed. The runner names its
-        // output files after the failing run's seed, which may therefore differ from `failed.seed`.
+        // One record can cover a batch of runs, whose seeds are derived from the record's seed. The runner names its
+        // output files after the seed of the run that failed. That seed may differ from `failed.seed`.
         let seed = seed_to_rerun(failed);
         let own_stem = outputs::stem(&Record { seed, ..failed.base.clone() });
         let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
@@ -154,8 +154,9 @@ impl Examiner<'_> {
         let observed =
             |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
         let is_same = match again.shrunk {
-            // Do not compare messages if the binary is readable. Unlike in the graded run, it can load its own debug
-            // symbols, so the message of a panic inside a library also names the calling line.
+            // Do not compare messages if the binary is readable. A readable binary can load its own debug symbols,
+            // which the binary in the graded run could not. If a library panics, the symbols add the calling line to
+            // the message.
             _ if binary.is_readable() => {
                 again.trace == failed.trace && again.verdict == failed.verdict
             }
@@ -205,7 +206,7 @@ fn may_have_hit_a_limit(record: &RunRecord) -> bool {
     record.verdict == Verdict::Missing || record.cause == Some(Cause::TooManyTasks)
 }
 
-/// Returns `true` if the step at which a run fails depends on available memory, so that a replay may differ.
+/// Returns `true` if the point of failure depends on how much memory is available. A replay of such a run may differ.
 pub(super) fn depends_on_the_machine(failed: &RunRecord) -> bool {
     may_have_hit_a_limit(failed)
         || failed.report.as_ref().is_some_and(|report| report.title == labrecord::TOO_MUCH_MEMORY)

@@ -6,8 +6,8 @@
 //!                                        └─▶ test ─┘
 //! ```
 //!
-//! Each worker takes a waiting test if there is one, and otherwise starts the next submission. This keeps at most one
-//! submission per worker in progress, while still letting a single submission use all workers.
+//! Each worker takes a waiting test if there is one, and otherwise starts the next submission. So there are never more
+//! submissions in progress than workers, and a single submission can still use all the workers.
 
 mod building;
 
@@ -48,8 +48,8 @@ pub(crate) struct Grading {
     /// A hash of the workspace.
     pub(crate) sources: String,
     pub(crate) policy: Policy,
-    /// Which labs are graded, and for which crates the reference solution is used. A default value is left out of the
-    /// file, so that grading runs started before this field existed can resume.
+    /// The labs to grade, and the crates to replace with the reference solution. The field is not saved if it has its
+    /// default value. This lets a grading run resume even if its file predates the field.
     #[serde(default, skip_serializing_if = "Choice::is_empty")]
     pub(crate) choice: Choice,
     /// The test filters given with `--tests`.
@@ -96,8 +96,8 @@ struct Underway {
 }
 
 impl Grader<'_> {
-    /// Checks that the skeleton builds in the sandbox, and that a test produces a record there, whether or not it
-    /// passes. If either check fails, no submission could be graded on this machine.
+    /// Checks that the sandbox can build the skeleton and run one test. The test need not pass, but must produce a
+    /// record. If either step fails, this machine cannot grade any submission.
     pub(crate) fn try_sandbox(&self) -> Result<()> {
         let first = self.terms.first().context("no graded tests found")?;
         let seeds = self.terms.iter().map(|terms| terms.seeds).max().unwrap_or(1);
@@ -188,8 +188,8 @@ impl Grader<'_> {
 
     /// Updates a grade's list of ignored files.
     ///
-    /// Release 36622d98 also listed routine files, such as `.DS_Store`. If a finished grade has such a list and the
-    /// list is accurate, it is left unchanged. Changing it would make reports that staff have annotated outdated.
+    /// Grades from release 36622d98 also list routine files, such as `.DS_Store`. A finished grade keeps such a list if
+    /// the list is accurate. Staff may have annotated the grade's reports, and a new list would make them out of date.
     fn update_ignored(&self, grade: &mut Grade, entry: &Entry, submission: &Submission) {
         let is_listed = |submission: &Submission| {
             grade.ignored_files().into_iter().eq(&self.ignored_in(submission))
@@ -202,8 +202,8 @@ impl Grader<'_> {
         }
     }
 
-    /// Returns the grade that an earlier grading run stored. Test results that need manual review are discarded, so
-    /// that those tests run again. Returns an empty grade if there is nothing to resume.
+    /// Returns the grade stored by an earlier grading run, or an empty grade if there is nothing to resume. If a test's
+    /// result needs manual review, the result is discarded so that the test runs again.
     fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
         let mut grade = self.empty_grade(entry, submission)?;
         if let Some(mut stored) = self.stored(&grade)? {
@@ -325,8 +325,8 @@ impl Grader<'_> {
 
     /// Reruns a panicking test with a binary that can print call stacks.
     ///
-    /// Returns `None` if the failure is not a panic, if it comes from unimplemented code, or if the rerun cannot be
-    /// done. For a panic without this analysis, the ordinary report tells the student how to get the stack.
+    /// Returns `None` if the failure is not a panic, if the panic comes from unimplemented code, or if the rerun is
+    /// impossible. If a panic is not rerun, the ordinary report tells the student how to get the call stack.
     fn analyse_panic(&self, compiled: &Compiled, failed: &RunRecord) -> Option<(String, Files)> {
         if failed.verdict != Verdict::Panic || failed.is_unwritten() {
             return None;

@@ -22,8 +22,8 @@ struct State {
     /// A progress line for each submission that is being graded.
     lines: BTreeMap<String, ProgressBar>,
     done: usize,
-    /// The number of finished submissions that took time to grade, which is used to estimate the time remaining. It
-    /// excludes submissions that could not be read, or were already graded before an interruption.
+    /// The number of finished submissions that took time to grade. The estimate of the remaining time uses this count.
+    /// It excludes unreadable submissions, and those that were already graded before an interruption.
     worked: usize,
 }
 

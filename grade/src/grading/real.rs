@@ -14,7 +14,8 @@ pub(crate) const RAFTD: &str = "./raftd";
 /// The maximum number of threads in a cluster of server processes. Each thread uses 1 MiB of address space.
 const THREADS: u64 = 2048;
 
-/// Returns `true` if the policy includes real-process tests. Fails if it does but this machine cannot sandbox them.
+/// Returns `true` if the policy includes real-process tests. Returns an error if the policy includes them but this
+/// machine cannot sandbox them.
 pub(crate) fn is_wanted(policy: &Policy) -> Result<bool> {
     if !policy.parts.contains_key(REAL) && !policy.tests.keys().any(|test| is_real(test)) {
         return Ok(false);

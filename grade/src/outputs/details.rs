@@ -1,5 +1,5 @@
-//! Collects the details of a grade that staff see in addition to its scores. They are derived from `grade.json`, not
-//! stored separately.
+//! Collects the details that staff see next to a submission's scores. The details are derived from `grade.json`, and
+//! are not stored separately.
 
 use std::collections::BTreeMap;
 use std::path::Path;

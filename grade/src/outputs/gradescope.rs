@@ -14,7 +14,7 @@ pub fn results(grade: &Grade) -> Result<String> {
     listing(grade, &grade.findings)
 }
 
-/// Like [`results`], but lists `findings` in the staff-only data instead of the grade's own findings.
+/// Like [`results`], but the staff-only data lists the given `findings` instead of `grade.findings`.
 pub(crate) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
     let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;

@@ -34,7 +34,7 @@ pub use crate::files::{read_json as read, replace_text as write};
 /// The subfolder of a submission's results that holds everything the student may see.
 pub(crate) const FEEDBACK: &str = "feedback";
 
-/// Additional files to write a single submission's results to.
+/// Additional output files for the results of a single submission.
 #[derive(Debug, Clone, Default, clap::Args)]
 #[command(next_help_heading = "For a single submission")]
 pub(crate) struct Formats {

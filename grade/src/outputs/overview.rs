@@ -166,7 +166,8 @@ impl<'a> Overview<'a> {
         self.details.get(&row.submission)
     }
 
-    /// Returns a note saying that only the tests from MIT's labs were graded, or `None` if no grade has such a note.
+    /// Returns a note saying that only the tests from MIT's labs were graded. Returns `None` if no submission's results
+    /// have such a note.
     pub(crate) fn mit_only(&self) -> Option<&'a str> {
         self.details.values().find_map(|details| details.mit_only.as_deref())
     }
@@ -179,8 +180,8 @@ impl<'a> Overview<'a> {
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
 
-    /// Returns `true` if any student has no score and is not excused. A student is ignored if one of their submissions
-    /// belongs to another shard of the grading run.
+    /// Returns `true` if any student has no score and is not excused. If the grading run is split into shards, this
+    /// skips students who have a submission in another shard.
     pub(crate) fn lacks_a_score(&self) -> bool {
         let rows = self.book.rows_by_student();
         self.standings.iter().any(|standing| {

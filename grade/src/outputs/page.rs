@@ -12,10 +12,10 @@ use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, Standing};
 use crate::files::text::clip;
 
-/// The maximum number of failed tests that the page lists initially. The remaining tests are in a collapsed section.
+/// The page initially shows at most this many failed tests. The remaining tests are in a collapsed section.
 const TESTS: usize = 12;
 
-/// The number of names in the one-line summary of a `Concern`, which is an issue that staff should review.
+/// The one-line summary of a `Concern` lists at most this many names. A `Concern` is an issue for staff to review.
 const NAMES: usize = 2;
 
 /// The maximum number of characters shown from an error message or other long text. The student's report has the rest.
@@ -223,7 +223,8 @@ impl<'a> Page<'a> {
         writeln!(self.html, "</div></details>")
     }
 
-    /// Groups the submissions that fail a test by failure title, most common first, with a link to each submission.
+    /// Returns a test's failure titles, most common first. Each title comes with links to the submissions that failed
+    /// with that title.
     fn failures(&self, test: usize) -> Vec<(&'a str, Vec<String>)> {
         let book = self.overview.book;
         let fails = |row: &&Row| {

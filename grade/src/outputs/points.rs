@@ -1,8 +1,9 @@
-//! Rounds each test's points in such a way that they still add up to their part's total.
+//! Rounds each test's points so that the tests of a part still add up to the part's total.
 //!
-//! Points need not divide evenly: a part worth 20 points may have 25 tests. The points earned and the points lost are
-//! each apportioned among the tests by the largest remainder method. As a result, a passing test shows full points and
-//! a test that earns nothing shows none, but a test's maximum can differ by one unit between submissions.
+//! Points need not divide evenly: a part worth 20 points may have 25 tests. The largest remainder method divides the
+//! earned points among the tests, and separately divides the lost points. As a result, a passing test shows full
+//! points, and a test that earns nothing shows zero. However, a test's maximum can differ by one unit between
+//! submissions.
 
 use std::cmp::Reverse;
 
@@ -82,7 +83,8 @@ mod tests {
     use crate::fixtures::about;
     use crate::policy::Policy;
 
-    /// Returns a grade for one part that has `tests` tests and is worth `points`. Test `n` passes `draw(n)` of 4 seeds.
+    /// Returns a grade for a single part, with the given number of tests and total points. Each test has 4 seeds.
+    /// `draw` maps a test's index to the number of seeds that pass.
     fn grade(tests: u32, points: f64, draw: impl Fn(u64) -> u64) -> Grade {
         let suite: Vec<_> =
             (0..tests).map(|n| about(&format!("raft_3D::t{n}"), 1 + n % 3)).collect();

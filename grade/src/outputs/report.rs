@@ -48,9 +48,9 @@ pub(super) fn with_preface(grade: &Grade, preface: &str) -> Result<String> {
     Ok(report)
 }
 
-/// Returns the report's opening paragraphs, which cover everything other than the tests. Examples are late penalties,
-/// and information about the student that the grader only noted for the staff. `score` is the score from the tests
-/// alone.
+/// Returns the report's opening paragraphs, which cover everything other than the tests. For example, they list late
+/// penalties. They also list any uploads or table cells that the grader did not use but noted for the staff. `score` is
+/// the score from the tests alone.
 pub(super) fn preface(
     book: &Gradebook,
     circumstances: &Circumstances,

@@ -100,7 +100,7 @@ impl Results {
         files.iter().try_for_each(|(name, text)| self.ledger.write(folder.join(name), text))
     }
 
-    /// Writes a grade in every format except `grade.json`.
+    /// Writes all of a grade's output files except `grade.json`.
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         self.write_outputs(grade, formats, None)
     }
@@ -134,9 +134,9 @@ impl Results {
         };
         let path = Path::new(&grade.submission).join(name);
         self.ledger.write_report(&path, contents, fingerprint, || {
-            // Return this report as earlier releases would have worded it. That is impossible if `contents` was copied
-            // from a shard's folder in which a user had edited it. In that case, return nothing, so that the report is
-            // treated as changed.
+            // Return this report in the wording of earlier releases. However, `contents` may be a copy of a report that
+            // a user edited in a shard's folder. Such a report cannot be regenerated, so return nothing. The ledger
+            // then treats the report as changed.
             let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
                 return Vec::new();
             };
@@ -149,13 +149,14 @@ impl Results {
     pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         let json = serde_json::to_string(grade)? + "\n";
         let fingerprint = self.note_fingerprint(grade, json.as_bytes());
-        // `formats.identity` is set only under Classroom 50, whose results file includes data from the environment. The
-        // fingerprint would miss a change in that data, so do not pass the fingerprint in that case.
+        // Under Classroom 50, the results file includes data from the environment. The fingerprint does not cover that
+        // data, so omit the fingerprint. Only Classroom 50 sets `formats.identity`.
         self.write_outputs(grade, formats, formats.identity.is_none().then_some(&fingerprint))?;
         self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
     }
 
-    /// Records and returns a fingerprint of the data in a grade's reports. `json` is the serialized grade.
+    /// Computes a fingerprint of the data behind a grade's reports, then stores and returns the fingerprint. `json` is
+    /// the serialized grade.
     fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> String {
         // The score is derived from `json`, but include it anyway, because a later release might derive it differently.
         let fingerprint = format!("{} {} {}", self.course, checksum(json), grade.score());
@@ -209,8 +210,8 @@ impl Results {
         Ok(())
     }
 
-    /// Writes the class-wide files and prints the summary. Fails if an output file is out of date and could not be
-    /// overwritten, because a user has edited it.
+    /// Writes the class-wide files and prints the summary. A file that a user has edited is not overwritten. If such a
+    /// file is out of date, this method fails.
     ///
     /// Returns the gradebook, and `true` if no student is waiting for a score.
     pub(crate) fn close(self) -> Result<(Gradebook, bool)> {
@@ -264,9 +265,9 @@ fn write_class(
     grades: &BTreeMap<String, String>,
 ) -> Result<()> {
     let files = class_files(overview)?;
-    // A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are
-    // written for people, so they become outdated only if the results change, not the wording. A fingerprint of the
-    // results detects that. The other files are read by programs, so any change makes them outdated.
+    // A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are read
+    // by people, so new wording alone does not make them outdated. They are outdated only if the fingerprint of the
+    // results changes. The other files are read by programs, so any change makes those files outdated.
     let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
     let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
     let results: String = tables.chain(grades.values()).map(String::as_str).collect();

@@ -92,7 +92,8 @@ impl Overview<'_> {
         format!("{percent:>7} % {clean:>4} of {tested:<4} {test}")
     }
 
-    /// Returns a heading, followed by one line for each of the `most` tests with the lowest pass rates.
+    /// Returns a heading, followed by one line per test for the tests with the lowest pass rates. `most` limits the
+    /// number of tests.
     fn lowest_rates(&self, most: usize) -> Vec<String> {
         let mut heading = match self.rates.len() {
             0 => return Vec::new(),

@@ -79,10 +79,11 @@ impl Clock {
         Ok(Clock::new(Some(&late.due), late.grace_minutes))
     }
 
-    /// Returns the clock to use when continuing a grading run that started with the clock `first`.
+    /// Returns the clock for continuing a grading run. `first` is the clock that the run started with.
     ///
-    /// This is normally `self`. However, if the run's gradebook is in the oldest file format (version 0), the run keeps
-    /// that format's way of counting days, so that scores do not change. It takes only the grace period from `self`.
+    /// The result is normally `self`. But if the run's gradebook is in the oldest file format (version 0), the run
+    /// keeps that format's way of counting days, so that scores do not change. Only the grace period then comes from
+    /// `self`.
     pub(crate) fn continuing(self, first: &Clock) -> Clock {
         if first.includes_minute {
             return self;
@@ -139,7 +140,7 @@ impl Late {
         Clock::default().days(self.due, time).saturating_sub(extra_days)
     }
 
-    /// Returns the fraction of its score that a submission keeps when it is `days` late.
+    /// Returns the fraction of the score that remains after the penalty for this many late days.
     pub fn share(&self, days: u64) -> f64 {
         (1.0 - days.saturating_sub(self.free_days) as f64 * self.percent_per_day / 100.0).max(0.0)
     }

@@ -46,7 +46,7 @@ pub struct Policy {
     /// How many of a student's submissions get the configured `detail`, counting from the first. Later submissions get
     /// only [`Detail::Rule`]. `None` means no limit.
     pub detailed_submissions: Option<usize>,
-    /// The number of failures per submission that get a replay and a timeline.
+    /// The maximum number of failures to replay for each submission. Each replayed failure gets a timeline.
     pub replays: usize,
     pub counts: Counts,
     pub late: Option<Late>,
@@ -287,8 +287,8 @@ impl Policy {
         let others: Vec<&Lab> = labs.all().iter().filter(|lab| !labs.is_chosen(lab)).collect();
         let mut policy = self.without_parts(|part| {
             let reason = match labs.of_part(part) {
-                // Keep any part that has tests in the suite, even if an unchosen lab has a part of that name. An
-                // instructor may have used the name for their own tests before that lab was added.
+                // Keep any part that has tests in the suite, even if an unchosen lab has a part with the same name. An
+                // instructor may have given that name to their own tests before the lab existed.
                 _ if suite.iter().any(|about| about.part == part) => return false,
                 Some(lab) if others.contains(&lab) => format!("Lab {} is not chosen", lab.name),
                 None if UNGRADED_PARTS.contains(&part) && !others.is_empty() => {
@@ -303,7 +303,8 @@ impl Policy {
         policy.share_points(suite, labs)
     }
 
-    /// Returns a copy of the policy without the settings for the parts that `is_left_out` selects, or for their tests.
+    /// Returns a copy of the policy that omits every part for which `is_left_out` returns `true`. The copy also omits
+    /// the settings for the tests in those parts.
     pub(crate) fn without_parts(&self, is_left_out: impl Fn(&str) -> bool) -> Policy {
         let mut policy = self.clone();
         policy.parts.retain(|part, _| !is_left_out(part));
@@ -408,7 +409,7 @@ impl Policy {
         }
     }
 
-    /// Returns the policy's action for a source scan finding. Unless the policy says otherwise, this is to reject it.
+    /// Returns the policy's action for a finding of the source scan. The default is to reject.
     pub fn action(&self, finding: &Finding) -> Action {
         self.scan.get(&finding.kind).copied().unwrap_or(Action::Reject)
     }

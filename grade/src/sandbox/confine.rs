@@ -189,9 +189,12 @@ mod system {
         let _ = nix::sys::prctl::set_pdeathsig(super::Signal::SIGKILL);
     }
 
-    /// Uses Landlock to restrict this process and its children. They can execute the program `run`, and read and
-    /// execute the system libraries and the paths in `read`. They have full access to the paths in `write`, and can use
-    /// TCP only if `tcp` is set.
+    /// Uses Landlock to restrict this process and its children to the following access:
+    ///
+    /// - They can execute the program at the path `run`.
+    /// - They can read and execute the system libraries and the paths in `read`.
+    /// - They have full access to the paths in `write`.
+    /// - They can use TCP only if `tcp` is set.
     pub(super) fn restrict_files(
         run: Option<&Path>,
         read: &[PathBuf],
@@ -209,8 +212,8 @@ mod system {
             .scope(Scope::from_all(abi))?
             .create()?
             .add_rules(path_beneath_rules(LIBRARIES, reading))?
-            // Landlock only lets a file be executed if it also has `ReadFile`. So it is the file's permission bits,
-            // not Landlock, that stop `run` from being read.
+            // Executing a file under Landlock requires `ReadFile` too. Landlock therefore cannot keep the program `run`
+            // from being read, and only the file's permission bits do.
             .add_rules(path_beneath_rules(run, AccessFs::Execute | AccessFs::ReadFile))?
             .add_rules(path_beneath_rules(read, reading))?
             .add_rules(path_beneath_rules(write, everything))?

@@ -35,9 +35,9 @@ impl Limits {
         set: impl Fn(Resource, u64, u64) -> nix::Result<()>,
         ceiling: impl Fn(Resource) -> nix::Result<u64>,
     ) -> Result<Vec<Deviation>> {
-        // Sets a soft limit of `wanted` and a hard limit that is `grace` higher, and returns the soft limit actually
-        // set. Only root can raise a hard limit, so if the first attempt fails, both are lowered to fit under the
-        // current one.
+        // Sets the soft limit to `wanted` and the hard limit to `wanted + grace`. Only root can raise a hard limit, so
+        // this may fail. If it does, both values are lowered to fit under the current hard limit. Returns the soft
+        // limit that was actually set.
         let limit = |resource, wanted: u64, grace: u64| -> nix::Result<u64> {
             if set(resource, wanted, wanted.saturating_add(grace)).is_ok() {
                 return Ok(wanted);

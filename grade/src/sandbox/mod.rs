@@ -38,7 +38,7 @@ pub use self::confine::run;
 
 pub(crate) const NEEDS_UNIX: &str = "grading submissions needs Linux, macOS or WSL";
 
-/// A resource limit in the policy that this machine cannot provide as requested.
+/// A difference between a resource limit in the policy and the limit that this machine can provide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Deviation {
     LessMemory { mib: u64, wanted: u64 },
@@ -48,8 +48,8 @@ pub(crate) enum Deviation {
 }
 
 impl Deviation {
-    /// Returns `true` if the machine's limit is lower than the policy's, so that it could stop a submission that obeys
-    /// the policy.
+    /// Returns `true` if the machine's limit is lower than the policy's. Such a limit could stop a submission that
+    /// obeys the policy.
     pub(crate) fn is_stricter(self) -> bool {
         self != Deviation::UnlimitedMemory
     }
@@ -165,7 +165,7 @@ impl Sandbox {
         Ok(command)
     }
 
-    /// Returns the resource limits of this sandbox that the machine cannot provide as requested.
+    /// Compares this sandbox's resource limits with those that the machine can provide, and returns the differences.
     pub(crate) fn deviations(&self) -> Result<Vec<Deviation>> {
         ask(&["--sandbox", &serde_json::to_string(self)?])
     }
@@ -202,8 +202,7 @@ fn this_program() -> Result<PathBuf> {
     if link.is_symlink() {
         return Ok(link.into());
     }
-    // On Linux, `current_exe` fails without `/proc`. Fall back to looking up the name that this program was started
-    // with.
+    // On Linux, `current_exe` fails without `/proc`. Fall back to looking up `argv[0]` on the `PATH`.
     let by_name = |_| which(&env::args_os().next().unwrap_or_default());
     let path = env::current_exe()
         .or_else(by_name)

@@ -1,8 +1,8 @@
 //! Sandboxes rustc on kernels where cargo cannot be sandboxed.
 //!
-//! The first version of Landlock (Linux 5.13 to 5.18) forbids moving a file to another folder, which rustc does with
-//! its output. On those kernels, cargo runs without Landlock and calls a wrapper for each crate, which runs rustc
-//! twice:
+//! The first version of Landlock (Linux 5.13 to 5.18) forbids moving a file to another folder, but rustc moves its
+//! output that way. On those kernels, cargo runs without Landlock, and calls a wrapper for each crate. The wrapper runs
+//! rustc twice:
 //!
 //! 1. With Landlock, only to expand macros and load modules. No later stage opens files named in the source code.
 //! 2. If that succeeds, without Landlock, to compile the crate.

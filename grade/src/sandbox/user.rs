@@ -21,7 +21,7 @@ pub(crate) fn is_root() -> bool {
     false
 }
 
-/// A user id that is reserved until this is dropped.
+/// A guard that reserves a user id. Dropping the guard releases the id.
 pub(crate) struct User {
     /// The reserved user id, or `None` if `grade` is not running as root and so cannot switch users.
     pub(crate) uid: Option<u32>,

@@ -11,7 +11,7 @@ use super::originals::{Checksums, Comparison};
 use super::{Submission, Wanted};
 use crate::files::workspace::is_source_of;
 
-/// The explanation shown to a student who edited a handout file that grading does not take from the submission.
+/// The message for a student who edited a handout file, when grading uses the original file instead.
 const CHANGED: &str = "your change was not used; grading uses the original file";
 
 /// The maximum number of ignored paths to list.
@@ -138,8 +138,8 @@ impl Version {
     }
 }
 
-/// Converts `work` to a submission. Fails unless `work` has at least one of the crates in `wanted.first`, which lists
-/// the student crates that do not depend on another student crate.
+/// Converts `work` to a submission. Fails if `work` has none of the crates in `wanted.first`. Those are the student
+/// crates that do not depend on any other student crate.
 pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
     if !wanted.first.iter().any(|name| work.has(name)) {
         let why = wanted.first.iter().find_map(|name| work.why_left_out(name));

@@ -1,5 +1,5 @@
-//! Extracts a submission from a student's upload. A submission consists only of the Rust files in the lab crates' `src`
-//! folders that the compiler would read.
+//! Extracts a submission from a student's upload. A submission consists only of the Rust files that are in the lab
+//! crates' `src` folders and that the compiler would read.
 //!
 //! ```text
 //!   folder or archive ──search──▶ workspaces, and archives in it ──choice──▶ one workspace ──labscan──▶ Submission
@@ -43,7 +43,7 @@ pub struct Submission {
     pub files: Files,
     /// The submitted files and folders that are not in `files`, each with the reason why it was ignored.
     pub ignored: BTreeMap<String, String>,
-    /// The paths of workspaces and archives with other versions of the work, which are not graded.
+    /// The paths of workspaces and archives that hold other versions of the work. Those versions are not graded.
     pub passed_over: Vec<String>,
 }
 
@@ -88,8 +88,8 @@ impl Submission {
     ///
     /// The workspace must have one of [`Labs::first_crates`]. A crate is left out if its sources exceed [`MAX_BYTES`].
     ///
-    /// Sources take precedence over an archive next to them, which is usually left over from `make submit`, and a
-    /// workspace takes precedence over those nested in it. Any other conflict between versions is an error.
+    /// Sources take precedence over an archive next to them. Such an archive is usually left over from `make submit`.
+    /// An outer workspace takes precedence over a nested one. Any other conflict between versions is an error.
     pub fn read_for(path: &Path, labs: &Labs) -> Result<Submission> {
         search::anywhere(path, &Wanted::of(labs))
     }

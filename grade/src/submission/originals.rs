@@ -25,8 +25,8 @@ pub(super) type Checksums = BTreeMap<String, Checksum>;
 /// The files that students are known to have received.
 pub(crate) struct Originals {
     workspace: Checksums,
-    /// The checksums of the handout's files. They are computed lazily, because generating the handout takes seconds and
-    /// most classes submit only sources.
+    /// The checksums of the handout's files. They are computed lazily: generating the handout takes seconds, and it is
+    /// unnecessary if students submit only sources, as in most classes.
     handout: LazyLock<Checksums, Box<dyn FnOnce() -> Checksums + Send>>,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn of_archive(packed: &[u8]) -> Result<Checksums> {
     let mut found = Checksums::new();
     let mut bytes = 0;
     stream::walk(Cursor::new(packed), &Budget::default(), &mut |place, member| {
-        // Skip files with very long paths, since storing those would only waste memory.
+        // Skip files with very long paths. Storing such paths would only waste memory.
         if let Member::File(file) = member
             && place.path.len() <= 255
         {

@@ -279,10 +279,10 @@ fn split<'a>(path: &'a str, wanted: &Wanted) -> Option<(&'a str, &'a str)> {
     Some(path.split_at(start))
 }
 
-/// Returns `path` up to and including its first hidden or tool-generated component, such as `lab/target/`.
+/// Returns the prefix of `path` that ends with the first hidden or tool-generated component, such as `lab/target/`.
 ///
-/// The search skips these paths, because they may hold copies of the sources. Components inside `src` are not checked,
-/// since a module may have any name.
+/// The search skips everything under such a prefix, because it may hold copies of the sources. Components inside `src`
+/// are not checked, since a module may have any name.
 fn clutter<'a>(path: &'a str, wanted: &Wanted) -> Option<&'a str> {
     let outside_src = split(path, wanted).map_or(path, |(root, _)| root);
     let mut end = 0;

@@ -1,13 +1,14 @@
-//! Writes output files without overwriting or deleting any that the user has edited, or that are *foreign* (not written
-//! by `grade`).
+//! Writes output files. Never overwrites or deletes a file that the user has edited, or a *foreign* file (one that
+//! `grade` did not write).
 //!
-//! For each file that it writes, the ledger keeps a *stamp*: a small file at the same relative path under `STAMPS` that
-//! lists the checksums of the contents `grade` wrote, newest last. The stamp is updated before the file and covers both
-//! the old and the new contents, so `grade` still recognizes its own file if it is killed between the two writes.
+//! The ledger keeps a *stamp* for each file that it writes. A stamp is a small file at the same relative path under
+//! `STAMPS`. It lists the checksums of the contents that `grade` wrote, newest last. `grade` updates the stamp before
+//! the file, and lists both the old checksum and the new one. If `grade` is killed between the two writes, it therefore
+//! still recognizes the file as its own.
 //!
-//! A report's stamp also starts with a fingerprint of the results that the report shows. If a user has edited the
-//! report, it counts as outdated only when those results change, not when a message is reworded. Older releases treat
-//! the fingerprint line as a checksum that matches no file.
+//! A report's stamp also starts with a fingerprint of the results that the report shows. An edited report counts as
+//! outdated only when those results change, not when a message is reworded. Older releases treat the fingerprint line
+//! as a checksum that matches no file.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,23 +23,24 @@ use walkdir::{DirEntry, WalkDir};
 /// The folder that holds the stamps. A stamp lists the checksums of the contents that `grade` wrote to one file.
 const STAMPS: &str = ".written-by-grade";
 
-/// The extension appended to an output file's name to name its stamp (its checksum file). Without it, a glob such as
-/// `**/junit.xml` would match the stamp too.
+/// The extension of a stamp (an output file's checksum file). It is appended to the output file's name, so that a glob
+/// such as `**/junit.xml` does not match the stamp too.
 const ENDING: &str = "sum";
 
-/// The prefix of the line in a report's stamp that holds the fingerprint of the report's results. `v2` is the version
-/// of the stamp format. Increase it if a change makes reports state different facts about the same data, for example
-/// by correcting a late penalty.
+/// In a report's stamp, the line that holds the results' fingerprint starts with this prefix.
+///
+/// `v2` is the version of the stamp format. Increase the version if a change makes reports state different facts about
+/// the same data, for example by correcting a late penalty.
 const RESULTS: &str = "v2 results";
 
 /// The maximum number of files to list in an error.
 const NAMED: usize = 10;
 
-/// An output folder that keeps track of the files `grade` has written to it. All paths passed to its methods are
-/// relative to that folder.
+/// An output folder, with a record of which files `grade` has written there. The methods take paths relative to the
+/// folder.
 pub struct Ledger {
     folder: PathBuf,
-    /// The files that were left untouched because they are foreign or were edited.
+    /// The files that were left untouched, because the user edited them or `grade` did not write them.
     kept: Mutex<BTreeMap<PathBuf, Kept>>,
 }
 
@@ -68,15 +70,15 @@ impl Ledger {
         &self.folder
     }
 
-    /// Returns `true` if the file exists but has no stamp (the record that `grade` wrote it). Either `grade` did not
-    /// write the file, or the release that wrote it did not keep stamps.
+    /// Returns `true` if the file exists but has no stamp. A stamp records that `grade` wrote a file. So either `grade`
+    /// did not write this file, or an earlier release wrote it without keeping stamps.
     pub fn is_unknown(&self, name: impl AsRef<Path>) -> bool {
         self.folder.join(&name).symlink_metadata().is_ok()
             && !self.stamp_of(name.as_ref()).is_file()
     }
 
-    /// Treats an existing file as written by `grade`, provided that it matches one of `contents`. List the contents
-    /// from oldest to newest. Does nothing if the ledger already tracks the file.
+    /// Treats an existing file as written by `grade`, provided that the file matches one of the versions in `contents`.
+    /// The versions must be ordered from oldest to newest. Does nothing if the ledger already tracks the file.
     pub fn adopt(&self, name: impl AsRef<Path>, contents: &[impl AsRef<[u8]>]) -> Result<()> {
         if !self.is_unknown(&name) {
             return Ok(());
@@ -84,13 +86,12 @@ impl Ledger {
         self.stamp(name.as_ref(), contents.iter().map(|one| checksum(one.as_ref())))
     }
 
-    /// Returns `true` if a file is foreign or was edited.
+    /// Returns `true` if the user has edited the file, or if `grade` did not write it.
     pub fn is_theirs(&self, name: impl AsRef<Path>) -> Result<bool> {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
     }
 
-    /// Fails if one of these names is taken by a file that the ledger has no record of writing. Long-running commands
-    /// call this first, to fail early.
+    /// Fails if an untracked file already has one of these names. Long-running commands call this first, to fail early.
     pub fn ensure_free(&self, names: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<()> {
         for name in names {
             let name = name.as_ref();
@@ -110,11 +111,12 @@ impl Ledger {
         self.write_report(name.as_ref(), contents.as_ref(), None, || None)
     }
 
-    /// Like [`write`](Self::write), but for a report. If the user has edited the report, it counts as outdated only
-    /// when its results have changed, not when its wording has.
+    /// Like [`write`](Self::write), but for a report. A report that the user has edited counts as outdated only when
+    /// its results change, not when a message is reworded.
     ///
-    /// `results` is a one-line fingerprint of all the data shown in `contents`. An earlier release may not have stored
-    /// a fingerprint to compare it with. For that case, `earlier` returns this report in each earlier wording.
+    /// `results` is a one-line fingerprint of all the data shown in `contents`. An earlier release may have written the
+    /// report without storing a fingerprint. For that case, `earlier` returns the texts that earlier releases would
+    /// write for the same results.
     #[doc(hidden)]
     pub fn write_report<Texts: IntoIterator<Item = String>>(
         &self,
@@ -242,7 +244,8 @@ impl Ledger {
     }
 }
 
-/// Writes a single file atomically. It fails if that would replace a file that is foreign or was edited.
+/// Writes a single file atomically. Fails instead of replacing a file that the user has edited, or that `grade` did not
+/// write.
 pub fn save(file: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
     let (ledger, name) = beside(file)?;
     ledger.ensure_free([name])?;

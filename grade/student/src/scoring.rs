@@ -38,8 +38,8 @@ fn parse(policy: &str) -> Result<Rubric> {
     Rubric::parse(&text::normalized(policy)).map_err(text::brief)
 }
 
-/// Lists the chosen labs' tests in `binary`, which is the test binary of the lab `host`, with their points. Stress
-/// tests are included only if the course gives them points.
+/// Lists the tests in `binary` that belong to `labs`, with their points. `host` is the lab that `binary` was built for.
+/// Stress tests are included only if the course gives them points.
 pub(crate) fn list(
     binary: &TestBinary,
     host: &Lab,

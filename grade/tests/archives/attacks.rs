@@ -36,7 +36,7 @@ fn names_and_links_lead_nowhere() {
             Submission::read(&folder.join("upload"))
         };
         // When a source contains `#[path]`, `Submission::read` keeps every source file, not just the declared modules.
-        // Even then, it must drop the links and the files whose paths lead out of the archive.
+        // Even then, it must drop every link. It must also drop any file whose path leads out of the archive.
         let submission = read(r#"#[path = "soft.rs"] mod a;"#).unwrap();
         assert!(submission.files.keys().eq(["raft/src/lib.rs"]), "{format}: {submission:?}");
         for module in ["soft", "hard"] {

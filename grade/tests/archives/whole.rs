@@ -1,4 +1,5 @@
-//! Checks that reading an archive either yields exactly the files that were packed or fails, however it is damaged.
+//! Checks that damage to an archive never yields the wrong files. A read must either fail or return exactly the files
+//! that were packed.
 
 use std::fs;
 use std::io::{Cursor, Write as _};
@@ -31,8 +32,8 @@ struct Upload(PathBuf);
 
 impl Upload {
     fn new(test: &str) -> Upload {
-        // Name the file `.zip` whatever its format. If damage makes the format unrecognizable, the extension ensures
-        // that the file is reported as a damaged archive.
+        // Use the `.zip` extension for every format. If damage makes the format unrecognizable, the extension still
+        // causes the file to be reported as a damaged archive.
         Upload(scratch(test).join("upload.zip"))
     }
 

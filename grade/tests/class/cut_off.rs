@@ -17,8 +17,8 @@ use super::{Course, ended};
 use crate::common::{read_grade, text};
 
 impl Course {
-    /// Checks that the interrupted grading run in the folder `cut` left only valid files that agree with the
-    /// uninterrupted run in `whole`, and that it can be resumed to completion.
+    /// Checks the output of an interrupted grading run, in the folder `cut`. Every file must be valid, and must agree
+    /// with the uninterrupted run in the folder `whole`. Then checks that the interrupted run can resume and finish.
     fn expect_recovery(&self) {
         let (cut, whole) = (self.0.join("cut"), self.0.join("whole"));
         for (path, contents) in workspace::read(&cut).unwrap_or_default() {
@@ -93,8 +93,8 @@ fn killed_at_50_instants() {
     eprintln!("killed while {stages:?}");
 }
 
-/// Unpacking and writing are so brief that a kill at a random time rarely hits them, so strace kills the grader at
-/// specific system calls.
+/// The grader unpacks and writes files so quickly that a randomly timed kill rarely interrupts those steps. This test
+/// therefore uses strace to kill the grader at specific system calls.
 #[test]
 #[ignore = "it needs strace"]
 fn killed_while_unpacking_and_writing() {

@@ -18,8 +18,8 @@ fn feedback_has_only_what_the_policy_allows() {
         parts.4A.detail = 'report'
         scan.foreign = 'allow'";
     let course = Course::new("class-feedback", policy, 0);
-    // When it is rerun to produce a replay file, this submission tries to replace that file with the test binary or
-    // with a link to the grading secret.
+    // The grader reruns this submission to produce a replay file. The submission tries to replace that file with the
+    // test binary, or with a link to the grading secret.
     let thief = r#"
         let replay = format!("target/lab/raft_3A.elects-{seed:#x}.replay");
         let _ = std::fs::copy("lab", &replay);

@@ -7,8 +7,8 @@ use grade::workspace;
 use super::{Course, ended};
 use crate::common::read_grade;
 
-/// Returns a script that runs the grader under strace, which injects `answer` as the kernel's reply when a process asks
-/// for the Landlock version.
+/// Returns a script that runs the grader under strace. When a process asks the kernel for the Landlock version, strace
+/// injects `answer` as the reply.
 #[cfg(target_os = "linux")]
 fn with_landlock(answer: &str) -> String {
     format!(
@@ -50,7 +50,8 @@ fn every_version_of_landlock_grades_and_keeps_the_secret() {
     }
 }
 
-/// Root could raise the hard limit again, so the script drops that capability before it starts the grader.
+/// The script lowers the hard memory limit, and then starts the grader. If it runs as root, it also drops the
+/// capability to raise that limit again.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_lower_hard_limit_on_memory_costs_no_points() {
@@ -94,15 +95,17 @@ fn a_checkout_with_crlf_grades() {
     assert!(course.read("out/correct0/feedback/report.txt").contains("35 of 35"));
 }
 
-/// To detect infinite loops early, the grader may use a short step timeout, and retry a stuck run with the usual one.
-/// These toy submissions imitate the watchdog: they report "stuck" whenever they are run with the short timeout.
+/// To detect infinite loops early, the grader may first use a short step timeout. If the run gets stuck, the grader
+/// retries with the usual timeout. These toy submissions imitate the watchdog: under the short timeout, they always
+/// report "stuck".
 #[test]
 fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
     let course = Course::new("class-loops", "seeds = 3\nscan.foreign = 'allow'", 0);
     let is_short = r#"std::env::var_os("SUPERVISOR_PATIENCE_MS").is_some()"#;
     course.hand_in("slow", &format!(r#"if {is_short} {{ "stuck" }} else {{ "pass" }}"#));
-    // With the usual timeout, this submission is still stuck in 3A, but would pass 3B. Both tests report being stuck at
-    // the same source location. So once 3A has shown that the loop there is infinite, the grader does not retry 3B.
+    // With the usual timeout, this submission is still stuck in 3A, but would pass 3B. With the short timeout, both
+    // tests are stuck at the same source location. The retry of 3A shows that this location has an infinite loop, so
+    // the grader does not retry 3B.
     let same = format!(r#"if {is_short} || test.contains("3A") {{ "stuck" }} else {{ "pass" }}"#);
     course.hand_in("loops", &same);
     let scores = |options: &str, out: &str| {

@@ -1,8 +1,10 @@
 //! Tests the grader on whole classes of students. `make class-trials` runs the tests that are marked `#[ignore]`.
 //!
-//! The `corpus` script in this folder (`corpus 200 20`) uses real Raft solutions: it grades a class twice, and checks
-//! that the gradebooks are identical. The tests here use the real grader, compiler and sandbox, but on a toy workspace
-//! that does not run Raft. They check these guarantees:
+//! The `corpus` script in this folder uses real Raft solutions. It grades a class twice, and checks that the gradebooks
+//! are identical. For example, `corpus 200 20` grades 200 students on 20 seeds.
+//!
+//! The tests in this module use the real grader, compiler and sandbox, but on a toy workspace that does not run Raft.
+//! They check these guarantees:
 //!
 //! | condition | result |
 //! | --- | --- |
@@ -11,8 +13,8 @@
 //! | a full disk | an error or "needs staff", and never a wrong score |
 //! | a test that the kernel kills for lack of memory | tried twice, then "needs staff" |
 //!
-//! Temporary files go in the build folder and never in `/tmp`, so the next grading run can clean up after one that was
-//! killed.
+//! Temporary files go in the build folder and never in `/tmp`. If a grading run is killed, the next run can therefore
+//! remove the leftover files.
 
 mod clusters;
 #[cfg(target_os = "linux")]

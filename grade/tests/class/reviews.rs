@@ -1,4 +1,5 @@
-//! Follows source scan findings from the first grading run, through the staff's `--reviewed`, to the exported scores.
+//! Tests what happens to the source scan's findings at each stage: the first grading run, the staff's review with
+//! `--reviewed`, and the export of scores.
 
 use super::{Course, ended};
 use crate::common::command;

@@ -1,5 +1,5 @@
-//! Tests input that grading does not use, such as an ignored file or roster entry. Such input must be reported to both
-//! the staff and the student, and carried over into `grade term`.
+//! Tests how the grader handles unused input, such as an ignored file or roster entry. The grader must report such
+//! input to both the staff and the student. These findings must also carry over into `grade term`.
 
 use std::fs;
 

@@ -98,8 +98,8 @@ fn the_list_has_a_byte_order_mark_only_on_request() {
     assert_eq!(graded(&folder, &run(&["--list", "--bom"])), format!("\u{feff}{plain}"));
 }
 
-/// Uses the output folders stored from earlier releases, and runs `grade merge` from each one into a copy of it.
-/// Merging writes the same files as resuming the grading run would, but needs no build.
+/// Copies the stored output folder of each earlier release, and runs `grade merge` from the original into the copy.
+/// The merge stands in for resuming the grading run: it writes the same files, but needs no build.
 #[test]
 fn edits_are_detected_in_folders_from_earlier_releases() {
     for release in releases_with("grading.tar.gz") {
@@ -154,7 +154,7 @@ fn rewording_does_not_outdate_edited_reports() {
     let reports = ["zoë_11/feedback/report.txt", "summary.txt", "index.html"];
     for name in reports {
         edit(&folder.join("out").join(name));
-        // Change the stored checksum too, as if the report came from a release that worded it differently.
+        // Change the report's stored checksum too. This simulates a report written by a release with different wording.
         edit(&folder.join(format!("out/.written-by-grade/{name}.sum")));
     }
     graded(&folder, &run(&[]));

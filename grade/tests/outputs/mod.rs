@@ -40,8 +40,8 @@ fn test(about: About, passed: u64, hidden: bool, curve: Curve) -> TestGrade {
     TestGrade { graded: true, records, ..TestGrade::new(terms) }
 }
 
-/// Returns the grade of a submission that passes one test and half of another, and fails a hidden one. Two more tests
-/// were not run.
+/// Returns a sample grade with five tests. One passes, one passes on half of its seeds, and a hidden one fails. The
+/// other two were not run.
 fn grade() -> Grade {
     let half = Curve::Slope { from: 0.0, power: 1.0 };
     let mut not_run = test(about("raft_3B::d", "3B", 7), 0, false, Curve::All);

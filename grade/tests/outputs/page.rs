@@ -8,8 +8,8 @@ use regex::Regex;
 use super::invented::{self, ODD_NAMES, SECRET};
 use crate::common::{command, scratch, text};
 
-/// Generates fake results for a class and runs `grade merge` on them. Returns the folder whose `graded` subfolder holds
-/// the output, and the command's standard output.
+/// Generates fake results for a class and runs `grade merge` on them. Returns a scratch folder and the command's
+/// standard output. The merged results are in the `graded` subfolder.
 fn merged(name: &str, students: usize, labs: &[char]) -> (std::path::PathBuf, String) {
     let folder = scratch(name);
     invented::grading(&folder.join("shard"), students, labs);

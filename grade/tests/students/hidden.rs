@@ -1,4 +1,4 @@
-//! Checks how hidden tests, which students do not receive, get from the staff's workspace to the results on Gradescope.
+//! Follows hidden tests from the staff's workspace to the results on Gradescope. Students do not receive these tests.
 
 use std::fs;
 use std::path::PathBuf;

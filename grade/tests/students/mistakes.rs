@@ -1,4 +1,5 @@
-//! Grades a submission that combines three bugs. It must fail the tests that each bug fails alone, and no others.
+//! Grades a submission that combines three bugs. The submission must fail every test that detects one of these bugs in
+//! isolation, and no other test.
 
 use std::fs;
 use std::process::Command;
@@ -6,11 +7,11 @@ use std::process::Command;
 use crate::common::{build_folder, graded, read_grade, root, scratch, sources, text};
 use grade::workspace;
 
-/// The three bugs: each is a patch in `raft/mutants/wrong`, with the graded tests that it fails on its own. See
-/// `raft/mutants/MATRIX.csv`.
+/// The three bugs. Each pair names a patch in `raft/mutants/wrong`, and lists the graded tests that fail when only that
+/// patch is applied. See `raft/mutants/MATRIX.csv`.
 const MISTAKES: [(&str, &[&str]); 3] = [
-    // After a successful RPC, the leader sets `next_index` past the entries that it appended while the RPC was in
-    // flight. The follower then rejects the next RPC, which makes replication slow under load.
+    // After a successful RPC, the leader's `next_index` skips any entries that were appended while the RPC was in
+    // flight. The follower then rejects the next RPC, so replication is slow under load.
     ("R56-next-from-own-log", &["raft_3B::costs::a_command_waits_for_one_round_trip_at_most"]),
     // The log is not saved when new entries replace the same number of old ones.
     (

@@ -57,8 +57,8 @@ fn the_reference_fits_into_the_default_hand_out() {
     graded(&folder, &["scan"]);
 }
 
-/// After each part is finished, its tests and all earlier tests pass. If a test of the next part fails, it must report
-/// that the part is not written yet.
+/// Once the student finishes a part, the tests for that part and all earlier parts pass. If a test for the next part
+/// fails, its report must say that the next part is not written yet.
 #[test]
 #[ignore = "builds the labs seven times: some minutes"]
 fn a_student_can_write_one_part_after_the_other() {

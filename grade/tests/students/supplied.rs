@@ -1,4 +1,4 @@
-//! Tests courses that supply a crate to their students, or that replace it with the staff's version for grading.
+//! Tests for courses that use the staff's version of a crate, either in the handout or only during grading.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -36,7 +36,8 @@ fn packed(tree: &Path) -> Files {
     archive::unpack(&fs::read(tree.join("submission.tar.gz")).unwrap()).unwrap()
 }
 
-/// Writes a handout of the real workspace to `folder` under `policy`, after applying `change` to the staff's files.
+/// Writes a handout of the real workspace to `folder`. `policy` is the text of `grade.toml`. The `change` callback can
+/// edit the staff's files first.
 fn real_tree(
     folder: &Path,
     policy: &str,

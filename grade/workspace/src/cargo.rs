@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::files::workspace::resolved;
 
-/// Returns the cargo that started this program, or `cargo` if it was started directly.
+/// Returns the path of the cargo executable that started this program. Returns plain `cargo` if this program was
+/// started directly.
 pub fn program() -> OsString {
     env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
 }

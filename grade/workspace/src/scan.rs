@@ -1,4 +1,4 @@
-//! Scans a submission for code that could cheat, applying the exceptions in the lab manifests.
+//! Scans a submission for code that could cheat. The lab manifests list the exceptions that the scan allows.
 
 #[cfg(test)]
 mod tests;

@@ -249,7 +249,7 @@ impl KvClient {
         self.clients.world.fail_given_the_faults(failure);
     }
 
-    /// Runs an operation of the clerk, and records it. Returns `None` if shrinking omits it.
+    /// Runs one of the clerk's operations, and records it. Returns `None` if shrinking omits the operation.
     fn perform<T: Clone>(
         &self,
         op: Op,
@@ -266,7 +266,8 @@ impl KvClient {
             let traffic = traffic.lock()[name];
             let answer = Answer { output: as_output(result.clone()), traffic };
             history.lock().returned(id, sim::elapsed(), answer);
-            // Clone the operation so that the history is unlocked during the check, which reads it again if it fails.
+            // Clone the operation, so that the history is not locked during the check. A failing check locks the
+            // history again.
             let operation = history.lock()[id].clone();
             self.clients.check_answer(&operation);
             result

@@ -1,4 +1,4 @@
-//! A random workload of gets and puts, which clients run to compete for keys.
+//! A random workload of gets and puts, in which clients compete for the same keys.
 
 use kvapi::{KvClerk as _, Version};
 use labrt::rand::Rng;
@@ -20,7 +20,7 @@ const NEVER_REACHED: Version = Version(1 << 40);
 pub struct Load {
     /// The keys to use. Each round picks one at random.
     pub keys: Vec<String>,
-    /// The longest pause between a get and its put, and after the put. Half of the pauses are zero.
+    /// The maximum length of a pause. A client may pause after each get and after each put, with probability 0.5.
     pub longest_pause: Duration,
     /// The probability that a put writes an unusual value, such as an empty or long string. Independently, with the
     /// same probability, a put uses an unusual version instead of the one that the client read.

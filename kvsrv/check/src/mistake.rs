@@ -13,7 +13,7 @@ use crate::model::{History, Operation, Output, Quoted, output_at};
 /// The kind of linearizability violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// A clerk resent a put that had taken effect, and reported it as rejected.
+    /// A put took effect, but the clerk resent it and then reported it as rejected.
     RejectedAfterResend,
     /// A put was reported as rejected, but it either took effect or should have been accepted.
     WronglyRejected,
@@ -21,13 +21,13 @@ pub enum Kind {
     Fork,
     /// An operation saw an old version of a key, after an earlier operation had shown that the key was newer.
     Stale,
-    /// A put returned `Maybe`, but a later operation found the key still at the version that the put was to replace.
+    /// A put returned `Maybe`, but a later operation found that the key still had the put's expected version.
     MaybeUnsent,
     /// A put succeeded at a version that the key did not have.
     WronglyAccepted,
     /// A put returned `NoKey` when it should have returned `WrongVersion`, or the reverse.
     WrongError,
-    /// A get returned a value and a version that no put wrote together.
+    /// A get returned a value and a version, but no put wrote that pair.
     Invented,
     /// A violation that fits none of the other kinds.
     Other,
@@ -130,8 +130,8 @@ struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    /// Checks whether the culprit is a get whose result was never written. That is the case if no put would write that
-    /// value and version, or if all the puts that would were rejected.
+    /// Checks whether the culprit is a get that returned a value and version that were never written. Either no put
+    /// tried to write that pair, or every such put was rejected.
     fn unwritten_read(&self) -> Option<Mistake> {
         let Some(Output::Get(Some(read))) = output(self.culprit) else { return None };
         let wrote_value =
@@ -178,7 +178,8 @@ impl<'a> Case<'a> {
         Some(self.mistake(Kind::Fork, Some(id), &reason))
     }
 
-    /// Looks for an earlier operation that proves the key was already past the version that the culprit saw.
+    /// Checks whether the culprit saw a stale version. The proof is an earlier operation showing that the key already
+    /// had a newer version.
     fn stale(&self) -> Option<Mistake> {
         let seen = match (output(self.culprit)?, &self.culprit.op.put) {
             (Output::Get(entry), _) => entry.as_ref().map_or(Version::ABSENT, |e| e.version),
@@ -240,8 +241,8 @@ impl<'a> Case<'a> {
         self.mistake(kind, source.map(|(id, _)| id), &reason)
     }
 
-    /// Returns `true` if a get returned the value and version that the culprit would write, and no other put would
-    /// write the same pair.
+    /// Returns `true` if a get proves that the culprit, a put, took effect. The get must have returned the culprit's
+    /// value and new version, and no other put may have tried to write the same pair.
     fn is_ever_read(&self) -> bool {
         let own = written(self.culprit);
         let on_key = || {

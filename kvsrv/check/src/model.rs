@@ -18,7 +18,7 @@ pub type Operation = model::Operation<Op, Answer>;
 pub struct Op {
     /// The key that the operation reads or writes.
     pub key: String,
-    /// For a put, the new value and the version that it replaces; `None` for a get.
+    /// For a put, the new value and the version that the key is expected to have. `None` for a get.
     pub put: Option<Versioned>,
 }
 
@@ -67,19 +67,19 @@ impl Answer {
 /// The sequential model of a versioned store. Its state is the value and version of one key.
 ///
 /// A put that returns [`PutError::Maybe`] is modelled like any other put: it executes once, during its call, and only
-/// its result is unknown. Duplicates of the request have no effect, however late they arrive, because the version in
-/// the request does not match the key's by then.
+/// its result is unknown. A duplicate of the request has no effect, however late it arrives, because the request's
+/// version does not match the key's version by then.
 ///
-/// This assumes that every put passes a version that the key has already reached, or will never reach. Otherwise, a
-/// late duplicate could succeed after the call has returned.
+/// The model assumes that each put's version is one that the key has already reached, or one that the key will never
+/// reach. Otherwise, a late duplicate could succeed after the call has returned.
 #[derive(Debug, Clone, Copy)]
 pub struct VersionedStore;
 
 impl VersionedStore {
     /// Checks whether a history is linearizable.
     pub fn check(history: &History) -> Verdict<Versioned> {
-        // Longer histories get a larger budget, because linearizing an operation costs the search one step for each
-        // operation that overlaps it.
+        // Longer histories get a larger budget. To linearize an operation, the search spends one step on each
+        // overlapping operation.
         let steps = Budget::default().steps + 200 * history.operations().len() as u64;
         check_model(&VersionedStore, history, Budget::of_steps(steps))
     }

@@ -1,4 +1,4 @@
-//! Checks the model's verdicts and the classification of mistakes on small single-key histories.
+//! Uses small single-key histories to test the linearizability model's verdicts, and how mistakes are classified.
 
 use std::time::Duration;
 

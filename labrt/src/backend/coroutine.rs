@@ -1,8 +1,8 @@
 //! The default backend, which runs all tasks of a simulation on one OS thread as `corosensei` stackful coroutines.
 //!
 //! A coroutine suspends itself through its `Yielder`. A task must be able to suspend deep inside lab code, so a pointer
-//! to the yielder is kept in a thread-local instead of being passed down. This needs `unsafe` code, which among the
-//! backends is confined to this file and `overflow`.
+//! to the yielder is kept in a thread-local instead of being passed down. Using that pointer needs `unsafe` code. This
+//! file and `overflow` are the only backend modules that contain `unsafe` code.
 
 use std::cell::Cell;
 use std::io;

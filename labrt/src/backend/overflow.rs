@@ -20,8 +20,9 @@ pub(crate) use windows::install;
 
 /// Passes a message about the running task to `write`, and aborts the process.
 ///
-/// This is safe in a signal handler, because it does not allocate or lock. It needs the kernel for the task's name,
-/// and leaves the name out if the kernel is already borrowed. That is never the case while lab code is running.
+/// This function is safe in a signal handler, because it does not allocate or lock. It gets the task's name from the
+/// kernel. If the kernel is already borrowed, the message omits the name. The kernel is never borrowed while lab code
+/// is running.
 fn report(write: impl FnOnce(&[u8])) -> ! {
     let mut text = [0_u8; 1024];
     let mut rest = &mut text[..];
@@ -46,8 +47,8 @@ mod windows {
 
     use super::{LOWEST, report};
 
-    /// Installs the exception handler ahead of std's. The handler runs in the space that std reserves at the end of a
-    /// stack.
+    /// Installs an exception handler that runs before std's handler. It runs in the space that std reserves at the end
+    /// of a stack.
     pub(crate) fn install() {
         // SAFETY: the handler is a function of the right type, and does not unwind.
         unsafe { AddVectoredExceptionHandler(1, Some(on_exception)) };
@@ -89,9 +90,9 @@ mod unix {
     pub(crate) fn install() {
         PREVIOUS.get_or_init(|| {
             SIGNALS.map(|signal| {
-                // SAFETY: all zeros is a valid `sigaction`, and its three fields are then set to a handler
-                // of the right type, its flags, and an empty mask. Both pointers point to live locals. The
-                // documentation of `report` says why it is safe as a signal handler.
+                // SAFETY: a zeroed `sigaction` is valid. Three of its fields are then set: a handler of the right type,
+                // the flags, and an empty mask. Both pointers point to live locals. The handler calls `report`, whose
+                // documentation says why `report` is safe in a signal handler.
                 unsafe {
                     let mut action: libc::sigaction = MaybeUninit::zeroed().assume_init();
                     let handler: extern "C" fn(i32, *mut libc::siginfo_t, *mut libc::c_void) =

@@ -42,7 +42,7 @@ pub(crate) struct Fiber {
     job: Option<Job>,
 }
 
-/// A pool of idle workers. They are not shared between runs, because libtest attributes a thread's output to the test
+/// A pool of idle worker threads. Each run has its own pool, because libtest attributes a thread's output to the test
 /// that started the thread.
 pub(crate) struct Workers {
     stack_size: usize,

@@ -19,9 +19,9 @@
 //! Only the most common operations are provided. For example, there is no `select_biased!`, `Select::ready` or `at`.
 //! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
 //!
-//! On the real engine, if computing the message for a `send` arm takes a lock or blocks, compute it before the
-//! [`select!`]. A task unwinds when its node is killed, and `crossbeam_channel` aborts the process if that happens
-//! while the arm's message is being computed.
+//! On the real engine, compute a `send` arm's message before the [`select!`] if the computation takes a lock or blocks.
+//! Otherwise the task's node may be killed during the computation. The task then unwinds inside the `select!`, and
+//! `crossbeam_channel` aborts the process.
 //!
 //! The remaining differences apply only in a simulation:
 //!

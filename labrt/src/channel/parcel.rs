@@ -1,5 +1,7 @@
-//! Typed wrappers around channels that carry type-erased messages ([`Parcel`]s). Channels of capacity 0 work this way,
-//! as do all channels on the real engine, so that their code is not compiled again for every message type.
+//! Typed wrappers around type-erased channels, which carry [`Parcel`]s.
+//!
+//! Type erasure avoids compiling a channel's code again for every message type. It is used for channels of capacity 0,
+//! and for all channels on the real (non-simulated) engine.
 
 use super::tap::Tap;
 use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
@@ -19,7 +21,7 @@ pub(super) trait ReceiveParcel {
     fn recv(&self, until: Option<Instant>) -> Result<Parcel, RecvTimeoutError>;
 }
 
-/// A wrapper around the type-erased channel end `E`, which converts between its parcels and messages of type `T`.
+/// Wraps `E`, one end of a type-erased channel. The wrapper converts between parcels and messages of type `T`.
 pub(super) struct Typed<E, T> {
     pub(super) end: E,
     // The conversions are stored as function pointers because only `new` knows that `T` is `Send + 'static`. The

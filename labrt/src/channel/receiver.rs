@@ -1,4 +1,5 @@
-//! The receiving end of a channel, which gives queues, rendezvous channels, real channels and timers a common API.
+//! The receiving end of a channel. One `Receiver` type serves queues, rendezvous channels, timers, and the real
+//! channels that are used outside the simulator.
 
 use std::fmt;
 use std::sync::Arc;

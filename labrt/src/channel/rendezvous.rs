@@ -96,7 +96,7 @@ impl Rendezvous {
                     return packet.take().map_or(Ok(()), |message| Err(end(message)));
                 }
             }
-            // Once claimed, a sender waits for its partner even after the deadline.
+            // If a receiver has claimed this sender, keep waiting for that receiver even after the deadline.
             let deadline = deadline.filter(|_| end.is_none());
             match park("a receiver", &[packet.key()], deadline) {
                 Woken::Notified => {}
@@ -127,8 +127,8 @@ impl Rendezvous {
                 return None;
             }
             if waiter.is_free() {
-                // Retry if a sender is already waiting. That can happen if it arrived while this task was paired with
-                // another sender, which then gave up.
+                // Retry if a sender is already waiting. That sender may have arrived while this task was paired with an
+                // earlier sender that later gave up.
                 if self.is_ready(Side::Receiving) {
                     return None;
                 }
@@ -206,9 +206,9 @@ impl Rendezvous {
 
     /// Removes all waiters that share `claim`. `arm` is the `select!` arm that the caller is going to complete, if any.
     ///
-    /// A task on the other side may already have claimed one of these waiters. If that waiter belongs to `arm`, it
-    /// moves to `begun` so that the caller can complete it. Otherwise its packet is withdrawn, and the other task must
-    /// retry.
+    /// A task on the other side may already have claimed one of these waiters. If the claimed waiter belongs to `arm`,
+    /// the waiter moves to `begun`, so that the caller can complete the operation. Otherwise, the waiter's packet is
+    /// withdrawn, and the other task must retry.
     pub(super) fn unregister(&self, side: Side, claim: &Arc<Claim>, arm: Option<usize>) {
         let mut withdrawn = None;
         let mut state = self.state.lock();
@@ -341,8 +341,8 @@ fn wait_until_taken(packet: &Packet, deadline: Option<Instant>) -> Result<(), Pa
     }
 }
 
-/// Takes the message from a sender that this task has claimed. If the sender is in a `select!`, this first waits for it
-/// to compute the message. Returns `None` if the sender gives up, or if this task is unwinding and so cannot wait.
+/// Takes the message from a sender that this task has claimed. A sender in a `select!` must compute its message first,
+/// so this task may have to wait. Returns `None` if the sender gives up, or if this task is unwinding and cannot wait.
 #[track_caller]
 fn take_from(waiter: &Waiter) -> Option<Parcel> {
     let mut notified = false;

@@ -29,7 +29,7 @@ use crate::time::Instant;
 #[derive(Default)]
 pub struct Select<'a> {
     arms: Vec<&'a dyn Arm>,
-    /// Channels that disconnect when this task is killed, which interrupts the wait. Used only on the real engine.
+    /// Channels that interrupt the wait by disconnecting when this task is killed. Used only on the real engine.
     kills: Vec<crossbeam_channel::Receiver<real::Never>>,
     /// The alarm that wakes this task if a timer that it is waiting for is reset. Used only on the real engine.
     alarm: Option<Arc<Alarm>>,
@@ -49,9 +49,11 @@ pub(super) trait Arm {
     fn due(&self) -> Option<Instant> {
         self.ticks()?.due()
     }
-    /// Returns the channel and this operation's side of it, if it is a simulated channel of capacity 0.
+    /// Returns the channel and this operation's side of it. Returns `None` unless the channel is simulated and has
+    /// capacity 0.
     fn meeting(&self) -> Option<(&Rendezvous, Side)>;
-    /// Reserves room for a selected send's message, if the channel is a simulated bounded queue.
+    /// Reserves room for the message, once a send has been selected. Does nothing unless the channel is a simulated
+    /// bounded queue.
     fn reserve(&self) -> Option<Reservation<'_>> {
         None
     }
@@ -291,11 +293,11 @@ impl<'a> Select<'a> {
         added
     }
 
-    /// On the real engine, selects a timer that is due and takes its tick immediately. If the tick were taken only when
-    /// the operation completes, another thread could reset the timer in between, leaving this task blocked on it.
+    /// Selects a timer that is due, on the real engine. The tick is taken immediately, not when the operation
+    /// completes. Otherwise another thread could reset the timer in between, and this task would block on the timer.
     ///
-    /// If a channel is ready as well, it is selected instead half of the time, so that a timer that is always due
-    /// cannot starve the channels.
+    /// If a channel is also ready, this method selects the channel half of the time. A timer that is always due
+    /// therefore cannot starve the channels.
     fn take_real_tick(&self) -> Option<SelectedOperation<'_>> {
         loop {
             let mut chosen = self.ready()?;
@@ -329,8 +331,9 @@ impl<'a> Select<'a> {
 
     /// Selects the operation at `index`.
     ///
-    /// Other operations may be ready too, and this task may have been woken for one of them. That wake-up would be lost
-    /// to the other tasks that wait on the same channel, so this wakes one waiting task for each other ready operation.
+    /// Other operations may be ready too, and this task may have consumed a wake-up for one of them. Other tasks on
+    /// that operation's channel would then keep waiting. So this method wakes one waiting task for each ready operation
+    /// that it does not select.
     fn chosen(&self, index: usize, claim: Option<Arc<Claim>>) -> SelectedOperation<'_> {
         for (other, arm) in self.arms.iter().enumerate() {
             if other != index
@@ -354,10 +357,11 @@ struct Waiting<'s, 'a> {
 }
 
 impl<'s, 'a> Waiting<'s, 'a> {
-    /// Registers each arm that uses a channel of capacity 0 with its channel, so that a task at the other end can claim
-    /// the arm as its partner.
+    /// Registers the arms with their channels, if those channels have capacity 0. A task at the other end of a channel
+    /// can then claim the arm as its partner.
     ///
-    /// All these arms share one `Claim`. Its key is added to `keys`, so that this task wakes up when an arm is claimed.
+    /// All registered arms share one `Claim`. The claim's key is added to `keys`, so that this task wakes up when an
+    /// arm is claimed.
     fn new(arms: &'s [&'a dyn Arm], keys: &mut Vec<Key>) -> Self {
         let mut claim = None;
         for (index, arm) in arms.iter().enumerate() {
@@ -369,8 +373,8 @@ impl<'s, 'a> Waiting<'s, 'a> {
         Waiting { arms, claim }
     }
 
-    /// Returns the operation that a task at the other end of its channel claimed during the wait, if any. The caller
-    /// must complete that operation.
+    /// Returns the operation that another task claimed during the wait, if any. That task is at the other end of the
+    /// channel, and the caller must complete the operation.
     fn claimed(mut self) -> Option<(usize, Arc<Claim>)> {
         let index = self.claim.as_ref()?.claimed()?;
         let claim = self.claim.take()?;

@@ -1,4 +1,4 @@
-//! The sending end of a channel, which gives queues, rendezvous channels and real channels a common API.
+//! The sending end of a channel. `Sender` provides one API for queues, rendezvous channels and real channels.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Lets the harness observe messages received from channels created by lab code.
+//! Lets the harness observe each message that is received from a channel in lab code.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -13,9 +13,10 @@ pub(super) type Tap<T> = Arc<dyn Fn(&T) + Send + Sync>;
 
 /// Calls `hear` with each message of type `T` that is received from a channel.
 ///
-/// `hear` runs in the receiving task before the message is returned, and may even kill the task's
-/// node. Only channels created after this call are affected. A second tap for the same type replaces the
-/// first. On the real engine, this does nothing.
+/// `hear` runs in the receiving task, before that task gets the message. `hear` may even kill the task's node.
+///
+/// Only channels that are created after this call are tapped. A second tap for the same type replaces the first. On the
+/// real engine, this function does nothing.
 #[track_caller]
 pub fn tap<T: 'static>(hear: impl Fn(&T) + Send + Sync + 'static) {
     crate::harness_only!("sim::tap");
@@ -33,8 +34,8 @@ pub(super) fn of<T: 'static>() -> Option<Tap<T>> {
     kernel::try_with(|kernel| kernel.taps.iter().rev().find_map(clone)).flatten()
 }
 
-/// Like [`tap`], but for the real engine. Calls `hear` when a message is received, and replaces any earlier
-/// callback.
+/// Like [`tap`], but for the real engine. `hear` is called whenever a message of type `T` is received. It replaces any
+/// callback that was installed earlier.
 ///
 /// # Panics
 ///

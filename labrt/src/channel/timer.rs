@@ -150,7 +150,7 @@ struct State {
     /// The time of the next tick, or `None` if the timer is stopped or its only tick has been received.
     due: Option<Instant>,
     period: Option<Duration>,
-    /// The alarms of the tasks that are waiting for this timer on the real engine.
+    /// One alarm for each task that is waiting for this timer. Only the real (not simulated) engine uses alarms.
     alarms: Vec<Weak<Alarm>>,
 }
 
@@ -176,8 +176,8 @@ impl Ticks {
         self.state.lock().due
     }
 
-    /// Returns the key on which simulated tasks wait to be woken when this timer is reset. Returns `None` if the timer
-    /// cannot be reset.
+    /// Returns the key that simulated tasks wait on, so that a reset of this timer can wake them. Returns `None` if the
+    /// timer cannot be reset.
     pub(super) fn wait_key(&self) -> Option<Key> {
         self.can_be_reset.then(|| self.key())
     }
@@ -186,7 +186,8 @@ impl Ticks {
         Key::of(&raw const self.state, Kind::Receive)
     }
 
-    /// Registers `alarm` to ring when a reset makes this timer fire earlier. This lasts until the alarm is dropped.
+    /// Registers `alarm`, so that it rings whenever a reset makes this timer fire earlier. The alarm stays registered
+    /// until it is dropped.
     pub(super) fn watch(&self, alarm: &Arc<Alarm>) {
         let mut state = self.state.lock();
         state.alarms.retain(|alarm| alarm.strong_count() > 0);

@@ -32,8 +32,8 @@ pub(super) struct Waiter {
     pub(super) packet: Arc<Packet>,
 }
 
-/// Records which of a blocked task's operations has been claimed by a task on the other side, if any. All arms of a
-/// `select!` share one `Claim`, so at most one of them can be claimed.
+/// Records which of a blocked task's operations has been claimed, if any. A task on the other side of the channel makes
+/// the claim. All arms of a `select!` share one `Claim`, so at most one arm can be claimed.
 pub(super) struct Claim {
     /// The index of the claimed operation plus one, or zero if none is claimed.
     arm: AtomicUsize,
@@ -72,8 +72,8 @@ impl Claim {
         self.arm.store(arm.map_or(0, |arm| arm + 1), Relaxed);
     }
 
-    /// Returns the key on which a task that is blocked in a `select!` waits. The key is notified when one of the task's
-    /// operations is claimed, or when the task must recheck the channel for another reason.
+    /// Returns the key that a task waits on while it is blocked in a `select!`. The key is notified when one of the
+    /// task's operations is claimed, or when the task must recheck the channel for another reason.
     pub(super) fn key(&self) -> Key {
         Key::of(&raw const self.arm, Kind::Receive)
     }
@@ -119,7 +119,8 @@ impl Packet {
         matches!(*self.content.lock(), Content::Withdrawn(_))
     }
 
-    /// Returns the message to the sender if the receiver withdrew without taking it, for example because it was killed.
+    /// Gives the message back to the sender if the receiver withdrew without taking it. A receiver withdraws when it is
+    /// killed, for example.
     pub(super) fn take_back(&self) -> Option<Parcel> {
         match &mut *self.content.lock() {
             Content::Withdrawn(message) => message.take(),

@@ -16,8 +16,8 @@ use crate::watchdog::Progress;
 /// The number of steps from one audit to the next.
 const INTERVAL: u64 = 256;
 
-/// The memory use, in bytes, above which a run counts as large. Only one large run may proceed at a time, so that
-/// parallel runs in a process do not all use their full memory budget at once.
+/// A run is *large* if it uses more than this many bytes of memory. Only one large run may proceed at a time.
+/// Otherwise, all the parallel runs in a process could use their full memory budgets at once.
 const LARGE: i64 = 96 << 20;
 
 pub(super) struct Audits {

@@ -47,8 +47,8 @@ impl Rate {
         self.since.saturating_add(u64::try_from(passed).unwrap_or(u64::MAX / 4))
     }
 
-    /// Returns a clock that shows the same time at `now`, and from then on runs at `rate` times the speed of
-    /// virtual time.
+    /// Returns a clock that agrees with this one at virtual time `now`. From then on, the new clock runs `rate` times
+    /// as fast as virtual time.
     pub(crate) fn changed_at(self, now: u64, rate: f64) -> Self {
         #[expect(clippy::cast_possible_truncation, reason = "rounded to a millionth on purpose")]
         #[expect(clippy::cast_sign_loss, reason = "checked by the caller to be positive")]

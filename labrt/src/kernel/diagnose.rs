@@ -211,9 +211,11 @@ impl Kernel {
         self.find_cycle(me, lock, wanted_at).map(|cycle| self.describe_cycle(&cycle))
     }
 
-    /// Returns the shortest cycle that the task `me` would complete by waiting for `lock`, starting with that wait.
+    /// Returns the shortest deadlock cycle that would form if the task `me` waited for `lock`. That wait is the cycle's
+    /// first edge.
     ///
-    /// This is a breadth-first search, because a writer waits for every reader, and any of them may be in the cycle.
+    /// A task can have several blockers: a writer waits for every reader, and any reader may be in the cycle. This
+    /// function therefore searches breadth first.
     fn find_cycle(
         &self,
         me: u32,
@@ -289,8 +291,8 @@ impl Kernel {
         }
     }
 
-    /// Records a warning for each lock that the running task holds while it waits for an RPC reply at `at`. Returns
-    /// `true` if it holds any.
+    /// Records a warning for each lock that the running task holds while waiting for an RPC reply. `at` is the source
+    /// location of the wait. Returns `true` if the task holds any lock.
     #[inline]
     pub(crate) fn note_locks_held(&mut self, at: &Location<'_>) -> bool {
         let holder = self.current.filter(|slot| self.holds_a_lock(*slot));
@@ -300,8 +302,8 @@ impl Kernel {
         holder.is_some()
     }
 
-    /// Records a stall if another task waited a long time for a lock that the running task held during an RPC. Call
-    /// this just after the RPC returns.
+    /// Checks whether the running task blocked another task for a long time by holding a lock during an RPC. If so,
+    /// records that in `blocking_lock`. Call this just after the RPC returns.
     #[cold]
     pub(crate) fn note_blocked_by_call(&mut self, at: &Location<'_>) {
         if let Some(slot) = self.current {

@@ -21,8 +21,8 @@ pub(super) struct Held {
     pub(super) taken_at: &'static Location<'static>,
 }
 
-/// A task's place in the queue for a `RwLock`. The task keeps its place until it has acquired the lock, not just until
-/// it is woken, so that no other task can overtake it before it gets to run.
+/// A task's place in the queue for a `RwLock`. The task keeps its place until it has acquired the lock, even after it
+/// is woken. Otherwise another task could take the lock before the woken task runs.
 pub(super) struct Request {
     slot: u32,
     lock: Key,
@@ -33,7 +33,8 @@ pub(super) struct Request {
 #[derive(Clone, Copy)]
 pub(super) struct Blocker {
     pub(super) slot: u32,
-    /// The line where this task acquired the lock, or `None` if it does not hold the lock but is ahead in the queue.
+    /// The source line where this task acquired the lock. `None` if this task is only ahead in the queue, and does not
+    /// hold the lock.
     pub(super) taken_at: Option<&'static Location<'static>>,
 }
 
@@ -120,9 +121,9 @@ impl Kernel {
         self.blockers(slot, lock).next().is_some()
     }
 
-    /// Returns the tasks that keep the task in `slot` from acquiring `lock`: every conflicting holder, and the first
-    /// conflicting task ahead of it in the queue. The other tasks ahead of it are left out, because they are waiting
-    /// for these same tasks.
+    /// Returns the tasks that keep the task in `slot` from acquiring `lock`. These blockers are every conflicting
+    /// holder, and the first conflicting task that is ahead in the queue. Other queued tasks are left out, because they
+    /// are waiting for the same blockers.
     pub(super) fn blockers(&self, slot: u32, lock: Key) -> impl Iterator<Item = Blocker> {
         let (ahead, access) = match self.requests.iter().position(|request| request.slot == slot) {
             Some(place) => (&self.requests[..place], self.requests[place].access),

@@ -56,8 +56,8 @@ use timers::{Due, Timers};
 use waits::Waits;
 
 thread_local! {
-    /// The kernel of the simulation that this thread is running, if any. It is wrapped in `ManuallyDrop` so that the
-    /// thread-local has no destructor, which saves each access from checking whether the thread is exiting.
+    /// The kernel of the simulation that this thread is running, if any. `ManuallyDrop` ensures that the thread-local
+    /// has no destructor. With a destructor, every access would have to check whether the thread is exiting.
     static KERNEL: RefCell<Option<ManuallyDrop<Box<Kernel>>>> = const { RefCell::new(None) };
 }
 
@@ -135,8 +135,9 @@ pub(crate) enum Interruption {
     Gap,
 }
 
-/// The limit for detecting livelock. A run fails if a task makes more labrt calls than this without blocking, or if
-/// more events than this run at one instant. A polling loop reaches the limit within a fraction of a second.
+/// The limit for detecting livelock. It applies to two counts: the labrt calls that a task makes without blocking, and
+/// the events at one instant. A run fails if either count exceeds the limit. A polling loop reaches the limit within a
+/// fraction of a second.
 const MAX_OPERATIONS: u32 = 200_000;
 
 /// The virtual time that each context switch takes, in nanoseconds. It is not zero, so that time advances even in a
@@ -180,12 +181,13 @@ pub(crate) struct Kernel {
     live: usize,
     /// Number of live condition variables and channels; see `live.rs`.
     pub(crate) waitables: usize,
-    /// The callbacks that observe received channel messages. A new channel uses the most recent callback for its
-    /// message type; see `channel/tap.rs`.
+    /// The callbacks that observe messages as they are received from channels. A new channel uses the callback that was
+    /// added last for its message type; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) gap_hook: Option<gap::Hook>,
     pub(crate) locals: Locals,
-    /// The folders of the solution's crates, which may not call reserved functions; see `guard.rs`.
+    /// The folders of the solution's crates. Code in these folders must not call functions that are reserved for the
+    /// harness; see `guard.rs`.
     pub(crate) solution: &'static [&'static str],
     /// `true` if the seed decides the order of std's hash maps; see `hash_keys.rs`.
     pub(crate) seeds_std_hashers: bool,
@@ -282,8 +284,8 @@ impl Kernel {
         }
     }
 
-    /// Handles the clock reaching `horizon`. If the time limit is exceeded, fails the run and returns `false`.
-    /// Otherwise, applies `Config::fork` if it is due, which makes the run use different random numbers from now on.
+    /// Called when the clock reaches `horizon`. If the time limit is exceeded, fails the run and returns `false`.
+    /// Otherwise, forks the run if `Config::fork` is due. After a fork, the run uses different random numbers.
     #[cold]
     fn pass_horizon(&mut self) -> bool {
         if self.now > self.time_limit {

@@ -63,19 +63,19 @@ pub(crate) struct Task {
     pub(crate) timed_out: bool,
     /// Set if the task was woken by a notification, and has not run since.
     pub(crate) notified: bool,
-    /// If the task has been killed, the length to which its `nodes` stack must unwind. `Some(0)` unwinds the whole
-    /// stack, which ends the task. `None` if the task has not been killed.
+    /// `Some(n)` if the task has been killed. The task must then unwind until only `n` entries remain in `nodes`.
+    /// `Some(0)` ends the task.
     pub(crate) unwind_to: Option<usize>,
     /// Set when the task begins to unwind, because it panicked or was killed.
     pub(crate) unwinding: bool,
     /// How many times the task has been made to unwind. More than once means that lab code caught the unwind.
     pub(crate) swallowed: u32,
-    /// The number of labrt calls since the task last waited, saved here while it is preempted.
+    /// The number of labrt calls since the task last waited. The kernel saves the count here when it preempts the task.
     pub(super) calls: u32,
-    /// The source line that acquired the task's most recently released lock. Reset to `None` when the task blocks.
+    /// The source line at which the task acquired the lock that it released last. Reset to `None` when the task blocks.
     ///
-    /// This is used to detect gaps between critical sections, so it is updated only while a hook for such gaps is
-    /// installed.
+    /// The kernel uses this field to detect gaps between critical sections, and updates it only while a hook for such
+    /// gaps is installed.
     pub(crate) released: Option<&'static Location<'static>>,
     /// The task's scheduling priority. With the `Pct` and `Pos` schedules, the highest priority runs first. The
     /// `Random` schedule ignores this field.

@@ -1,5 +1,5 @@
-//! Nodes on the real engine. An OS thread cannot be stopped from outside, so killing or pausing a node changes state
-//! that its tasks check at each labrt call.
+//! Nodes on the real engine. An OS thread cannot be stopped from outside. Killing or pausing a node therefore only
+//! updates the node's state, and the node's tasks check that state at each labrt call.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -11,7 +11,8 @@ use parking_lot::{Condvar, Mutex};
 use crate::kernel::{NodeId, Rate};
 use crate::rand::{Rng, node_stream};
 
-/// The message type of channels that carry no messages. Disconnecting one wakes all tasks that wait on it.
+/// The message type for a channel that signals only by disconnecting. The disconnection wakes all tasks that are
+/// waiting on the channel.
 pub(crate) enum Never {}
 
 /// One incarnation of a node.
@@ -54,8 +55,8 @@ impl Node {
         self.alive.load(SeqCst)
     }
 
-    /// Registers a task that is spawned on this node or enters it with `Node::run`. Returns `false`, and does not
-    /// register the task, if the node is dead.
+    /// Registers a task when it is spawned on this node, or when it enters the node with `Node::run`. If the node is
+    /// dead, does nothing and returns `false`.
     pub(super) fn enter(&self) -> bool {
         let mut present = self.present.lock();
         let alive = self.is_alive();

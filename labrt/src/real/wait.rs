@@ -1,8 +1,8 @@
-//! Blocking operations on the real engine.
+//! Blocking operations for the real engine, which uses OS threads and the wall clock.
 //!
-//! Killing a task disconnects a channel. Every wait, except for a lock or a pause, is a `crossbeam` select that
-//! includes the task's kill channels. A killed task therefore wakes immediately, and unwinds with the same payload as
-//! in a simulation.
+//! Each task has *kill channels*, and killing the task disconnects one of them. A task waits with a `crossbeam` select
+//! that includes these channels, unless it is paused or waiting for a lock. A killed task therefore wakes immediately,
+//! and unwinds with the same payload as in a simulation.
 
 use std::any::Any;
 use std::panic;

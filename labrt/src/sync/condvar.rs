@@ -48,8 +48,8 @@ pub struct Condvar {
     /// The waiting tasks, in order of arrival. The queue is used only outside a simulation. In a simulation it stays
     /// empty, and the kernel uses this field's address to identify the condition variable.
     waiters: parking_lot::Mutex<VecDeque<Sender<Parcel>>>,
-    /// The `Key` of the mutex that was used in the latest wait, or 0 if no task has waited yet. It is kept to detect
-    /// tasks that wait at the same time with different mutexes.
+    /// The `Key` of the mutex that was used in the latest wait, or 0 if no task has waited yet. This field is used to
+    /// check that concurrent waiters all use the same mutex.
     mutex: AtomicU64,
     live: Live,
 }
@@ -223,8 +223,8 @@ impl Condvar {
         waiters.push_back(waiter.clone());
         drop(waiters);
         unlock();
-        // If this task is killed while it waits, catch the unwind long enough to remove the task from `waiters`.
-        // Otherwise it would still count as a waiter.
+        // If this task is killed while it waits, it must still remove itself from `waiters`. Catch the unwind here, and
+        // resume unwinding after the removal.
         let waited = panic::catch_unwind(AssertUnwindSafe(|| real::recv(&notified, deadline)));
         let mut waiters = self.waiters.lock();
         let unnoticed = waiters.iter().position(|other| other.same_channel(&waiter));

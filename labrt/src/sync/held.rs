@@ -76,7 +76,7 @@ pub(super) fn observed<G>(guard: Option<G>) -> G {
 #[track_caller]
 pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G {
     // Wait with a timeout and retry, because a killed task must stop waiting even if the lock is never released. The
-    // timeout grows so that many waiters on a busy machine do not starve the lock holder of CPU time.
+    // timeout grows with each retry. Otherwise, on a busy machine, many waiters could starve the lock's holder of CPU.
     let mut pause = Duration::from_millis(20);
     loop {
         if mode() == Mode::Real {
@@ -118,7 +118,7 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
     }
 }
 
-/// Records that the running task now holds `lock`, along with the caller's source location.
+/// Records that the running task now holds `lock`. Also records the caller's source location.
 #[track_caller]
 pub(super) fn note(lock: Key, access: Access) {
     let taken_at = Location::caller();

@@ -102,7 +102,7 @@ impl<T> From<T> for Mutex<T> {
     }
 }
 
-/// An RAII guard for a locked [`Mutex`], which is released when the guard is dropped.
+/// An RAII guard for a locked [`Mutex`]. Dropping the guard unlocks the mutex.
 #[must_use = "the lock is released as soon as the guard is dropped"]
 pub struct MutexGuard<'a, T: ?Sized> {
     lock: &'a Mutex<T>,
@@ -116,7 +116,8 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     }
 
     /// Releases the lock so that the task can wait on a condition variable. The guard stays empty until
-    /// [`relock`](Self::relock), so if the task unwinds meanwhile, it does not release a lock that another task holds.
+    /// [`relock`](Self::relock) is called. If the task unwinds before then, dropping the empty guard cannot release the
+    /// lock, which another task may now hold.
     pub(super) fn unlock_to_wait(&mut self) {
         self.inner = None;
         if mode() == Mode::Simulated {

@@ -1,4 +1,4 @@
-//! A reader-writer lock that cooperates with the scheduler. In a simulation, the kernel keeps its queue of waiters.
+//! A reader-writer lock that cooperates with the scheduler. In a simulation, the kernel stores the lock's wait queue.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};

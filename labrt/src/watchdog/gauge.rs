@@ -42,8 +42,8 @@ impl Gauge {
         Some(Duration::from_nanos(nanos))
     }
 
-    /// Returns `true` if the thread is asleep right now, as opposed to running, waiting for a core or handling a page
-    /// fault. Returns `None` if the OS does not report this.
+    /// Returns `true` if the thread is asleep right now. A thread is not asleep while it runs, waits for a core or
+    /// handles a page fault. Returns `None` if the OS does not report the thread's state.
     pub(super) fn is_asleep(&self) -> Option<bool> {
         match self.read("stat") {
             Some(stat) => Some(stat.rsplit_once(") ")?.1.starts_with('S')),

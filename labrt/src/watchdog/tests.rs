@@ -1,4 +1,5 @@
-//! Checks that the watchdog reports stuck tasks, but not ones that are merely waiting for a core or for another run.
+//! Checks that the watchdog reports stuck tasks. It must not report a task that is merely waiting for a CPU core or for
+//! another run.
 
 use std::path::PathBuf;
 use std::{fs, thread};
@@ -57,8 +58,8 @@ fn an_endless_loop_is_found_without_proc() {
     assert!(failure.message.starts_with("has computed for "), "{failure}");
 }
 
-/// The main task uses up a server's whole CPU time limit, and then calls into a server. That earlier time must not
-/// count against the server.
+/// The main task computes for as long as a server's CPU time limit, and then calls into a server. The time spent before
+/// the call must not count against the server.
 #[test]
 fn a_server_is_charged_only_for_its_own_time() {
     let mut watchdog = watchdog(None);

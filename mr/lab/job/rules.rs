@@ -13,8 +13,11 @@ use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
 use crate::journal::{ATTEMPTS, Journal};
 use crate::output::{Difference, Flaw};
 
-/// How long a job may go without a `map` call, a `reduce` call or a fault before it counts as stuck. A coordinator may
-/// need 20 s to reassign a task, if it checks a 10 s timeout only every 10 s. The rest allows for a slow worker.
+/// How long a job may be idle before it counts as stuck. A job is idle when no `map` call, `reduce` call or fault is in
+/// progress.
+///
+/// A coordinator may need 20 s to reassign a task, if it checks a 10 s timeout only every 10 s. The remaining 10 s
+/// allow for a slow worker.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 impl Job {
@@ -48,8 +51,8 @@ impl Job {
             )
             .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
             .servers(self.hit_and(server));
-        // If a worker exits before an output file exists, the other workers may still finish the job. So report this as
-        // a violation of the `WORKERS_EXIT` requirement. Any other flaw fails the run immediately.
+        // If a worker exits while an output file is missing, the other workers may still finish the job. Such an exit
+        // therefore violates only the `WORKERS_EXIT` requirement. Any other flaw fails the run immediately.
         let is_early_exit =
             matches!(flaw, Flaw::Absent) && server != COORDINATOR && !self.is_done();
         if !is_early_exit {
@@ -117,15 +120,16 @@ impl Job {
             .collect()
     }
 
-    /// Returns the time since the last call or fault ended.
+    /// Returns how long the job has had no `map` call, `reduce` call or fault in progress.
     fn idle(&self) -> Duration {
         let idle = sim::elapsed().saturating_sub(*self.active_at.lock());
         if self.faults.lock().busy.is_empty() { idle } else { Duration::ZERO }
     }
 
     pub(super) fn expect_done(&self) {
-        // `most` limits the number of task attempts, and allows for each fault to waste one or two. `patience` adds
-        // idle time for each reduce task, because a task without keys takes time but never calls `reduce`.
+        // `most` is the limit on task attempts. It allows each fault to waste one or two attempts.
+        // `patience` is the limit on idle time. It grows with the number of reduce tasks, because a task without keys
+        // takes time but never calls `reduce`.
         let most = 3 * (self.plan.inputs.len() + self.plan.reduces + 2 * self.plan.faults.len());
         let patience =
             PATIENCE + Duration::from_secs(3) * u32::try_from(self.plan.reduces).expect("a few");

@@ -34,8 +34,8 @@ use crate::{explanations, tracks};
 /// The longest election timeout that a solution may use. Scenarios wait in multiples of this.
 pub const TIMEOUT: Duration = Duration::from_millis(1300);
 
-/// The delay between a server sending a request and `wait_for` rechecking its condition. It is shorter than any message
-/// delay, so the scenario can act before the request arrives.
+/// After a server sends a request, `wait_for` rechecks its condition this much later. This time is shorter than any
+/// message delay, so the scenario can act before the request arrives.
 const AFTER_A_REQUEST: Duration = Duration::from_micros(30);
 
 /// How often `wait_for` rechecks its condition while no server sends a request.
@@ -56,8 +56,8 @@ pub(crate) struct Plan {
 pub(crate) enum Snapshots {
     Never,
     Every(u64),
-    /// The fuzzer (in a hunt) or the background fault injector decides when to take snapshots, through hooks that it
-    /// installs on the cluster.
+    /// Hooks on the cluster decide when to take snapshots. In a hunt, the fuzzer installs those hooks. Otherwise the
+    /// background fault injector does.
     ByFaults,
 }
 
@@ -102,7 +102,7 @@ pub(crate) struct History {
     /// The highest term in which the tester has requested a leadership transfer, even if the request was refused.
     /// Term 0 means that no transfer was requested.
     pub(crate) last_transfer_term: Term,
-    /// The current period of leadership of each server that was a leader when it was last observed.
+    /// Each leader's current period of leadership. A server is listed if it was leader when the tester last saw it.
     pub(crate) tenures: BTreeMap<ServerId, Tenure>,
     /// The calls of `read_index` that have returned an index. Empty unless the run is recorded.
     pub(crate) reads: Vec<Operation>,
@@ -352,8 +352,9 @@ impl Shared {
 
     /// Returns `true` if the incarnation that uses `disk` has crashed.
     ///
-    /// A crashed incarnation keeps running until its `kill` returns. If it is the only voter, it can commit entries in
-    /// that time that the next incarnation will not have, so the configurations that it delivers must be ignored.
+    /// A crashed incarnation keeps running until its `kill` returns. If it is the only voter, it can still commit
+    /// entries during that time. The next incarnation will not have those entries. The tester must therefore ignore any
+    /// configuration that a crashed incarnation delivers.
     fn has_crashed(&self, server: ServerId, disk: &Arc<Persister>) -> bool {
         let is_replaced = || Some(!Arc::ptr_eq(&self.cluster()?.persister(server), disk));
         sim::observe(is_replaced).flatten().unwrap_or(false)
@@ -372,7 +373,7 @@ impl Shared {
             }
             Ok(false) => {}
             Err(failure) => {
-                // Have the report name the leader of the entry's term as well, since that leader created the entry.
+                // The leader of the entry's term created the entry, so name that leader in the report too.
                 let leaders =
                     sim::observe(|| cluster.checker().ask(|history| history.elections.leaders()));
                 let leader = leaders.into_iter().flatten().find(|(term, ..)| *term == id.term);

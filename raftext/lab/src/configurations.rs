@@ -1,8 +1,8 @@
-//! Records requested and committed configurations, and checks each new one against the rules of
-//! membership change (dissertation 4.1, 4.3).
+//! Records requested and committed configurations. Checks each newly committed configuration against the rules for
+//! membership changes (dissertation 4.1, 4.3).
 //!
 //! This module works on plain data and never calls a server. It does not check that all servers deliver the same
-//! configurations, because the Lab 3 checker does that, just as it does for commands.
+//! configurations. The Lab 3 checker already compares configurations across servers, just as it compares commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,8 +117,8 @@ impl Configurations {
         self.committed.range(self.at(index).id.index..).map(|(_, committed)| committed)
     }
 
-    /// Returns which servers must be voters, and which may be, in the configurations that a server could have used
-    /// since it applied `index`. This includes configurations that are not committed.
+    /// Returns bounds on the voters: the servers that must be voters, and those that may be. The bounds cover every
+    /// configuration, committed or not, that a server could have used since it applied `index`.
     pub(crate) fn possible_voters(&self, index: LogIndex) -> PossibleVoters {
         PossibleVoters::of(&self.voters_since(self.at(index).id))
     }
@@ -146,9 +146,9 @@ impl Configurations {
         let sets = self.voters_since(entry);
         let possible = PossibleVoters::of(&sets);
         let servers: BTreeSet<_> = servers.iter().copied().collect();
-        // Each of `servers` must be a voter in every possible configuration. Otherwise, elections could stall: the
-        // server with the longest log could refuse to vote for the others, yet never start an election because it does
-        // not know that it is a voter.
+        // Each of these servers must be a voter in every possible configuration. Otherwise, elections could stall. The
+        // server with the longest log might not know that it is a voter, so it would never start an election. It could
+        // still refuse to vote for the others.
         if !servers.is_subset(&possible.always) {
             return false;
         }
@@ -201,8 +201,8 @@ impl Configurations {
         !self.at(LogIndex(0)).configuration.is_voter(server) && !self.requests().any(promotes)
     }
 
-    /// Checks and records a configuration that `server` has delivered. Returns `true` if it is the first server to
-    /// deliver it.
+    /// Checks and records a configuration that `server` has delivered. Returns `true` if no server has delivered that
+    /// configuration before.
     pub(crate) fn deliver(
         &mut self,
         server: ServerId,
@@ -210,8 +210,8 @@ impl Configurations {
         configuration: &Configuration,
         now: Duration,
     ) -> Result<bool, Failure> {
-        // A configuration at this index or a later one has been delivered before. There is no need to compare them,
-        // because the Lab 3 checks catch servers that deliver different entries at one index.
+        // A configuration has already been delivered at this index or a later one, so this configuration is not new. Do
+        // not check it again: the Lab 3 checks catch servers that deliver different entries at the same index.
         if id.index <= self.latest().id.index {
             return Ok(false);
         }
@@ -335,8 +335,8 @@ fn is_explained(
             _ => false,
         });
     }
-    // `is_voter` also counts the `old_voters` of a joint configuration. A server may vote in that role only if it could
-    // already vote in `old`.
+    // `is_voter` is also `true` for the `old_voters` of a joint configuration. A server may be in `new.old_voters` only
+    // if it could already vote in `old`.
     if new.is_voter(server) {
         return old.is_voter(server);
     }
@@ -365,8 +365,8 @@ mod tests {
 
     /// Simulates a membership change, and returns the title of the resulting failure, if any.
     ///
-    /// The initial voters are S0 to S2. The leader of term 1 accepts a request to change the voters to `asked`. Each of
-    /// `steps`, a term and a configuration, is then delivered in order.
+    /// The initial voters are S0 to S2. The leader of term 1 accepts a request to change the voters, and `asked` lists
+    /// the new voters. The configurations in `steps` are then delivered in order. Each is paired with its entry's term.
     fn failure(asked: &[usize], steps: &[(u64, Configuration)]) -> Option<String> {
         let mut history = Configurations::new(5, joint(&[], &[0, 1, 2]));
         let call = history.begin_request(Request {

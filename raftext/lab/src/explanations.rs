@@ -1,5 +1,5 @@
-//! Adds likely Lab 6 causes to the report when one of Lab 3's checks fails. A Raft that reaches this lab has already
-//! passed Lab 3, so its new features are the first suspects.
+//! When a Lab 3 check fails in a Lab 6 test, this module adds likely causes to the report. The solution has already
+//! passed Lab 3, so its new Lab 6 features are the first suspects.
 
 use labtester::text::at;
 use labtester::{Failure, Verdict};
@@ -18,7 +18,7 @@ const OWN_TERM_FIRST: &str = "that a leader begins a change only after it has co
 const ONE_AT_A_TIME: &str = "that a leader begins a change only when the previous \
      configuration is committed and is not joint";
 
-/// Adds the most recent voter changes to `failure` if it is a safety violation that involves several servers.
+/// If `failure` is a safety violation that involves several servers, adds the most recent voter changes to its report.
 pub(crate) fn add_changes(shared: &Shared, failure: Failure) -> Failure {
     let is_disagreement = failure.verdict == Verdict::Safety && failure.subject.servers.len() > 1;
     if !is_disagreement {
@@ -64,8 +64,8 @@ fn changes_of_voters(configurations: &Configurations) -> Vec<&Request> {
     changes
 }
 
-/// Returns `true` if a leader accepted `request` too early: it had accepted `previous` in the same term, and no server
-/// had delivered the final configuration of that change yet.
+/// Returns `true` if a leader accepted `request` while the `previous` change from the same term was still unfinished. A
+/// change is unfinished until some server delivers its final configuration.
 fn follows_too_soon(
     configurations: &Configurations,
     previous: &Request,

@@ -9,8 +9,8 @@ use raftapi::ServerId;
 
 use crate::ExtCluster;
 
-/// The rate of a slow clock when the test sets no bound on clock drift. With such a clock, a leader that loses its
-/// majority takes seconds to notice.
+/// The rate of a slow clock, if the test does not limit clock drift. At this rate, a leader takes seconds to notice
+/// that it has lost its majority.
 const UNBOUNDED_SLOW: f64 = 0.1;
 
 /// The longest time that the network keeps a caller waiting, as in Lab 3.

@@ -9,7 +9,7 @@ pub const ELECTION_WITH_PRE_VOTE: &str = "that a server refuses pre-votes only f
      election timeout after it last heard from a leader: nothing else extends that \
      period\ncheck that a majority of pre-votes, even from older terms, starts an election";
 
-/// The hint to use when a term rises, or an election is delayed, even though no pre-vote has succeeded.
+/// The hint to use when no pre-vote has succeeded, yet a server's term rises or an election is delayed.
 pub const ASKING_CHANGES_NOTHING: &str = "that every election begins with a pre-vote, even after \
     one that failed\ncheck that a pre-vote changes no term, vote or timer, and that a leader \
     grants none";

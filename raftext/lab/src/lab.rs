@@ -45,8 +45,8 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     let test = test.time_limit(TIME_LIMIT).virtual_time_only();
     let plan =
         Plan { servers: 3, voters: None, max_clock_ratio: None, snapshots: Snapshots::Never };
-    // Every part except 6C changes the rules for when a leader steps down. Those parts therefore enforce `TENURE`, the
-    // requirement that a leader does not step down without a reason.
+    // `TENURE` is the requirement that a leader does not step down without a reason. Every part except 6C enforces it,
+    // because each of those parts changes the rules for stepping down.
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
     Lab { test, plan, chosen_by: ChosenBy::Scenario, has_premises: false, is_about_leaders }
 }
@@ -55,10 +55,11 @@ impl Lab {
     /// Sets the points for passing, and the [coverage conditions](crate::premises) that must be met
     /// for a pass to count. Panics if `premises` is empty.
     ///
-    /// This also enables final checks, which run after the scenario has ended and all faults have been removed. Each
-    /// kind of request that the scenario made (leadership transfer, read or membership change) must then succeed. The
-    /// cluster must also make progress without its leader or, if the scenario requested a membership change, with only
-    /// a majority of a new set of voters.
+    /// This also enables final checks, which run after the scenario has ended and all faults have been removed:
+    ///
+    /// - Each kind of request that the scenario made (leadership transfer, read or membership change) must succeed.
+    /// - If the scenario requested a membership change, the cluster must make progress with only a majority of a new
+    ///   set of voters. Otherwise, the cluster must make progress without its leader.
     pub const fn worth(self, points: u32, premises: &'static [Premise]) -> Lab {
         Lab { test: self.test.worth(points, premises), has_premises: true, ..self }
     }

@@ -11,12 +11,11 @@ use crate::hints::TRANSFER_ENDS;
 use crate::premises::{LEADER_GIVES_UP, PRE_VOTE};
 use crate::{ExtCluster, TIMEOUT};
 
-/// How long a leader without a majority may keep accepting commands. A leader may check its quorum only once per
-/// election timeout, so it can take two timeouts to notice the loss. The limit allows one more than that.
+/// How long a leader may keep accepting commands after it loses its majority. A leader might check its quorum just once
+/// per election timeout, so it can take two timeouts to notice the loss. The limit allows a third timeout as a margin.
 pub(crate) const STEPS_DOWN: Duration = TIMEOUT.saturating_mul(3);
 
-/// An upper bound on both the heartbeat interval and the time that a call over a dead link takes to
-/// fail.
+/// An upper bound on the heartbeat interval. A call over a dead link also fails within this time.
 pub const HEARTBEAT: Duration = Duration::from_millis(300);
 
 pub(crate) const DEPOSED: &str = "a working leader lost its leadership";
@@ -50,10 +49,10 @@ impl ExtCluster {
         self.look(server).map_or(Term(0), |(term, _)| term)
     }
 
-    /// Waits until one of these servers is the leader of the newest term that any of them is in, and returns that
-    /// server. Returns `None` if this takes longer than `patience`.
+    /// Waits until one of these servers is leader and none of them has a newer term, and returns that leader. Returns
+    /// `None` if the wait takes longer than `patience`.
     ///
-    /// It returns as soon as the leader is elected, which is usually before the first heartbeats have arrived.
+    /// This method returns as soon as the leader is elected, usually before the first heartbeats have arrived.
     pub fn wait_for_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId> {
         self.wait_for(patience, || {
             let state = |server: &ServerId| Some((self.look(*server)?, *server));
@@ -67,9 +66,9 @@ impl ExtCluster {
 
     /// Probes whether the servers use pre-vote. All faults must be over.
     ///
-    /// Disconnects a follower until it asks for votes, and then reconnects it. If the follower kept its term and its
-    /// return caused no election, the coverage condition [`PRE_VOTE`] is met. If not, this method still returns
-    /// normally, but a test that requires the condition cannot pass unless it is met elsewhere.
+    /// Disconnects a follower until it asks for votes, and then reconnects it. The coverage condition [`PRE_VOTE`] is
+    /// met if the follower kept its term and reconnecting it caused no election. Otherwise, this method still returns
+    /// normally. A test that requires the condition can then pass only by meeting the condition elsewhere.
     pub fn look_for_pre_vote(&self) {
         let leader = self.expect_calm();
         let (term, follower) = (self.term_of(leader), self.after(leader, 1));
@@ -176,8 +175,8 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that `candidate` has not become the leader of a term that no other server has reached. Nobody could have
-    /// voted for it in such a term.
+    /// Fails if `candidate` is leader while every other server is still in an older term. In that case, no other server
+    /// can have voted for `candidate` in its current term.
     pub fn expect_no_leader_without_votes(&self, candidate: ServerId) {
         let hint = "how a candidate distinguishes a vote from a late pre-vote reply";
         self.expect_votes(candidate, hint);
@@ -202,10 +201,10 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that a leader that has lost its majority stops accepting commands within three election timeouts.
+    /// Checks that `leader`, having lost its majority, stops accepting commands within three election timeouts.
     ///
-    /// The caller must ensure that only the servers in `side` can reply to the leader, and that they are not a majority
-    /// of the voters.
+    /// The caller must ensure that only the servers in `side` can reply to the leader. Those servers must not be a
+    /// majority of the voters.
     pub fn expect_to_give_up(&self, leader: ServerId, side: &[ServerId]) {
         let _checking = self.recorder().check(&format!("{leader} stops accepting commands"));
         let since = sim::elapsed();
@@ -270,8 +269,8 @@ impl ExtCluster {
     fn expect_progress_within(&self, patience: Duration, situation: &str, hint: &str) {
         let _checking = self.recorder().check("progress");
         let Err(failure) = self.try_agreement_on(&self.command(), 1, patience) else { return };
-        // If the leader refused the command, and a leadership transfer was requested in the same term, hint that the
-        // transfer is the likely cause. If the caller passed a hint, prefer that one: the caller knows the situation.
+        // If the leader refused the command in the same term as the last leadership transfer, the hint blames that
+        // transfer. A hint from the caller takes precedence, because the caller knows the situation.
         let transfer = self.history().transfers.last().map(|last| last.term.0);
         let follows_a_transfer = transfer.is_some() && transfer == failure.subject.term;
         let of_refusal = if hint.is_empty() && follows_a_transfer { TRANSFER_ENDS } else { hint };

@@ -21,11 +21,11 @@
 //! - The cluster's methods are grouped by part: `leaders` (6A), `transfers` (6B), `reads` and
 //!   `service` (6C), and `membership`, `configurations` and `majorities` (6D). All parts use
 //!   `faults`.
-//! - `tenure` checks in every scenario that a leader steps down only for a valid reason. It relies on the RPC timings
+//! - `tenure` runs in every scenario. It checks that a leader steps down only for a valid reason, using the RPC timings
 //!   that `round_trips` records.
 //! - [`premises`] lists the coverage conditions: what a graded test must observe for a pass to
 //!   count. `ending` runs the final checks after each graded scenario.
-//! - `explanations` adds causes specific to Lab 6 to the Lab 3 failure reports, and `tracks` draws
+//! - `explanations` extends Lab 3's failure reports with causes that are specific to Lab 6. `tracks` draws
 //!   membership and leases in the timeline.
 //! - [`generated`] builds random runs from a seed.
 //!

@@ -1,5 +1,4 @@
-//! Part 6D: checks on which servers may commit an entry, elect a leader, or campaign (dissertation
-//! 4.1 to 4.3).
+//! Part 6D: checks that only the right servers commit an entry, elect a leader, or campaign (dissertation 4.1 to 4.3).
 
 use std::iter;
 
@@ -90,11 +89,11 @@ impl ExtCluster {
         );
     }
 
-    /// Checks that the servers in `side`, one side of a partition, either apply an entry beyond index `highest` or stop
-    /// accepting commands.
+    /// Checks that one side of a partition either makes progress or stops accepting commands. The servers in `side`
+    /// make progress if one of them applies an entry beyond index `highest`.
     ///
-    /// This must hold regardless of which configuration they use. Only a majority can elect a leader or keep one from
-    /// stepping down, and a majority can also commit.
+    /// This must hold whichever configuration the servers use. A leader needs a majority to be elected and to stay in
+    /// office, and that majority can also commit.
     pub(crate) fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
         let began = sim::elapsed();
         let has_committed = || {
@@ -162,9 +161,11 @@ impl ExtCluster {
     /// Changes the voters, and checks that the change really takes effect: bare majorities of the new voters must make
     /// progress, with and without the leader. All servers must be up and connected.
     ///
-    /// The new voters are the leader and the two highest-numbered other servers. Two of these three must be enough to
-    /// commit, so a Raft fails if it still needs a majority of all peers or of the initial voters. In a cluster of at
-    /// most three servers, the highest-numbered server becomes the only voter instead.
+    /// The new voters are the leader and the two other servers with the highest ids. Two of these three must be enough
+    /// to commit. The check therefore fails a solution that still needs a majority of all peers, or a majority of the
+    /// initial voters.
+    ///
+    /// If the cluster has three servers or fewer, the server with the highest id becomes the only voter instead.
     pub(crate) fn expect_new_voters_to_decide(&self) {
         let voters = if self.len() > 3 {
             let leader = self.expect_quiet_recovery();
@@ -266,8 +267,8 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Fails the run if `leader` cannot be a voter in any server's log. That is the case if it was not an initial
-    /// voter, and the test has requested no change that could make it one.
+    /// Fails the run if no configuration, in any server's log, can list `leader` as a voter. That is the case if
+    /// `leader` was not an initial voter, and the test never requested a change that could make it a voter.
     pub(crate) fn check_is_voter(&self, leader: ServerId, term: Term, when: Duration) {
         if !self.history().configurations.was_never_a_voter(leader) {
             return;

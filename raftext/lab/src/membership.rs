@@ -36,7 +36,7 @@ impl ExtCluster {
         self.history().configurations.latest().configuration.clone()
     }
 
-    /// Returns the voters of the latest configuration that any server has delivered.
+    /// Returns the voters of the latest configuration that any server has delivered to its service.
     pub fn voters(&self) -> Vec<ServerId> {
         self.configuration().voters.into_iter().collect()
     }
@@ -58,16 +58,19 @@ impl ExtCluster {
         is_accepted
     }
 
-    /// Asks a server once to change the voters to `voters`. If the solution changes only one voter
-    /// at a time, requests the first step instead. Returns whether the server accepted the request.
+    /// Asks `server` to change the voters to `voters`, without waiting for the change. Returns whether the server
+    /// accepted the request.
+    ///
+    /// If the solution changes only one voter at a time, this requests only the first addition or removal. A refused
+    /// request is retried only if the refusal reveals that the solution works this way.
     pub fn change_voters(&self, server: ServerId, voters: &[ServerId]) -> bool {
         let change = Change::SetVoters(voters.iter().copied().collect());
         let asked = self.history().takes_single_steps;
         if self.change(server, &self.small_enough(server, change.clone())) {
             return true;
         }
-        // The tester may have learned only from this refusal that the solution changes one voter at a time. If so,
-        // retry with a request that adds or removes a single voter.
+        // This refusal may be the first sign that the solution changes only one voter at a time. If so, retry with a
+        // request that adds or removes a single voter.
         !asked
             && self.history().takes_single_steps
             && self.change(server, &self.small_enough(server, change))
@@ -240,9 +243,9 @@ impl ExtCluster {
 
     /// Checks that a voter knows the latest configuration. All members must be up and connected.
     ///
-    /// The tester can only observe a server's configuration while that server is the leader. This method therefore
-    /// makes the voter the leader, then requests a small change and reverts it. The delivered configurations must
-    /// contain no other changes.
+    /// The tester can observe a server's configuration only while that server is the leader. This method therefore
+    /// transfers leadership to `voter`, then requests a small change and reverts it. No other change may appear in the
+    /// configurations that the servers deliver.
     pub fn expect_to_know_the_members(&self, voter: ServerId) {
         let leader = self.expect_calm();
         if leader != voter && !self.try_transfer(leader, voter, 2 * SLOW_TRANSFER) {
@@ -274,8 +277,8 @@ impl ExtCluster {
         self.expect_change_to(&voters, &learners);
     }
 
-    /// Checks that a leader that is no longer a voter steps down in time. The check also passes if a voter is in a
-    /// newer term than that leader.
+    /// Checks that a leader steps down in time after it is removed from the voters. The check also passes if any voter
+    /// has a newer term than the removed leader.
     fn expect_removed_leader_to_yield(&self) {
         let (voters, began) = (self.voters(), sim::elapsed());
         let outsider = || {
@@ -370,13 +373,13 @@ impl ExtCluster {
 /// same.
 pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Option<Change> {
     // A joint configuration means that a change is unfinished, so request that change again. In some solutions, a new
-    // leader does not otherwise complete a change that its predecessor began.
+    // leader completes its predecessor's change only when asked.
     if current.is_joint() {
         return Some(Change::SetVoters(current.voters.clone()));
     }
     let first = |servers: BTreeSet<ServerId>| servers.first().copied();
-    // Add each missing member as a learner. Demoting a voter also ends up here: `SetVoters` below removes it from the
-    // cluster, and a later call finds it missing.
+    // Add each missing member as a learner. This is also the second step of demoting a voter to a learner. First,
+    // `SetVoters` below removes the voter from the cluster. A later call to this function then adds it back here.
     if let Some(server) = first(&target.members() - &current.members()) {
         return Some(add_learner(server));
     }

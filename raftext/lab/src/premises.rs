@@ -4,16 +4,16 @@
 pub use labtester::premises::{SNAPSHOT_INSTALLED, TWO_LEADERS_COMMIT};
 use labworld::Premise;
 
-/// A coverage condition of part 6A, met when the follower that
-/// [`look_for_pre_vote`](crate::ExtCluster::look_for_pre_vote) isolates keeps its term.
+/// A coverage condition of part 6A, met when [`look_for_pre_vote`](crate::ExtCluster::look_for_pre_vote) isolates a
+/// follower and the follower's term does not change.
 pub const PRE_VOTE: Premise = Premise::new(
     "a follower that is cut off asks for votes, keeps its term, and returns without an election",
     "that a server asks for pre-votes within 1.3 s of its last heartbeat, and raises its term only \
      after a majority has said yes (dissertation 9.6)",
 );
 
-/// A coverage condition of part 6A, met when the leader in [`expect_to_give_up`](crate::ExtCluster::expect_to_give_up)
-/// accepts commands at first and then stops.
+/// A coverage condition of part 6A, met during [`expect_to_give_up`](crate::ExtCluster::expect_to_give_up). The leader
+/// must accept commands at first, and then stop accepting them.
 pub const LEADER_GIVES_UP: Premise = Premise::new(
     "a leader accepts commands, and stops after it has lost its majority",
     "that a leader accepts commands until no majority has answered it for an election timeout \
@@ -43,7 +43,8 @@ pub const FUTILE_TRANSFER: Premise = Premise::new(
 pub const TARGET_CAMPAIGNS: Premise =
     Premise::that("the target of a transfer begins an election within 300 ms");
 
-/// A coverage condition of part 6C, met when the reads that the tester makes at the end of a test add no log entries.
+/// A coverage condition of part 6C. The tester issues reads at the end of a test, and the condition is met if those
+/// reads add no log entries.
 pub const READS_OUTSIDE_THE_LOG: Premise = Premise::new(
     "a leader answers reads, and its log does not grow",
     "that heartbeats confirm a read, and not a new entry: a leader needs only one entry of its \
@@ -53,8 +54,8 @@ pub const READS_OUTSIDE_THE_LOG: Premise = Premise::new(
 /// A coverage condition of part 6C, met when a [`read_index`](crate::ExtCluster::read_index) call returns an index
 /// within 350 ms.
 ///
-/// Without this condition, a leader could avoid stale reads just by delaying each answer until it
-/// would have been deposed.
+/// Without this condition, a leader could avoid stale reads just by waiting. It could delay each answer long enough to
+/// find out whether it has been deposed.
 pub const PROMPT_READ: Premise = Premise::new(
     "a read is answered within 350 ms",
     "that a leader answers as soon as a majority has replied to requests that it sent after the \
@@ -98,8 +99,8 @@ pub const LEADER_REMOVED: Premise = Premise::new(
     "what a leader does if the new voters do not include it (dissertation 4.2.2)",
 );
 
-/// A coverage condition of part 6D, met when a learner applies the command that
-/// [`expect_members_to_follow`](crate::ExtCluster::expect_members_to_follow) submits.
+/// A coverage condition of part 6D, met when [`expect_members_to_follow`](crate::ExtCluster::expect_members_to_follow)
+/// submits a command and a learner applies it.
 pub const LEARNER_FOLLOWS: Premise = Premise::new(
     "a learner applies a command",
     "that a leader sends its log to learners as well (dissertation 4.2.1)",

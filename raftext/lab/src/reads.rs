@@ -88,9 +88,9 @@ impl ExtCluster {
         self.repeat("reads", interval, move |cluster| cluster.begin_read(server))
     }
 
-    /// Checks that a server returns a read index and applies it, without any new command being
-    /// submitted. The server may refuse a few times first. The failure report prints `situation`
-    /// after the word "while".
+    /// Checks that a server returns a read index and then applies its log up to that index. The tester submits no new
+    /// command meanwhile. The server may refuse a few times first. The failure report prints `situation` after the word
+    /// "while".
     pub fn expect_read_succeeds(&self, server: ServerId, situation: &str) {
         self.expect_read(server, situation, "");
     }
@@ -113,14 +113,15 @@ impl ExtCluster {
             .raise();
     }
 
-    /// Checks that an idle leader answers reads, and records [`READS_OUTSIDE_THE_LOG`] if they add
-    /// no entries. The leader must reach a majority, and must have committed a command.
+    /// Checks that an idle leader answers reads. If the reads add no log entries, records the coverage condition
+    /// [`READS_OUTSIDE_THE_LOG`]. Before this call, the leader must have committed a command, and must be able to reach
+    /// a majority.
     pub(crate) fn expect_reads_outside_the_log(&self, leader: ServerId) {
         const SITUATION: &str = "a majority answers the leader";
         self.expect_read_succeeds(leader, SITUATION);
         let highest = self.highest_applied();
-        // Read two more times. If the first of these two reads appends an entry, that entry has been applied by the
-        // time the second one ends.
+        // Read twice more. If the first read appends an entry, the leader applies that entry before the second read
+        // ends.
         for _ in 0..2 {
             self.expect_read_succeeds(leader, SITUATION);
         }
@@ -177,12 +178,12 @@ impl ExtCluster {
         answered.recv_timeout(patience).or(Err(StillWaits))
     }
 
-    /// Commits a command through a new leader while `old` still believes that it leads, and then issues the reads that
-    /// are most likely to be stale.
+    /// Commits a command through a new leader, and then issues the reads that are most likely to be stale. `old` is the
+    /// previous leader, which still believes that it leads.
     ///
-    /// Waits for another server to become the leader, immediately starts a read there, and submits a command. As soon
-    /// as the command is applied, starts a read at every other server. Returns early, without failing, if no leader is
-    /// elected or the command is not applied.
+    /// First waits for another server to become leader. Then immediately starts a read at the new leader, and submits a
+    /// command there. As soon as the command is applied, starts a read at each of the other servers. Returns early,
+    /// without failing, if no leader is elected or the command is not applied.
     pub fn write_behind(&self, old: ServerId) {
         let others = self.all_but(&[old]);
         let Some(new) = self.wait_for_leader(&others, 3 * TIMEOUT) else { return };
@@ -199,9 +200,8 @@ impl ExtCluster {
         self.sleep(INSTANTLY);
     }
 
-    /// Starts counting the saves that change a disk's contents, and returns a function that reads
-    /// the count. Other saves are ignored, because some solutions save the same state on every
-    /// request.
+    /// Starts counting the saves that change a disk's contents, and returns a function that reads the count. A save
+    /// that changes nothing is not counted, because some solutions save the same state on every request.
     pub fn count_changes_of_disks(&self) -> impl Fn() -> u64 + use<> {
         let changes = Arc::new(AtomicU64::new(0));
         for disk in self.servers().map(|server| self.persister(server)) {
@@ -216,7 +216,7 @@ impl ExtCluster {
         move || changes.load(Ordering::Relaxed)
     }
 
-    /// Sets the hint to show if a later lease read is stale.
+    /// Sets the hint that the failure report shows if a server later serves a stale read under a lease.
     pub fn suspect(&self, hint: &'static str) {
         self.history().suspicion = Some(hint);
     }

@@ -31,7 +31,8 @@ struct Call {
 struct Link {
     /// When the most recent failed call was sent, or `None` if no call has failed.
     last_failure: Option<Duration>,
-    /// When the first prompt reply since the last `forget_answers_to` arrived, or `None` if there has been none.
+    /// The arrival time of the first prompt reply, or `None` if none has arrived. `forget_answers_to` resets this to
+    /// `None`.
     first_answer: Option<Duration>,
 }
 
@@ -61,9 +62,11 @@ impl RoundTrips {
         }
     }
 
-    /// Returns `true` if `caller` has received a reply from `other` and had time to handle it, and no call between the
-    /// two has failed since `since`. Failures in both directions count, because a solution may send its answers as
-    /// separate calls.
+    /// Returns `true` if both of these conditions hold:
+    ///
+    /// - `caller` has received a reply from `other`, and has had time to handle it.
+    /// - No call between the two servers has failed, among the calls sent at time `since` or later. Calls in both
+    ///   directions count, because a solution may send its answers as separate calls.
     pub(crate) fn are_prompt(
         &mut self,
         caller: ServerId,

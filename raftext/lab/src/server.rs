@@ -14,14 +14,15 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, Persister, ServerId};
 use raftext::Extensions as _;
 use raftext::{Applied, Change, Configuration, ExtendedView, Options, Refused};
 
-/// Tells the tester how to start a server outside the run, which it does to find out what a disk contains.
+/// Tells the tester how to start a server outside the run. The tester starts such a server to find out what a disk
+/// contains.
 pub(crate) const SYSTEM: System = System::of_raft(|peers, me, persister, apply| {
     let options = Options::new(peers.len());
     Arc::new(Server::start(peers, me, persister, apply, options, |_, _| {}))
 });
 
-// Define two adapters for the tester. `OurRaft` wraps the `Raft` under test. `Server` wraps an `OurRaft`, and is one
-// incarnation of a server, created with `Raft::with_options`.
+// Define two adapters for the tester. `OurRaft` wraps the `Raft` under test, and `Server` wraps an `OurRaft`. Each
+// `Server` is one incarnation of a server. Its `Raft` is created with `Raft::with_options`.
 labtester::adapt_raft!(pub(crate) Server, Guarded<OurRaft>);
 labtester::adapt_raft!(pub(crate) OurRaft, Raft);
 

@@ -130,8 +130,8 @@ impl Client {
         }
     }
 
-    /// Makes one attempt at a put. Returns `None` only if the attempt can no longer take effect, so that a retry is
-    /// safe, or if the clients have been stopped.
+    /// Makes one attempt at a put. `None` means one of two things. Either the clients have been stopped, or the attempt
+    /// can no longer take effect and a retry is safe.
     fn try_put(&mut self, key: &str, value: &str) -> Option<KvOutput> {
         let cluster = &self.cluster;
         let (_, leader) = *cluster.leaders().last()?;
@@ -161,8 +161,8 @@ impl Client {
     fn try_get(&mut self, key: &str) -> Option<KvOutput> {
         let cluster = &self.cluster;
         let anybody = ServerId(self.rng.random_range(0..cluster.len()));
-        // Of the servers that believe they lead, the one with the lowest term is the most likely to return a stale read
-        // index. Ask it half of the time.
+        // Several servers may believe that they are the leader. The one with the lowest term is the most likely to
+        // return a stale read index, so ask that server half of the time.
         let leader = cluster.leaders().first().map(|(_, leader)| *leader);
         let server = leader.filter(|_| self.rng.random_bool(0.5)).unwrap_or(anybody);
         let index = cluster.read_within(server, TIMEOUT).ok()??;

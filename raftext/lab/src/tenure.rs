@@ -35,7 +35,7 @@ pub(crate) struct Tenure {
     applied: LogIndex,
 }
 
-/// The requirement that a leader does not step down without a reason.
+/// A leader must not step down without a reason.
 pub(crate) const TENURE: Requirement = Requirement::new("a leader stays", "6A");
 
 /// Records a change in a server's term or role. If the server was a leader, checks that it had a reason to step down.
@@ -111,7 +111,7 @@ impl Tenure {
         cluster.world().report_violation(TENURE, failure).unwrap_or_else(|failure| failure.raise());
     }
 
-    /// Returns the leader, and the servers that have answered all its calls promptly.
+    /// Returns the set of servers that have promptly answered all of the leader's calls. The set includes the leader.
     fn answering(&self, cluster: &Cluster, shared: &Shared) -> BTreeSet<ServerId> {
         // Also consider calls from shortly before the election. Such a call, if it failed, may still have been blocking
         // one of the leader's tasks after the election.

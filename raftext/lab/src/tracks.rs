@@ -57,8 +57,8 @@ pub(crate) fn record(cluster: &Cluster, shared: &Arc<Shared>) {
             let text = format!("{} is asked to hand over to {}", transfer.leader, transfer.target);
             run.track("transfers").mark(micros(transfer.at), text);
         }
-        // Checking `run.extensions` is not enough. If a membership request enabled the extension during the run, the
-        // extension is added to that list only after this callback.
+        // A membership request can enable the extension during the run. In that case, `run.extensions` is updated only
+        // after this callback, so check the history for such requests too.
         let has_changes = history.configurations.requests().next().is_some();
         if has_changes || run.extensions.contains(&Extension::Membership) {
             draw_members(run, &history.configurations, &samples);
@@ -100,9 +100,9 @@ fn draw_members(run: &mut Run, configurations: &Configurations, samples: &[Sampl
     }
 }
 
-/// Adds a timeline marker for the last snapshot that a server loaded, unless the server's last sample shows a correct
-/// configuration. If the solution does not implement `extended_view`, there are no samples, so the marker is always
-/// added.
+/// Adds a timeline marker for the last snapshot that a server loaded. Omits the marker if the server's last sampled
+/// view shows a correct configuration. A solution without `extended_view` has no samples, so the marker is never
+/// omitted.
 fn mark_snapshot(
     run: &mut Run,
     server: ServerId,

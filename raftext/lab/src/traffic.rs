@@ -1,5 +1,6 @@
-//! Counts the messages that each server sends and receives. This lets the tester detect an election timeout, or a read
-//! that was answered without contacting other servers, without knowing message names or contents.
+//! Counts the messages that each server sends and receives. The counts show when a server's election timeout expires,
+//! and whether a server answered a read without contacting other servers. The tester therefore does not need to know
+//! message names or contents.
 
 use labrpc::{NetEvent, NetEventKind};
 use labtester::nemesis::server;

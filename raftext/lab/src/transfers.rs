@@ -66,8 +66,8 @@ impl ExtCluster {
         false
     }
 
-    /// Asks the leader for a transfer, retrying whenever it abandons the attempt. Returns whether
-    /// `target` becomes the leader within `patience`.
+    /// Asks `leader` to transfer leadership to `target`, and asks again at intervals in case the leader has abandoned
+    /// the transfer. Returns whether `target` becomes the leader within `patience`.
     pub fn try_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) -> bool {
         let deadline = sim::elapsed() + patience;
         while let Some(left) = deadline.checked_sub(sim::elapsed()).filter(|left| !left.is_zero()) {
@@ -79,8 +79,10 @@ impl ExtCluster {
         false
     }
 
-    /// Requests a transfer, and checks that `target` becomes the leader of the next term within `patience` and then
-    /// commits a command. `leader` and `target` must both belong to a majority whose messages are not being lost.
+    /// Requests a transfer, and checks that `target` becomes the leader of the next term within `patience`. Then checks
+    /// that `target` commits a command.
+    ///
+    /// `leader` and `target` must both belong to a majority that can communicate without message loss.
     pub fn expect_transfer(&self, leader: ServerId, target: ServerId, patience: Duration) {
         let _checking = self.recorder().check(&format!("{target} takes over from {leader}"));
         let (term, began) = (self.term_of(leader), sim::elapsed());

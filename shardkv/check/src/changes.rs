@@ -67,8 +67,10 @@ impl Sharded {
         failure.raise()
     }
 
-    /// Checks that configuration `num` has been published, and returns the current configuration. `when` tells the
-    /// failure report why it should have been published by now, such as "its controller has returned".
+    /// Checks that configuration `num` has been published, and returns the current configuration.
+    ///
+    /// `when` is used in the failure report. It describes the event by which the configuration should have been
+    /// published, such as "its controller has returned".
     pub fn expect_published(&self, num: ConfigNum, when: &str) -> Config {
         let config = self.query();
         if config.num < num {
@@ -94,8 +96,8 @@ impl Sharded {
         self.journal.lock().current().leave(group)
     }
 
-    /// Returns the successor of the latest known configuration, with `shards` assigned to the
-    /// existing group `to`.
+    /// Returns the successor of the latest known configuration, with `shards` assigned to the given group. That group
+    /// must already exist.
     pub fn with_moved(&self, shards: &[Shard], to: GroupId) -> Config {
         let mut config = self.journal.lock().current().clone();
         config.num = config.num.next();
@@ -137,7 +139,7 @@ impl Sharded {
         self.resend(requests.sample(&mut rng, most));
     }
 
-    /// Replays all the requests that controllers have sent to groups for the change to configuration `num`.
+    /// Replays every request that controllers sent to groups while changing to configuration `num`.
     pub fn resend_change(&self, num: ConfigNum) {
         self.resend(self.wire.old_requests().iter().filter(|request| request.num == num));
     }

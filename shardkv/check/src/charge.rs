@@ -20,8 +20,8 @@ pub(crate) struct Controllers {
 
 #[derive(Default)]
 struct Charge {
-    /// The active controller, which is the one that was started last. It is reset to `None` when that controller is
-    /// killed, or when any other controller runs. It is also `None` before the first controller starts.
+    /// The active controller, which is the most recently started one. This field is `None` before the first controller
+    /// starts. It is reset to `None` when the active controller is killed, or when any other controller runs.
     holder: Option<Operator>,
     /// `true` if the tester calls `recover` on each controller that it starts.
     with_recovery: bool,

@@ -44,9 +44,9 @@ impl Request {
         wait_until(Duration::from_millis(millis), || self.has_ended());
     }
 
-    /// Checks that the operations finish, unless the clerk is waiting on a call that gets no reply. The clerk may try
-    /// an isolated leader first, and that leader is allowed to leave the call unanswered. If the leader does reply, the
-    /// clerk must move on to another server.
+    /// Checks that the operations finish, unless the clerk is waiting on a call that gets no reply. That exception is
+    /// needed because the clerk may call an isolated leader, and such a leader need not reply. If the isolated leader
+    /// does reply, the clerk must move on to another server.
     pub fn expect_end_or_silence(&self) {
         /// A clerk counts as stuck if it has received this many replies without finishing. The limit leaves room to ask
         /// each server of a group twice.
@@ -73,7 +73,8 @@ impl Request {
         self.service.wire.resume(self.task.client().node());
     }
 
-    /// Waits for the operations to finish. From this call on, each one may take up to [`PATIENCE`].
+    /// Waits for the operations to finish. Each operation may take up to [`PATIENCE`], not counting any time that it
+    /// spent before this call.
     pub fn expect_end(self) {
         let Sharded { world, journal, .. } = &self.service;
         let client = self.task.client().name();
@@ -154,8 +155,9 @@ impl Sharded {
         }
     }
 
-    /// Begins a write on a new clerk, and stalls it. The reply to the first attempt is lost, and the clerk is paused
-    /// before it can notice, until [`Request::resume`] is called. The shard must be available.
+    /// Begins a write on a new clerk, and stalls the write. The reply to the first attempt is lost, and the clerk is
+    /// paused before it can notice the loss. The clerk stays paused until [`Request::resume`] is called. The shard must
+    /// be available.
     pub fn begin_stalled_write(&self, shard: Shard) -> Request {
         let OldClerk { clerk, config } = self.old_clerk(shard);
         let owner = config.owner(shard);
@@ -166,8 +168,9 @@ impl Sharded {
             self.wire.pause_after_next_request(clerk.client().node());
         }
         let write = self.begin(&clerk, move |service, clerk| {
-            // The clerk's whole node is paused when the write sends its request. The scenario's task enters that node
-            // to spawn this task, so first give it time to leave. Otherwise the scenario would be paused too.
+            // When the write sends its request, every task on the clerk's node is paused. The scenario's task enters
+            // that node briefly, to spawn this task. Give the scenario's task time to leave, so that it is not paused
+            // too.
             time::sleep(Duration::from_millis(1));
             service.write(clerk, shard);
         });
@@ -262,8 +265,8 @@ impl Sharded {
                     service.keys.of(shard);
                 service.put(clerk, tracer, tracer_value);
                 service.put(clerk, hot, "first");
-                // Write `cold` twice, so that it reaches version 2. A faulty shard move may recreate the key at
-                // version 1, which would go unnoticed if that were already its version.
+                // Write the `cold` key twice, so that it reaches version 2. A faulty shard move may recreate the key at
+                // version 1. If the key were still at version 1, that bug would go unnoticed.
                 for value in ["first", cold_value] {
                     service.overwrite(clerk, cold, value);
                 }

@@ -56,8 +56,8 @@ impl Sharded {
         self.world.sleep(2 * SPREAD);
     }
 
-    /// Cuts short the delay of each late message that matches `is_chosen`, with probability `share`. Returns the number
-    /// of messages that will arrive early.
+    /// Makes some late messages arrive early, and returns their number. `is_chosen` selects the candidates, and `share`
+    /// is the probability that a candidate arrives early.
     fn let_arrive(
         &self,
         share: f64,

@@ -14,23 +14,23 @@ use crate::explain;
 use crate::keys::random_text;
 use crate::service::Sharded;
 
-/// To force a snapshot, the tester writes values of such a size that this many of them add up to `max_raft_state`.
+/// To force a snapshot, the tester writes values of `max_raft_state / WRITES_PER_LIMIT` bytes each.
 const WRITES_PER_LIMIT: usize = 2;
 
-/// The maximum amount of data to write when forcing one snapshot, as a multiple of the Raft state limit. Part 4D allows
-/// the log to reach eight times the limit.
+/// The maximum amount of data to write when forcing one snapshot, as a multiple of `max_raft_state`. Part 4D allows the
+/// log to grow to eight times `max_raft_state`.
 const MOST_LIMITS: usize = 10;
 
 /// How long to wait for idle servers to take a snapshot. A solution may check its log size only
 /// periodically, and part 4D allows a second for that.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// How many times to check that a moved shard is gone from its old owner's snapshots, a second apart, before failing.
-/// The retries allow for a controller that deletes shards in a background task.
+/// How many times the tester searches a group's snapshots for a moved shard before failing the run. The attempts are a
+/// second apart, because a controller may delete shards in a background task.
 const ATTEMPTS: usize = 3;
 
-/// How many times to check that a moved shard is gone, if only some of its old owner's servers still have it. This is
-/// higher than `ATTEMPTS` because those servers may be lagging followers.
+/// Replaces `ATTEMPTS` if only some servers in the group still have the moved shard. Those servers may be lagging
+/// followers, so they get more time.
 const ATTEMPTS_FOR_SOME: usize = 8;
 
 /// How long to wait after reconnecting followers. This is enough for most of them to catch up.
@@ -99,7 +99,8 @@ impl Sharded {
         }
     }
 
-    /// Checks that the group that owns `shard` keeps taking snapshots. All faults must be over.
+    /// Finds the group that owns `shard`, and checks that it keeps taking snapshots. Call this only after all faults
+    /// have ended.
     pub(crate) fn expect_compaction(&self, shard: Shard, incarnations: Incarnations) {
         let owner = self.journal.lock().current().owner(shard);
         self.group(owner).expect_compaction(incarnations, &mut || {
@@ -110,12 +111,12 @@ impl Sharded {
         });
     }
 
-    /// Checks that no group in the current configuration keeps a shard that it has given away. All changes must be
-    /// complete.
+    /// Checks that every group in the current configuration has deleted the shards that it gave away. Call this only
+    /// after all configuration changes are complete.
     ///
-    /// The check searches new snapshots for known marker values. If the snapshot encoding
-    /// transforms those values, the check finds nothing and passes, so it never fails a correct
-    /// server. The `delete_basic` test compares sizes instead.
+    /// The check searches new snapshots for marker values that the tester wrote to the shards. If the snapshot encoding
+    /// transforms those values, the check finds nothing and passes. It therefore never fails a correct server. The
+    /// `delete_basic` test compares snapshot sizes instead.
     pub fn expect_moved_data_deleted(&self) {
         let config = self.query();
         for &group in config.groups.keys() {

@@ -21,13 +21,13 @@ pub(crate) use self::configs::{invented_config, not_published, old_config, two_c
 pub(crate) use self::waits::{stuck_clerk, stuck_constructor, stuck_controller, stuck_in_store};
 use crate::journal::{Journal, Journey};
 
-/// Returns the latest move of a key's shard that had been proposed by time `by`.
+/// Returns the latest move of the shard that holds `key`. Ignores moves that were proposed after the time `by`.
 fn last_move(journal: &Journal, key: &str, by: Duration) -> Option<Journey> {
     journal.journeys(Shard::of(key)).into_iter().rfind(|journey| journey.proposed <= by)
 }
 
-/// Describes a key's shard and the shard's [`last_move`]. Also mentions any recent configuration that was proposed with
-/// a different owner for the shard, but lost to a competing one.
+/// Describes a key's shard and the shard's [`last_move`]. If a recent proposal named a different owner for the shard
+/// but lost to a competing proposal, the description mentions that too.
 fn whereabouts(journal: &Journal, key: &str, by: Duration) -> String {
     let shard = Shard::of(key);
     let place = match last_move(journal, key, by) {
@@ -43,8 +43,8 @@ fn whereabouts(journal: &Journal, key: &str, by: Duration) -> String {
     format!("{key:?} is in {shard}, {place}.{}", loser(journal, shard).unwrap_or_default())
 }
 
-/// Describes a recently proposed configuration that would have assigned the shard to another group, but lost to a
-/// competing proposal with the same number. Returns `None` if there is none.
+/// Describes a recent losing proposal that would have given `shard` to a different group, if there is one. A proposed
+/// configuration loses when another configuration with the same number is published.
 fn loser(journal: &Journal, shard: Shard) -> Option<String> {
     journal.published.iter().rev().take(3).find_map(|winner| {
         let num = winner.config.num;

@@ -30,8 +30,8 @@ const MANY_KEYS: usize = 130;
 /// The groups in a run. There are only three, so that shards often return to a previous owner.
 const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 
-/// How long a group stays down while a controller recovers an interrupted change. Clerks wait during the outage, which
-/// is expensive to simulate, so longer outages are left to a scripted test.
+/// How long a group stays down while a controller recovers an interrupted change. Clerks wait during the outage, and
+/// their waiting is expensive to simulate. Longer outages are therefore left to a scripted test.
 const OUTAGE: Duration = Duration::from_secs(3);
 
 /// The maximum time for which a task is paused between two lock acquisitions. It is long enough for a shard to move,
@@ -57,8 +57,8 @@ const LATE_MESSAGES: f64 = 0.4;
 const DOOMED_LEADER: f64 = 0.4;
 /// The probability that a paused controller loses the reply to its last call.
 const LOST_REPLY: f64 = 0.3;
-/// The probability that a proposal also assigns a few shards to random groups, so that a group may both send and
-/// receive shards.
+/// The probability that a proposal also assigns a few shards to random groups. One group may then both send and receive
+/// shards in the same change.
 const ANY_OWNERS: f64 = 0.3;
 /// The probability that a joining group replaces an existing one.
 const REPLACEMENT: f64 = 0.4;
@@ -67,12 +67,13 @@ const REPLACEMENT: f64 = 0.4;
 const EARLY_INTERRUPTION: f64 = 0.4;
 /// The probability that the faults target the moving shard's old owner rather than its new owner.
 const SOURCE_IS_HIT: f64 = 0.6;
-/// The probability that a clerk uses the shards that are not moving while the change is paused.
+/// The probability that, while the change is paused, a clerk accesses shards that are not moving.
 const OTHERS_ARE_USED: f64 = 0.3;
-/// The probability that a follower in the targeted group misses the end of the change, and then becomes the leader.
+/// The probability that a follower misses the end of the change, and then becomes its group's leader. The group is the
+/// same one that the change's other faults target.
 const FOLLOWER_AWAY: f64 = 0.25;
-/// The probability that the group targeted by the faults is entirely down when a new controller takes over. This
-/// applies only in part 5B, and only to configuration changes without the `FOLLOWER_AWAY` fault.
+/// The probability that a whole group is down when a new controller takes over. The group is the same one that the
+/// change's other faults target. This applies only in part 5B, and never in a change that has `FOLLOWER_AWAY`.
 const GROUP_AWAY: f64 = 0.15;
 
 /// What happens to an interrupted controller in each part of the lab.
@@ -152,7 +153,7 @@ struct Scenario {
     fate: Fate,
     /// Idle clerks, which last saw various earlier configurations.
     old_clerks: Vec<OldClerk>,
-    /// The unfinished jobs of paused controllers that other controllers have taken over from.
+    /// The unfinished jobs of controllers that were replaced while they were paused.
     superseded: Vec<Job>,
 }
 
@@ -209,8 +210,8 @@ impl Scenario {
         }
     }
 
-    /// Runs a change until the controller has sent `call` RPCs. Meanwhile, the group `victim` may change leaders, and
-    /// messages may be delayed.
+    /// Starts a configuration change, and pauses the controller after RPC number `call`. Meanwhile, the group `victim`
+    /// may get a new leader, and messages may be delayed.
     fn interrupt(&mut self, new: &Config, call: usize, victim: GroupId) -> Interrupted {
         let Scenario { service, rng, .. } = self;
         service.lose_replies_in_pauses(rng.random_bool(LOST_REPLY));
@@ -324,8 +325,8 @@ impl Scenario {
             }
             Fate::Superseded if self.rng.random_bool(0.3) => change.resume(),
             Fate::Superseded => {
-                // The new controller may propose `rival`, but only if the interrupted change has not been published. If
-                // it has been, `rival` is never proposed, so the published configuration serves as a placeholder.
+                // The new controller may propose `rival` only if the interrupted change is still unpublished.
+                // Otherwise `rival` is never proposed, so pass the published configuration as a placeholder.
                 let is_open = self.service.query().num == old.num;
                 let rival = if is_open { self.propose(old) } else { change.new.clone() };
                 self.superseded.push(change.supersede(&rival));
@@ -343,7 +344,7 @@ impl Scenario {
             }
         }
 
-        // A group must be able to recognize old requests from its snapshot alone.
+        // Restart a group from a snapshot. With only that snapshot, the group must still recognize old requests.
         if self.rng.random_bool(0.3) {
             let group = self.member_of(&config);
             self.service.force_snapshot(group);
@@ -363,7 +364,7 @@ impl Scenario {
             self.service.change_to(&self.service.with_moved(&[], GroupId::FIRST));
         }
 
-        // Access a shard with a clerk that remembers its previous owner.
+        // Access a shard through an outdated clerk, whose configuration still names an earlier owner of the shard.
         let old = self.old_clerks.remove(self.rng.random_range(0..self.old_clerks.len()));
         if let Some(step) = old.config.moves_to(&config).choose(&mut self.rng) {
             let begin = if self.rng.random() { Sharded::begin_read } else { Sharded::begin_write };

@@ -10,8 +10,8 @@ use crate::operator::Job;
 use crate::premises::RECOVERED;
 use crate::service::Sharded;
 
-/// The maximum number of pause points that `at_every_call` tries, one after each of the controller's RPCs. No
-/// controller needs this many RPCs to move two shards on a reliable network.
+/// The maximum number of pause points that `at_every_call` tries. There is one pause point after each of the
+/// controller's RPCs. No controller needs this many RPCs to move two shards on a reliable network.
 const MOST_CALLS: usize = 60;
 
 /// How long a group stays down during a recovery. If a controller wrongly gives up on a group, it is likely to do so
@@ -23,7 +23,7 @@ const OUTAGE: Duration = Duration::from_secs(35);
 #[must_use = "the change must be ended"]
 pub struct Interrupted {
     service: Sharded,
-    /// The paused controller's call, or `None` once a method that ends the change has taken it.
+    /// The paused controller's call. The methods that end the change take it, and leave `None`.
     job: Option<Job>,
     was_paused: bool,
     /// The target configuration of the change.
@@ -81,11 +81,11 @@ impl Interrupted {
         self.service.verify_shards(others.collect());
     }
 
-    /// Accesses a moving shard at both its old and its new owner, using `clerks` whose configurations are outdated. At
-    /// most one of the two groups may answer.
+    /// Accesses a moving shard at both its old owner and its new owner. At most one of the two groups may answer.
     ///
-    /// A clerk goes to the new owner if its configuration dates from an earlier time when that group owned the shard.
-    /// Such clerks go first, and write. The remaining clerks then go to the old owner, and alternately read and write.
+    /// The `clerks` have outdated configurations. If the new owner also owned the shard in the past, some clerks may
+    /// still name it as the owner. Those clerks go first, and write to the new owner. The remaining clerks then contact
+    /// the old owner, and alternate between reads and writes.
     pub fn challenge(&mut self, step: Move, clerks: Vec<OldClerk>) {
         let (ahead, behind): (Vec<_>, Vec<_>) =
             clerks.into_iter().partition(|old| old.config.owner(step.shard) == step.to);
@@ -178,12 +178,12 @@ impl Sharded {
         self.wire.lose_replies_in_pauses(are_lost);
     }
 
-    /// Starts a new controller after an interrupted change, and checks that configuration number `proposal.num` is then
-    /// published. The published configuration need not be `proposal` itself.
+    /// Starts a new controller after an interrupted change. Checks that some configuration with the number
+    /// `proposal.num` is then published. That configuration need not be `proposal` itself.
     ///
-    /// `has_begun` says whether the previous controller had already sent an RPC to a group for the interrupted change.
-    /// If so, the new controller's `recover` must complete the change. Otherwise, the new controller proposes
-    /// `proposal` if `recover` has not published that number.
+    /// Set `has_begun` if the previous controller had already sent an RPC to a group as part of the interrupted change.
+    /// The new controller's `recover` must then complete the change. If `has_begun` is `false`, `recover` may leave the
+    /// number unpublished. In that case, the new controller submits `proposal`.
     pub fn take_over(&self, proposal: &Config, has_begun: bool) {
         self.take_over_despite(None, Duration::ZERO, proposal, has_begun);
     }
@@ -231,8 +231,8 @@ pub enum Meanwhile {
     Nothing,
     /// The leader of the shards' old owner crashes, and a new leader is elected.
     NewLeader,
-    /// The tester replays the controller's requests from two changes ago. The shards move back and forth, so that
-    /// change moved them in the same direction as the current one.
+    /// The tester replays the controller's requests from two changes ago. The shards move back and forth, so the
+    /// replayed requests move them in the same direction as the current change does.
     OldRequests,
 }
 
@@ -246,8 +246,8 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
     service.join(groups[1]);
     let shards: Vec<Shard> = service.query().shards_of(groups[0]).take(2).collect();
 
-    // One clerk per shard, created before the previous move. The shards move back and forth, so these clerks' outdated
-    // configuration already names the shards' next owner.
+    // `ahead` holds one clerk per shard. These clerks were created before the previous move. The shards move back and
+    // forth, so the clerks' outdated configuration already names the next owner.
     let mut ahead: Vec<OldClerk> = Vec::new();
     for call in 1..=MOST_CALLS {
         let owner = service.query().owner(shards[0]);
@@ -268,8 +268,8 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
             change.challenge(step, challengers.iter_mut().filter_map(Vec::pop).collect());
         }
         service.heal(owner);
-        // Check that the shards that are not moving are still served. Part 5A does this at every pause point, so the
-        // later parts, which use recovery, do it only at every fourth one.
+        // Check that the groups still serve the shards that are not moving. Part 5A checks this at every pause point.
+        // The later parts (those with recovery) therefore check only every fourth pause point.
         if !service.has_recovery() || call % 4 == 0 {
             change.expect_others_served();
         }

@@ -86,7 +86,8 @@ pub(crate) struct Turn {
     /// number that had been proposed before the call.
     pub(crate) num: ConfigNum,
     pub(crate) from: Duration,
-    /// When the call returned or its controller was killed, or `None` while the call is running.
+    /// The time at which the call ended, or `None` while it is running. A call ends when it returns, or when its
+    /// controller is killed.
     pub(crate) to: Option<Duration>,
     pub(crate) was_killed: bool,
 }
@@ -248,7 +249,7 @@ impl Journal {
         replies.find_map(|reply| reply.group)
     }
 
-    /// Returns the latest operation that observed the highest known version of a key.
+    /// Among the operations that observed a key's highest known version, returns the latest one.
     pub(crate) fn latest_sighting(&self, key: &str) -> Option<&Sighting> {
         self.sightings.get(key)?.last()
     }

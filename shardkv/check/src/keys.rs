@@ -21,8 +21,8 @@ pub(crate) struct ShardKeys {
     /// A key that is written at the start and then only read. It is never rewritten, so it survives only if it is
     /// transferred every time its shard moves.
     pub(crate) cold: String,
-    /// The random value of the `cold` key. The value alone is longer than any reply that carries no value, so the
-    /// tester can tell from a reply's size whether the reply could contain it.
+    /// The random value of the `cold` key. This value is longer than any whole reply that carries no value. A reply's
+    /// size therefore tells the tester whether the reply could contain this value.
     pub(crate) cold_value: String,
     /// A key that is written at the start and not read until the end, so no cached reply contains its value. A server
     /// that still has this value must therefore have kept the shard's data.

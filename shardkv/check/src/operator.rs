@@ -20,19 +20,20 @@ use crate::service::{Sharded, wait_until};
 use crate::solution::Controller;
 use crate::store::WatchedStore;
 
-/// The time limit for a controller method while the configuration store and the groups are up. For scale, moving twelve
-/// shards takes about forty RPCs, a fifth of which fail on an unreliable network.
+/// The time limit for a call to a controller method, while the configuration store and the groups are up. For
+/// comparison, moving twelve shards takes about forty RPCs. On an unreliable network, a fifth of those RPCs fail.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// How long a controller is kept from being dropped. This is longer than any test.
+/// How long the tester holds a reference to a controller, so that the controller is not dropped. No test runs this
+/// long.
 const LIFETIME: Duration = Duration::from_hours(24);
 
 /// How long to wait after pausing a controller. This is enough for its last request to be executed on a reliable
 /// network.
 const TO_TAKE_EFFECT: Duration = Duration::from_millis(5);
 
-/// How long to let a controller finish its call when shrinking omits the fault that would have killed it. This is
-/// enough for most configuration changes, if the groups involved are up.
+/// How long a controller gets to finish its call if shrinking omits the controller's crash. This is enough for most
+/// configuration changes, if the groups involved are up.
 const TO_FINISH: Duration = Duration::from_secs(3);
 
 /// A handle to a controller under test, which runs one method at a time. Clones refer to the same controller.
@@ -49,7 +50,8 @@ pub struct Job {
     client: Client,
     /// The index of this call in the journal's `turns`.
     turn: usize,
-    /// The number of the configuration that the call proposes or, for `recover`, the highest number proposed before it.
+    /// The number of the configuration that the call proposes. For a `recover` call, this is the highest number that
+    /// any earlier call proposed.
     num: ConfigNum,
 }
 
@@ -249,9 +251,8 @@ impl Job {
 
     /// Kills the controller immediately. Requests that it has already sent may still arrive.
     ///
-    /// If shrinking removes this step, the controller is first given time to return. It must not
-    /// run concurrently with its successor, because part 5B does not require solutions to handle
-    /// that.
+    /// If shrinking omits this fault, the controller gets time to finish its call before it is killed. It is still
+    /// killed, because part 5B does not require solutions to handle two controllers that run at the same time.
     pub fn kill(self) {
         let about = || format!("controller {}", self.controller());
         if !self.service.world.choices().scenario_fault(ScenarioFault::KILL_CLIENT, about) {

@@ -1,8 +1,8 @@
 //! Draws Lab 5's timeline tracks: who serves each shard, the steps of its moves, and what the
 //! controllers do. Failure reports quote these tracks.
 //!
-//! A track has *markers* for single events and *spans* for periods. The controllers' RPCs get markers regardless of
-//! their names. A span that shows a shard as frozen is drawn only if the RPC names contain the usual words, such as
+//! A track has *markers* for single events and *spans* for periods. The controllers' RPCs get markers, whatever the
+//! RPCs are named. However, the track shows a shard as frozen only if the RPC names contain the usual words, such as
 //! `freeze` and `install`. Solutions that use other names get a less detailed timeline.
 
 use std::collections::BTreeMap;
@@ -19,20 +19,20 @@ use crate::service::STORE;
 /// The track that shows published configurations, and the controllers' calls to the store.
 pub(crate) const PUBLISHED: &str = "published";
 
-/// Appended to a marker on a shard's track if the RPC that it names may have been for a different shard.
+/// A suffix for a marker on a shard's track. It warns that the marker's RPC may have been for a different shard.
 const OTHER_SHARDS: &str = " (may concern other shards)";
 
 /// A controller request that has reached a group.
 struct Step {
     at: Micros,
     group: String,
-    /// The shard that the request names. If it names no shard, this holds every shard that the configuration change
-    /// moves to or from `group`.
+    /// The shard that the request names. If the request names no shard, this lists all shards that are moving to or
+    /// from `group` in the configuration change.
     shards: Vec<Shard>,
     /// The keys that appear in the request, with one example per shard.
     keys: BTreeMap<Shard, String>,
-    /// The RPC method's name in lowercase, if the request names its shard and the group replied without an error.
-    /// Always `None` for a request that the tester replayed.
+    /// The RPC method's name, in lowercase. It is set only if the request names a shard and the group replied without
+    /// an error. It is never set for a request that the tester replayed.
     acknowledged: Option<String>,
     text: String,
 }
@@ -110,8 +110,8 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     let is_coarse = steps.iter().all(|step| step.acknowledged.is_none());
     track.begin(0, GroupId::FIRST.to_string());
     for Journey { step, num, proposed, published } in journal.journeys(shard) {
-        // Show the proposal as a marker, because failure reports quote markers but not spans. The spans drawn below are
-        // only the tester's interpretation of the controller's RPCs.
+        // Show the proposal as a marker, because failure reports quote markers but do not quote spans. The spans that
+        // follow are only the tester's interpretation of the controller's RPCs.
         track.mark(
             micros(proposed),
             format!("{num} is proposed, in which it belongs to {}", step.to),
@@ -165,8 +165,9 @@ fn steps_at(group: &Group, journal: &Journal, resender: &str) -> Vec<Step> {
     steps
 }
 
-/// Describes `call`, which is `original` or a replay of it. Returns `None` if it did not reach a
-/// group's leader.
+/// Builds the `Step` for `call`. Returns `None` if `call` did not reach a group's leader.
+///
+/// If `call` is a replay, `original` is the controller's own call. Otherwise, the two are the same call.
 fn read_step(
     group: &Group,
     call: &Call,
@@ -222,8 +223,8 @@ fn read_step(
     let lacking = lacking
         .map(|key| format!("; it has other keys of the shard, but not {key:?}"))
         .unwrap_or_default();
-    // If the request does not name its shard, `shards` is only a guess, so add a warning to the text. Omit the warning
-    // if there are several `shards` and the displayed request contains all of their numbers.
+    // If the request does not name its shard, `shards` is only a guess, so add a warning to the text. The warning is
+    // not needed if the guess has several shards and each shard's number appears in the displayed request.
     let shown = clip(&short(request));
     let is_shown = |shard: &Shard| {
         shown.split(|c: char| !c.is_ascii_digit()).any(|n| n.parse() == Ok(shard.0))
@@ -240,8 +241,9 @@ fn read_step(
     })
 }
 
-/// Finds a key that existed in `shard` by time `by`, but is missing from a message that contains
-/// other keys of the shard. Truncated messages are ignored.
+/// Looks for a message that contains some of the keys of `shard`, but not all. Returns one of the missing keys.
+///
+/// Considers only the keys that existed before the time `by`, and ignores truncated messages.
 fn lacking<'a>(
     journal: &'a Journal,
     shard: Shard,

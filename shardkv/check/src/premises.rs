@@ -34,7 +34,7 @@ pub const RESTORED: Premise =
 /// happens in [`Sharded::verify`] after a shard has moved.
 pub const MOVED: Premise = Premise::new("a key is read from a new owner", FOLLOW);
 
-/// Different groups have answered two operations by the same clerk on the same key.
+/// One clerk has performed two operations on the same key, and a different group has answered each of them.
 pub const FOLLOWED: Premise = Premise::new("a clerk follows a key to its new owner", FOLLOW);
 
 /// A put has been sent to two groups.

@@ -24,7 +24,8 @@ const TURN: Duration = Duration::from_secs(15);
 pub enum Before {
     /// Before the controller's first put.
     Put,
-    /// After the controller has made this many store calls, or before its first put if that comes earlier.
+    /// After the controller has made this many store calls. If the controller reaches a put sooner, it is suspended
+    /// before that put instead.
     Call(usize),
     /// Before the first put that the controller makes after calling a group.
     Publishing,
@@ -63,12 +64,12 @@ impl Holds {
 }
 
 impl Sharded {
-    /// Makes two controllers propose different moves under one configuration number, and checks
-    /// that exactly one takes effect.
+    /// Makes two controllers propose different shard moves under one configuration number, and checks that exactly one
+    /// move takes effect.
     ///
-    /// The first controller is suspended at the point `before`, until the second has moved its shard. The second is
-    /// then suspended just before it publishes its configuration, while the first continues. Both controllers must
-    /// return, and clerks with old configurations must still see the latest writes.
+    /// `before` says where to suspend the first controller. That controller waits until the second has moved its shard.
+    /// The second is then suspended just before it publishes its configuration, and the first continues. Both
+    /// controllers must return, and clerks with old configurations must still see the latest writes.
     ///
     /// At least two groups must own shards.
     pub fn race(&self, before: Before) {
@@ -110,7 +111,7 @@ impl Sharded {
         }
     }
 
-    /// Holds a controller at `before`, until the returned sender is dropped.
+    /// Arranges to suspend a controller at the given point. Dropping the returned sender lets the controller continue.
     fn hold(&self, operator: &Operator, before: Before) -> Sender<()> {
         let (hold, released) = channel::bounded(0);
         self.holds.0.lock().insert(operator.client.name().to_owned(), (before, released));

@@ -41,8 +41,8 @@ impl Sharded {
         };
         let previous = journal.answerers.insert((visit.client.clone(), key.to_owned()), answerer);
 
-        // Check that the owner's reply was long enough to contain the value. This works for the shard's `cold` key,
-        // whose value is random, so that no encoding can halve its size. Check only a clerk's first read, since later
+        // Check that the owner's reply was long enough to contain the value. Do this only for the shard's `cold` key.
+        // That key's value is random, so no encoding can halve its size. Check only a clerk's first read, since later
         // reads may just ask whether the value has changed.
         if let Some(Versioned { value, .. }) = read
             && *key == self.keys.of(shard).cold
@@ -64,7 +64,8 @@ impl Sharded {
         repliers
     }
 
-    /// Checks that one of `groups` committed an entry during the successful put that `visit` describes.
+    /// Checks that one of `groups` committed an entry during a successful put. `visit` gives the put's client and time
+    /// span.
     pub(crate) fn expect_committed(&self, key: &str, visit: &Visit, groups: &[GroupId]) {
         if groups.iter().any(|&group| self.group(group).has_committed_since(visit.from)) {
             return;

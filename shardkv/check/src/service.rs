@@ -209,9 +209,10 @@ impl Sharded {
         }
     }
 
-    /// Ends a scenario. Every change must be complete, and all groups in the configuration must be
-    /// up. Checks that no key was lost, and that the service does not depend on any single server.
-    /// The full history is checked afterwards.
+    /// Ends a scenario. Checks that no key was lost, and that the service does not depend on any single server. The
+    /// full history is checked afterwards.
+    ///
+    /// Call this only when every configuration change is complete, and all groups in the configuration are up.
     pub fn finish(&self) {
         self.verify();
         self.read_the_rest();
@@ -292,16 +293,16 @@ impl Sharded {
     pub fn disconnect_follower(&self, group: GroupId) {
         let cluster = self.group(group);
         self.leader_of(group);
-        // Pick a server that knows it is not the leader. If a deposed leader were disconnected, the calls blocked there
-        // could stay blocked until it learns of its successor.
+        // Pick a server that knows it is not the leader. A deposed leader may still have blocked calls. If that server
+        // were disconnected, the calls could stay blocked until the server learns of the new leader.
         let follows = |server: &ServerId| cluster.look(*server).is_some_and(|(_, leads)| !leads);
         if let Some(follower) = cluster.servers().find(follows) {
             cluster.disconnect(follower);
         }
     }
 
-    /// Tries to make a server its group's leader, by dropping the other servers' requests for a
-    /// while. Calls that the old leader has accepted stay blocked meanwhile.
+    /// Tries to make `server` the leader of `group`, by dropping the other servers' requests for a while. Meanwhile,
+    /// any calls that the old leader has accepted stay blocked.
     pub(crate) fn depose_in_favour_of(&self, group: GroupId, server: ServerId) {
         let cluster = self.group(group);
         let _mute = cluster.lose_requests_of(&cluster.all_but(&[server]));
@@ -337,7 +338,7 @@ impl Sharded {
         }
     }
 
-    /// Returns the last server that was seen to lead a group, without taking a simulation step.
+    /// Returns a group's latest known leader. Calling this method takes no simulation step.
     pub(crate) fn latest_leader(&self, group: GroupId) -> Option<ServerId> {
         let cluster = self.groups.lock().started.get(&group)?.clone();
         cluster
@@ -353,7 +354,7 @@ impl Sharded {
         cluster.leader_now().map_or_else(|| cluster.expect_one_leader(), |(_, leader)| leader)
     }
 
-    /// Creates a clerk for the configuration store on a client's node.
+    /// Creates a clerk that talks to the configuration store. The clerk sends its requests from `client`'s node.
     pub(crate) fn store_clerk(&self, client: &Client) -> Arc<dyn KvClerk> {
         let end = |server| client.end(&format!("{STORE}.S{server}"));
         match self.setting.store {
@@ -369,8 +370,8 @@ impl Sharded {
     }
 }
 
-/// Adds the late message counts to the run's measurements. The groups share one network, so their clusters do not
-/// report these counts themselves.
+/// Adds the numbers of late requests and late replies to the run's measurements. The groups share one network, so their
+/// clusters do not report these numbers themselves.
 fn count_late_messages(world: &World) {
     let stats = world.network().stats();
     world.measures().count("late-requests", stats.late_requests);

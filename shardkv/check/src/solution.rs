@@ -26,7 +26,7 @@ pub struct Solution {
     pub single_store: fn() -> Service,
     /// Creates a Lab 2 clerk for the single-server store.
     pub single_store_clerk: fn(ClientEnd) -> Arc<dyn KvClerk>,
-    /// Starts one part 4D server of the replicated store. The last argument is the size limit for its Raft state.
+    /// Starts one server of the replicated store (part 4D). The last argument is the size limit for its Raft state.
     pub replicated_store: fn(Env, Option<usize>) -> Arc<dyn KvServer>,
     /// Creates a part 4D clerk for the replicated store.
     pub replicated_store_clerk: fn(Vec<ClientEnd>) -> Arc<dyn KvClerk>,

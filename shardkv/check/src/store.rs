@@ -1,5 +1,5 @@
-//! Wraps a controller's clerk for the configuration store, so that the tester can record its calls, block them, and
-//! replace the result of a put with `Maybe`.
+//! Wraps the clerk through which a controller accesses the configuration store. The wrapper lets the tester record the
+//! clerk's calls, block them, and replace a put's result with `Maybe`.
 
 use std::sync::Arc;
 
@@ -62,8 +62,8 @@ impl WatchedStore {
             && self.choices.scenario_fault(ScenarioFault::DOUBT, about)
     }
 
-    /// Records a store call that has just returned, if the controller made it while changing the configuration or
-    /// recovering.
+    /// Records a store call that has just returned. Does nothing unless the controller is recovering or changing the
+    /// configuration.
     fn record(&self, describe: impl FnOnce(&Journal) -> String) {
         if !self.is_recorded {
             return;

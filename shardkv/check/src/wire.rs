@@ -17,9 +17,10 @@ use shardapi::{ConfigNum, GroupId};
 
 use crate::journal::{Contact, Journal};
 
-/// How many times in a row a controller can send the same request before it is assumed to be just waiting for a group.
+/// If a controller sends the same request more than this many times in a row, assume that the controller is just
+/// waiting for a group.
 ///
-/// The tester's background writers wake up whenever a controller calls a group, but not for retries beyond this limit.
+/// Each call from a controller to a group wakes the tester's background writers. Retries beyond this limit do not.
 const ATTEMPTS: usize = 6;
 
 pub(crate) struct Wire {
@@ -32,8 +33,8 @@ pub(crate) struct Wire {
     loses_replies: AtomicBool,
     /// Every request that controllers have sent to groups so far, excluding retries.
     old_requests: Mutex<Vec<OldRequest>>,
-    /// Notified whenever a controller calls a group, unless it has sent the same request more than [`ATTEMPTS`] times
-    /// in a row.
+    /// Notified whenever a controller calls a group, unless the controller has sent the same request more than
+    /// [`ATTEMPTS`] times in a row.
     step: Condvar,
     /// The mutex that the `step` condition variable requires. It protects no data.
     step_lock: labrt::sync::Mutex<()>,
@@ -92,8 +93,8 @@ impl Wire {
         }
     }
 
-    /// Starts counting a controller's calls, and pauses its node once it has sent call number
-    /// `pause_at`.
+    /// Starts counting a controller's calls. If `pause_at` is `Some(n)`, the controller's node is paused after it sends
+    /// the n-th call.
     pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
         let is_spared = pause_at.is_some_and(|call| {
             let about = || format!("controller {}, after call {call}", node.name());

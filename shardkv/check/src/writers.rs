@@ -21,9 +21,9 @@ const ROUND_TRIP: Duration = Duration::from_micros(1200);
 
 /// Clients that write and read until they are stopped.
 ///
-/// A put is likely to expose a bug only if it enters the log close to the entry that freezes its shard for a move. To
-/// save time, the writers are mostly idle until a controller calls a group. The writers whose shards are moving then
-/// send a put that races with that call.
+/// To move a shard, a group first freezes it with a log entry. A put is likely to expose a bug only if it is close to
+/// that entry in the log. To save time, the writers are mostly idle until a controller calls a group. At that point,
+/// each writer with a moving shard sends a put that races with the controller's call.
 #[must_use = "writers must be stopped"]
 pub struct Writers {
     service: Sharded,

@@ -26,8 +26,8 @@ pub(super) fn of(
 ) -> Result<Tree> {
     labs.check(staff)?;
     let reference = if reader == Reader::Grader { labs.secret_reference() } else { Vec::new() };
-    // Staff try out a grader by submitting the reference solution. One solution crate can implement several labs, so a
-    // grader needs the libraries of every lab that shares a crate with the chosen labs.
+    // Staff test a grader by submitting the reference solution, in which one crate can implement several labs. So if
+    // another lab shares a crate with the chosen labs, the grader needs that lab's libraries too.
     let is_solved = |lab: &&Lab| {
         reader == Reader::Grader && lab.crates.iter().any(|name| labs.crates().contains(&&**name))
     };

@@ -44,7 +44,7 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     let in_skeletons = lines_in(&skeletons);
 
     let mut secrets = BTreeMap::new();
-    // Process the mutants' patches last, so that a solution line that they quote is attributed to the solution.
+    // Process the mutants' patches last. A patch may quote a solution, and such lines must be traced to the solution.
     let mut files = Vec::from_iter(staff);
     files.sort_by_key(|(path, _)| labs.all().iter().any(|lab| path.starts_with(&lab.mutants)));
     for (path, contents) in files {
@@ -63,9 +63,10 @@ pub(super) fn secrets(staff: &Files, labs: &Labs, reader: Reader) -> BTreeMap<St
     secrets
 }
 
-/// Like `secrets`, but for checking the `supplied` sources: the finished solutions that students receive.
+/// Returns the secret lines that must not appear in `supplied`, the finished solutions that students receive.
 ///
-/// The supplied files do not count as secret here. Neither do the mutants' patches, because they quote those files.
+/// This is like `secrets`, but takes no lines from the supplied files. It takes none from the mutants' patches either,
+/// because the patches quote those files.
 pub(super) fn not_supplied(
     staff: &Files,
     labs: &Labs,
@@ -86,8 +87,8 @@ pub(super) fn not_supplied(
     secrets
 }
 
-/// Returns a message for each leak in `tree`. A leak is a sequence of at least `RUN` secret lines. The message quotes
-/// the first of those lines, and says where it occurs in `tree` and in the secret files.
+/// Returns a message for each leak in `tree`. A leak is a sequence of at least `RUN` secret lines. Each message quotes
+/// the leak's first line, and gives that line's location both in `tree` and in the secret files.
 pub(super) fn leaks(secrets: &BTreeMap<String, String>, tree: &Files) -> Vec<String> {
     let mut leaks = Vec::new();
     for (path, contents) in tree {

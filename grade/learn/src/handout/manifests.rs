@@ -12,7 +12,7 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, TableLike, Value
 
 use super::tree::{ALL_TESTS, FIRST_TESTS, SOLUTIONS};
 
-/// The source of the test binary that forwards a filter, as in `cargo test 3A`, to the lab that has those tests.
+/// The source file of a test binary. This binary forwards a filter, such as `3A` in `cargo test 3A`, to the right lab.
 const PARTS: &str = "tests/parts.rs";
 
 /// Rewrites the Cargo manifests so that they refer only to packages in the tree, and removes the staff's lints from the
@@ -119,8 +119,8 @@ fn retain_members(members: &mut Array, is_kept: impl Fn(&str) -> bool) {
     members.retain(|member| member.as_str().is_some_and(&is_kept));
 }
 
-/// Lists the crate's current dependencies in its package metadata. Only these are available during grading, so
-/// `cargo test` warns if a student adds others.
+/// Records the crate's current dependencies in its package metadata. No other dependencies are available during
+/// grading, so `cargo test` warns if a student adds one.
 fn record_dependencies(manifest: &mut DocumentMut) {
     let graded = Array::from_iter(dependencies::declared(&manifest.to_string()));
     manifest["package"]["metadata"].or_insert(toml_edit::table())[dependencies::GRADED] =
@@ -169,8 +169,8 @@ pub(super) fn set_defaults(tree: &mut Files, labs: &Labs) -> Result<()> {
     Ok(())
 }
 
-/// Records in the lab manifests where the staff's version of a crate is kept. This covers each crate that the course
-/// supplies to students, and each crate that it replaces during grading.
+/// Updates the lab manifests to say where the staff's version of each crate is kept. A crate gets such an entry if the
+/// course supplies it to students, or if the grader replaces it.
 pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
     for name in labs.crates() {
         let (Some(place), [first, later @ ..]) = (labs.place_of(name), &labs.writing(name)[..])
@@ -178,15 +178,15 @@ pub(super) fn record_staffs(tree: &mut Files, labs: &Labs) -> Result<()> {
             continue;
         };
         let path = format!("{}/{MANIFEST}", first.folder);
-        // A workspace can be graded against the reference solution even if it lacks this lab manifest. A missing
-        // manifest is therefore not an error if only the grader has the staff's version of the crate.
+        // If only the grader has the staff's version of the crate, the lab manifest may be missing. Grading against the
+        // reference solution works without that manifest.
         if place == Place::Grader && !tree.contains_key(&path) {
             continue;
         }
         edit(tree, &path, |manifest| {
             manifest["staffs"].or_insert(toml_edit::table())[name] = value(place.name());
-            // The staff's version of the crate also implements the later labs that extend it. If students receive that
-            // version, their lab must allow the libraries that those later labs allow.
+            // Later labs may extend this crate, and the staff's version implements those labs too. So if students
+            // receive the staff's version, the first lab must also allow the later labs' libraries.
             for (library, items) in later.iter().flat_map(|lab| &lab.allowed) {
                 if place != Place::Grader {
                     manifest["allowed"][library].or_insert(value(items));

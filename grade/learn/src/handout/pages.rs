@@ -102,8 +102,8 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
         {
             kept = format!("{rest}|");
         }
-        // A figure's `data-run` attribute links it to the simulation run that it shows. Remove the attribute, because
-        // that run can only be replayed with the reference solution.
+        // A figure's `data-run` attribute identifies the simulation run shown in the figure. Remove the attribute,
+        // because replaying that run requires the reference solution.
         if let Some((tag, _)) = kept.split_once(" data-run=") {
             kept = format!("{tag}>");
         }
@@ -116,8 +116,8 @@ fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -
             text.split("\n# ").enumerate().filter(|(n, section)| *n == 0 || section.contains("]("));
         text = sections.map(|(_, section)| section).collect::<Vec<_>>().join("\n# ");
     }
-    // A code block names the file that it quotes with `from=PATH`. A handout has each crate's skeleton code in the
-    // crate's `src` folder, so update the paths of skeleton files to match.
+    // In the book, a code block uses `from=PATH` to name the quoted file. A handout moves each crate's skeleton code to
+    // the crate's `src` folder, so update the paths of skeleton files.
     for (name, folder) in labs.all().iter().flat_map(|lab| &lab.skeleton) {
         text = text.replace(&format!(",from={folder}/"), &format!(",from={name}/src/"));
     }

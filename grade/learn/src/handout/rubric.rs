@@ -33,8 +33,8 @@ pub(super) fn add(tree: &mut Files, staff: &Files, labs: &Labs, rubric: &Rubric)
         } else if all.defines(test) {
             public.defines(test)
         } else {
-            // The text search found no definition, so a macro generates the test or its module uses `#[path]`. Keep the
-            // test if every segment of its name appears in the handed-out sources.
+            // The text search found no definition. Either a macro generates the test, or the test's module uses
+            // `#[path]`. Keep the test if every segment of its name appears in the handout's sources.
             test.split("::").all(|name| public.mentions(name))
         }
     });

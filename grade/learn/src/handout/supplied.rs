@@ -1,4 +1,5 @@
-//! Adds the supplied crates (finished solutions that students build on) to a handout, and describes them in its README.
+//! Adds the supplied crates to a handout, and describes them in the handout's README. A supplied crate is a finished
+//! solution that students build on.
 
 use std::fmt::{self, Write as _};
 

@@ -1,5 +1,4 @@
-//! Selects the workspace files that the chosen labs need, to build the file tree for students or for an external
-//! grader.
+//! Builds the file tree for students or for an external grader. The tree has only the files that the chosen labs need.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -42,8 +41,8 @@ const COMMON: [&str; 21] = [
 /// The package that depends on all the student crates, so that a plain `cargo check` includes them.
 pub(super) const SOLUTIONS: &str = "tests/solutions";
 
-/// The files that are never handed out: staff documentation, unit test fixtures, and the systematic exploration tests,
-/// which need a working Raft.
+/// The files that are never handed out: staff documentation, unit test fixtures, and the systematic exploration tests.
+/// The exploration tests are excluded because they need a working Raft.
 const EXCLUDED: [&str; 6] = [
     "book/*/src/staff/",
     "grade/CLASS.md",
@@ -187,8 +186,8 @@ struct Selection<'a> {
     packages: &'a Packages,
     /// The folders of the packages to hand out.
     needed: BTreeSet<&'a str>,
-    /// Whether the overlay has a student version of `grade`'s `main.rs`. Workspaces from earlier releases do not, so
-    /// their students need the whole `grade` crate.
+    /// Whether the `OVERLAY` folder has a student version of `main.rs` for the `grade` crate. Earlier releases lack
+    /// that file, so their handouts must include the whole crate.
     has_students_main: bool,
 }
 

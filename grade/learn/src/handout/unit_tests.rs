@@ -35,8 +35,8 @@ fn without_tests(source: &str) -> (String, Vec<String>) {
         if let Some((name, _)) = module["mod ".len()..].split_once(';') {
             modules.push(name.to_owned());
         } else {
-            // Skip to the module's closing brace. A `}` line may be inside a string literal, so it only counts if the
-            // text up to it can be tokenized.
+            // Skip to the module's closing brace. A `}` line may be inside a string literal. Accept the line as the
+            // module's end only if the text so far can be tokenized.
             let mut text = module.to_owned();
             lines.find(|line| {
                 text.push_str(line);

@@ -11,9 +11,10 @@
 //! | a link, a folder, or a file without a base | ours goes to `FILE.upstream` | kept |
 //! | deleted | stays deleted | |
 //!
-//! A conflict remains unresolved for as long as its `FILE.upstream` exists. A crate that contains the user's work must
-//! keep compiling, so its files are never deleted, and if one of them has a conflict, the others are not updated
-//! either.
+//! A conflict remains unresolved for as long as its `FILE.upstream` exists.
+//!
+//! A crate that contains the user's work must keep compiling, so an update never deletes that crate's files. If one of
+//! those files has a conflict, the crate's other existing files are not updated either.
 
 mod changes;
 mod folder;
@@ -34,8 +35,8 @@ pub use self::changes::Changes;
 use self::folder::{Folder, Found};
 use self::merge::{merged, same, with_line_ends_of};
 
-/// The temporary name of the new pristine copy. An update writes this archive first and renames it last, so that the
-/// next run can detect an interrupted update and finish it.
+/// The temporary name of the new pristine copy. An update starts by writing this archive and ends by renaming it. If an
+/// update is interrupted, the next one therefore finds this file and can finish the job.
 const UNFINISHED: &str = ".handout-unfinished";
 
 /// Entries that are ignored when deciding whether a folder is empty.
@@ -92,8 +93,8 @@ impl Handout {
         self.unfinished.as_ref().unwrap_or(&self.base)
     }
 
-    /// Returns the names of the labs in the latest handout. Omits any lab that is present only to supply a finished
-    /// crate to another lab.
+    /// Returns the names of the labs in the latest handout. A lab is omitted if its only purpose in the handout is to
+    /// provide a supplied crate for another lab.
     pub fn labs(&self) -> Result<Vec<String>> {
         if self.is_new() {
             return Ok(Vec::new());
@@ -139,8 +140,8 @@ impl Handout {
         Ok(changes)
     }
 
-    /// Returns the crates that contain the user's work. A Rust file counts as work if it differs from both the previous
-    /// handout and the handout `tree`.
+    /// Returns the crates that contain the user's work. A Rust file counts as work if it matches neither the previous
+    /// handout's version nor the version in `tree`.
     fn work_beside(&self, tree: &Files) -> Result<BTreeSet<String>> {
         let labs = [Labs::of(&self.base)?, Labs::of(tree)?];
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {

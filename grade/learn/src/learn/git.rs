@@ -23,7 +23,8 @@ const OLDEST: [u32; 2] = [2, 25];
 /// The git arguments that disable the learner's hooks, which might reject our commit or push it.
 const NO_HOOKS: [&str; 4] = ["-c", "core.hooksPath=/dev/null", "-c", "core.fsmonitor="];
 
-/// The entries in `.git` that indicate an unfinished operation, such as a merge, which a commit would disrupt.
+/// Each of these entries in `.git` indicates an unfinished operation, such as a merge. A commit would disrupt that
+/// operation.
 const IN_PROGRESS: [&str; 5] =
     ["MERGE_HEAD", "CHERRY_PICK_HEAD", "REVERT_HEAD", "rebase-merge", "rebase-apply"];
 

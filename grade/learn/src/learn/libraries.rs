@@ -10,12 +10,12 @@ use anyhow::Result;
 use labworkspace::cargo;
 use labworkspace::files::scratch;
 
-/// The cargo target folder that `make learn` and `cargo learn` build in. Unlike the default target folder, it is small
-/// and contains no compiled solution.
+/// The cargo target folder for `make learn` and `cargo learn`. This folder is small and contains no compiled solution,
+/// unlike the default target folder.
 const BUILD: &str = "target/learn";
 
-/// Copies this program's build artifacts into the lab folder, unless that already has a target folder. Errors are
-/// ignored, because cargo then just compiles the libraries again.
+/// Copies this program's build artifacts into the lab folder. Does nothing if the lab folder already has a target
+/// folder. Errors are ignored: without the copy, cargo just compiles the libraries again.
 pub(super) fn pass_on(root: &Path, folder: &Path) {
     let (build, target) = (root.join(BUILD), folder.join("target"));
     let Ok(program) = env::current_exe() else { return };

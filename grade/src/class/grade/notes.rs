@@ -1,7 +1,9 @@
 //! Informational notes for the student. They neither affect the score nor require a review by staff.
 //!
-//! Notes are stored in `Grade::ignored`, alongside the ignored files and the entries of the `remarks` module. They are
-//! not added to a grade that an earlier release finished, because that would make its existing reports out of date.
+//! Notes are stored in `Grade::ignored`, which also holds the ignored files and the entries of the `remarks` module.
+//!
+//! If an earlier release finished a grade, no notes are added to that grade. Adding them would make its existing
+//! reports out of date.
 
 use super::Grade;
 use crate::files::text::counted;
@@ -17,18 +19,18 @@ impl Grade {
         [MIT_ONLY, HASH_ORDER].into_iter().filter_map(|key| self.note(key))
     }
 
-    /// Returns the note that only MIT's tests were graded, if present.
+    /// Returns the note saying that only MIT's tests were graded, if this grade has that note.
     pub(crate) fn mit_only(&self) -> Option<&str> {
         self.note(MIT_ONLY)
     }
 
-    /// Adds the note that only MIT's tests are graded, for a policy with `graded = "mit"`. Such a policy may still give
-    /// points to other tests, in which case the note says how many.
+    /// Adds a note saying that only MIT's tests are graded. This is for policies with `graded = "mit"`. If such a
+    /// policy also gives points to other tests, the note says how many of those tests there are.
     pub(crate) fn note_mit_only(&mut self, labs: &Labs) {
         let mit: Vec<&str> = labs.all().iter().flat_map(Lab::mits_tests).collect();
         let names = self.tests.iter().map(|test| &*test.terms.about.test);
         let others = match names.filter(|name| !mit.contains(name)).count() {
-            // None of the tests is MIT's, so the lab has no MIT counterpart. It is graded in full and needs no note.
+            // No test comes from MIT, so MIT has no such lab. All of the lab's tests are graded, so no note is needed.
             count if count == self.tests.len() => return,
             0 => String::new(),
             count => format!(" and {}", counted(count as u64, "other test")),

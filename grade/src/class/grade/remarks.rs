@@ -12,13 +12,14 @@ use super::{Finding, Grade, Problem};
 /// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.
 const NOT_RUN: &str = "not run: ";
 
-/// The start of the remark that a lab does not compile with the staff's crates. It is stored in `Grade::ignored`.
+/// The prefix of the remark for a lab that does not compile with the staff's crates. The remark is stored in
+/// `Grade::ignored`.
 const ON_THEIR_OWN: &str = "does not compile with the staff's ";
 
-/// The remark that the student has not worked on a crate. It is stored in `Grade::ignored`.
+/// The remark for a crate that the student has not worked on. The remark is stored in `Grade::ignored`.
 const SKELETON: &str = "nothing was added to the skeleton";
 
-/// The start of the remark that some failures could not be replayed. It is stored in `Grade::ignored`.
+/// The prefix of the remark about failures that could not be replayed. The remark is stored in `Grade::ignored`.
 const NO_REPLAY: &str = "a replay is missing, which does not affect the score";
 
 /// A staff review is stored in `Grade::ignored` under the key `SCAN`. Its value is `REVIEWED`, then the hash of the
@@ -92,8 +93,8 @@ impl Grade {
         }
     }
 
-    /// Notes that the given tests use the student's own `crates`, because building with the staff's failed with
-    /// `errors`.
+    /// Notes that the given tests use the student's version of `crates`, because the build with the staff's version
+    /// failed. `errors` holds the errors from that build.
     pub(crate) fn fall_back(&mut self, tests: &[usize], crates: &[&str], errors: &str) {
         let crates = crates.join(" and ");
         let why = format!("{ON_THEIR_OWN}{crates}, graded on the student's\n\n{errors}");

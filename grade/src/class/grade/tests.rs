@@ -11,8 +11,8 @@ use crate::testing::trial::no_record;
 #[test]
 fn another_attempt_does_not_erase_a_failure() {
     use Verdict::{Safety, Stuck};
-    // A retry keeps the failures that the grading machine cannot have caused. A busy machine can make a simulated task
-    // seem stuck, so `Stuck` is kept only for the test that runs real processes.
+    // A retry keeps a failure only if the grading machine cannot have caused it. A busy machine can make a simulated
+    // task seem stuck. The retry therefore keeps `Stuck` only for the test that runs real processes.
     for (test, kept) in [("real::three_servers", &[Safety, Stuck][..]), ("raft_3A::one", &[Safety])]
     {
         let about = about(test, 1);

@@ -97,7 +97,8 @@ pub(super) fn assignment(header: &str) -> Option<Assignment<'_>> {
     Some(Assignment { title, points: points.and_then(table::number) })
 }
 
-/// Returns the title in a header such as `Lab 3 Scheme Symbol`, whose column shows a grade in a form other than points.
+/// Returns the title in a header such as `Lab 3 Scheme Symbol`. Such a header marks a column of grades that are not
+/// expressed in points.
 pub(super) fn symbol_title(header: &str) -> Option<&str> {
     let lower = header.to_ascii_lowercase();
     let forms = [" scheme symbol", " weighted grade", " text grade"];

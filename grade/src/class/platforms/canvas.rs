@@ -63,7 +63,8 @@ impl Reading {
         }
         if user.len() > 1 {
             // If the user's name contains underscores, the parse is less certain, so check that it is plausible. Canvas
-            // writes names in lower case without spaces. File ids are rarely short, because files outnumber users.
+            // writes names in lower case without spaces. Also, a file id is rarely shorter than a user id, because
+            // Canvas has more files than users.
             let is_small = |id: &str| id.len() < user_id.len().min(5);
             let is_odd = |c: char| c.is_uppercase() || c.is_whitespace();
             if name.contains(is_odd) || file_id.is_some_and(is_small) {
@@ -153,7 +154,8 @@ fn choose(items: &[Item], hints: &Hints) -> Result<Vec<Reading>> {
         u8::from(user_digits.contains(&reading.user_id.len())) + u8::from(is_like_a_file)
     };
     // The number in `team_1` could be a user id or part of a group name. If every name appears with several numbers, as
-    // in `team_1` and `team_2`, assume group names. Otherwise, every student would have to share a name with another.
+    // in `team_1` and `team_2`, assume group names. If those numbers were user ids, every student would have the same
+    // name as some other student.
     let are_numbered = user_digits.is_empty() && ids_by_name.values().all(|ids| ids.len() > 1);
 
     let mut chosen = Vec::new();
@@ -196,8 +198,8 @@ fn doubt(items: &[Item], readings: &[Reading], hints: &Hints) -> Option<String> 
             ));
         }
     }
-    // A name that is not from Canvas, such as `lab_3_20260101_ada.zip`, can parse as a Canvas name too. That parse
-    // mistakes `3` for a user id and ignores `ada`, so many submissions appear to belong to a few users.
+    // A name such as `lab_3_20260101_ada.zip` is not from Canvas, but parses as a Canvas name. That parse mistakes `3`
+    // for a user id and ignores `ada`. As a result, a few users appear to own many submissions.
     let works = items.iter().filter(|item| item.may_be_work()).count();
     let is_confirmed = readings.iter().any(Reading::is_typical)
         || users.keys().all(|user_id| hints.knows(user_id));
@@ -241,8 +243,9 @@ pub(super) fn sheet(
     let mut add = |student: &str, id: &str, section: &str| {
         sheet.rows.insert(student.to_owned(), [student, id, section].map(str::to_owned).into());
     };
-    // A submission that was not matched to the roster is exported under the user id in its file name, unless the roster
-    // lists that id. Exporting it then could overwrite the listed student's grade, which might be "excused".
+    // If a submission was not matched to the roster, export its score under the user id in its file name. Skip the
+    // submission if the roster lists that id. Its score could overwrite the listed student's grade, which might be
+    // "excused".
     let listed: BTreeSet<String> = export
         .iter()
         .flat_map(|roster| roster.rows().filter_map(|(_, row)| id(roster.table, row)))

@@ -14,8 +14,8 @@ use crate::class::entry::Account;
 use crate::class::item::{self, Item};
 use crate::class::table::{Row, Table};
 
-/// Returns `true` if the items look like Classroom repositories. That is the case if, for some prefix, the items named
-/// `PREFIX-USERNAME` outnumber those named just `USERNAME`. Only usernames on the roster count.
+/// Returns `true` if the items look like Classroom repositories: for some prefix, more items are named
+/// `PREFIX-USERNAME` than just `USERNAME`. Here `USERNAME` is any username on the roster.
 pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
     let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
     prefixes(items, hints).values().any(|count| *count > plain)

@@ -1,5 +1,5 @@
-//! Parses Gradescope downloads, which have one folder per submission, such as `submission_90210`. The names do not
-//! identify the students, so Gradescope's grade export is needed for that.
+//! Parses Gradescope downloads. A download has one folder per submission, such as `submission_90210`. The folder names
+//! do not identify the students, so Gradescope's grade export is needed too.
 //!
 //! A course-wide export has the columns `TITLE`, `TITLE - Max Points`, `TITLE - Submission Time` and
 //! `TITLE - Lateness (H:M:S)` for each assignment. Lateness is measured from the student's own deadline.
@@ -65,9 +65,9 @@ fn titles(headers: &[String]) -> Vec<&str> {
 
 /// Returns a table's normalized headers.
 ///
-/// In a course-wide export, the time and lateness headers start with an assignment title. This function removes the
-/// title from those two headers for one assignment, so that they are recognized. It uses the `named` assignment, or the
-/// export's only assignment if `named` is `None`.
+/// In a course-wide export, each time header and lateness header starts with an assignment title. This function removes
+/// the title from the two headers of the assignment being graded, so that those columns are recognized. `named` is the
+/// title of that assignment. If `named` is `None`, titles are removed only if the export has a single assignment.
 pub(super) fn keys(headers: &[String], named: Option<&str>) -> Vec<String> {
     let mut titles = titles(headers);
     if let Some(named) = named {
@@ -95,7 +95,7 @@ pub(super) fn is_assignment(headers: &[String], header: &str) -> bool {
     headers.iter().any(|other| other.strip_suffix(MAXIMUM) == Some(header))
 }
 
-/// Fails if this is a course-wide export and it is unknown which of its assignments is being graded.
+/// Fails if `table` is a course-wide export and none of its assignments has been selected for grading.
 pub(in crate::class) fn check_assignment_is_known(table: &Table) -> Result<()> {
     let titles = titles(&table.header.cells);
     ensure!(

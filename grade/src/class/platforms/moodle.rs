@@ -120,8 +120,8 @@ pub(in crate::class) fn profile_fields(table: &Table) -> Range<usize> {
     0..end.filter(|_| is_export).unwrap_or(0)
 }
 
-/// Returns the grading worksheet. It includes `Last modified (grade)`, which Moodle uses to protect grades entered
-/// since the export.
+/// Returns the grading worksheet, including its `Last modified (grade)` column. Moodle uses that column to avoid
+/// overwriting any grade that was entered after the worksheet was exported.
 pub(super) fn worksheet(roster: &Students) -> Option<Sheet> {
     if roster.table.position("Scale").is_some() {
         eprintln!(

@@ -32,8 +32,8 @@ fn split(name: &str) -> Option<(&str, Vec<&str>)> {
     Some((owner, rest[1..].split('_').collect()))
 }
 
-/// Returns `true` if `name` looks like the name of a file that a group submitted. Such a name has no email address to
-/// show that it comes from PrairieLearn, so it is accepted only if it has every numeric field.
+/// Returns `true` if `name` looks like the file name of a group's submission. A group's file name has no email address,
+/// so only its numeric fields show that it comes from PrairieLearn. All of those fields must be present.
 fn is_of_group(name: &str) -> bool {
     let parts: Vec<&str> = name.split('_').collect();
     let [group, "1", question, rest @ ..] = &parts[..] else { return false };
@@ -154,8 +154,8 @@ fn position_of_id(names: &[(&str, Vec<&str>)]) -> Option<usize> {
     positions.max().map(|(_, position)| position)
 }
 
-/// Extracts the ids, times and credits from a submissions export, or returns `None` for any other table. The export is
-/// streamed, because its other columns contain the submitted files and make it too large to load.
+/// Extracts the ids, times and credits from PrairieLearn's table of submissions. Returns `None` for any other table.
+/// The table also contains the submitted files, so it is too large to load and is read row by row.
 pub(in crate::class) fn times(file: &Path) -> Result<Option<String>> {
     let (name, most) = (file.display(), MAX_BYTES as u64);
     if !file.is_file() {
@@ -188,7 +188,8 @@ pub(in crate::class) fn times(file: &Path) -> Result<Option<String>> {
     text(table).map(Some)
 }
 
-/// Returns the question score upload file. Scores are percentages, and a group's row uses one member's score.
+/// Returns the sheet for uploading question scores to PrairieLearn. Scores are percentages. A group has a single row,
+/// with the score of one member.
 pub(super) fn sheet(entries: &[Entry]) -> Sheet {
     let mut lines = BTreeMap::new();
     for Entry { student, attempt, .. } in entries {

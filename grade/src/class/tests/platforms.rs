@@ -3,7 +3,8 @@
 use super::tables::{class, in_utc, sheet};
 use super::*;
 
-/// Lists the submissions as `STUDENT=NAME`, with their times if they have any, or returns the error.
+/// Loads a class, and lists each submission as `STUDENT=NAME`, followed by its time if known. Returns the error message
+/// if loading fails.
 fn list(files: &[&str], roster: &str, times: &str, options: Tables) -> String {
     let line = |Entry { student, name, time, .. }: &Entry| match time {
         Some(time) => format!("{student}={name} {}", String::from(*time)),

@@ -1,4 +1,4 @@
-//! Tests for realistic rosters and submission time tables, and for score exports.
+//! Tests for reading realistic rosters and tables of submission times, and for exporting scores.
 
 use super::*;
 use crate::outputs::csv;
@@ -16,10 +16,11 @@ const CLEAN: &str =
 
 /// Creates `files`, and loads a class from them as `grade run` would.
 ///
-/// Each file is given as `PATH` or `PATH=CONTENTS`. A `|` in a path stands for `/`, and ends the part that is passed on
-/// the command line: `a|b.zip` creates `a/b.zip` and passes `a`.
+/// Each file is given as `PATH` or `PATH=CONTENTS`. A `|` in a path stands for `/`, but only the part before the `|` is
+/// passed on the command line. For example, `a|b.zip` creates `a/b.zip` and passes `a`.
 ///
-/// `roster` and `times` are the contents of those two tables. An empty table is not passed.
+/// `roster` is the text of the roster, and `times` is the text of the table of submission times. An empty table is not
+/// passed.
 pub(super) fn class(
     files: &[&str],
     roster: impl AsRef<[u8]>,

@@ -1,4 +1,4 @@
-//! Tests that ignored uploads and table cells are reported.
+//! Checks that the grader reports the uploads and table cells that it ignores.
 
 use super::tables::{class, in_utc};
 use super::*;
@@ -89,8 +89,8 @@ fn a_grade_that_is_not_understood_needs_review() {
         let options = Tables { assignment: Some("Lab 3".to_owned()), ..Tables::default() };
         assert_eq!(kinds(&class(&["al.zip"], &roster, "", options).unwrap()), expected, "{roster}");
     }
-    // Without --assignment, any grade column could belong to this assignment. So an unrecognized grade such as `INC`,
-    // in any column, prevents a zero for a student who submitted nothing.
+    // Without --assignment, any grade column could belong to this assignment. So a student who submitted nothing does
+    // not get a zero if any column has an unrecognized grade for them, such as `INC`.
     let roster = "Student,ID,SIS Login ID,A (5),B (6)\nal,11,a,1,INC\nbo,12,b,1,INC";
     assert_eq!(noted(&["al.zip"], roster, ""), "bo UnknownGrade");
     assert_eq!(noted(&["al.zip"], "student,score\nal,\nbo,ask me", ""), "bo UnknownGrade");

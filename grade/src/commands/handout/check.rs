@@ -15,7 +15,7 @@ use crate::print::{phase, print};
 use crate::testing::cargo::{self, Build};
 use crate::testing::trial::run_each;
 
-/// The longest that a test may take to fail on the unmodified skeleton, in seconds of wall time.
+/// Every test must fail on the unmodified skeleton within this many seconds of wall time.
 const MAX_FAIL_SECONDS: f64 = 5.0;
 
 /// Checks the handout in `folder`, building in the target folder of the workspace at `root`.
@@ -45,8 +45,8 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     let mut records = Vec::new();
     for lab in labs.binaries() {
         let binary = build.tests_of_in(lab, Path::new(target))?;
-        // `describe` returns only the tests of the chosen labs. The binary may also contain tests for a supplied crate,
-        // which must be skipped because they would pass.
+        // The binary may also contain tests for a supplied crate. Those tests would pass, so they must be skipped.
+        // `describe` omits them, because it returns only the tests of the chosen labs.
         let tests = binary.describe(&binary.graded()?, lab, &labs)?;
         let of_lab = run_each(&tests, 1, false, || binary.command())?;
         of_lab.iter().try_for_each(names_the_missing_part)?;
@@ -64,8 +64,8 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
 
 /// Checks that the sample report in the introductory pages matches the first report that students will actually see.
 fn samples_are_current(folder: &Path, lab: &Lab, first: &RunRecord) -> Result<()> {
-    // The test may have stopped at a `todo!` from an earlier lab. Skip the check in that case, because the sample
-    // reports for that `todo!` come from the earlier lab's tests.
+    // Skip the check if the test stopped at an earlier lab's `todo!`. The sample report for that `todo!` quotes one of
+    // the earlier lab's tests, so it would not match this test's report.
     let is_own = missing_part(first).is_some_and(|part| lab.parts.contains(part));
     let Some(report) = first.report.as_ref().filter(|_| is_own) else { return Ok(()) };
     let title = &report.title;

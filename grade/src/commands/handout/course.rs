@@ -97,8 +97,8 @@ fn if_late(rules: &Rules, slip_days: u64) -> String {
 
 /// Tells the instructor which reference solutions the handout includes.
 ///
-/// Warns if publishing the handout could give away the solution to a graded lab. Also warns if the handout's labs need
-/// a crate from another lab, and students would have to write that crate because it is not supplied.
+/// Warns if publishing the handout could give away the solution to a graded lab. If some crates are supplied, also
+/// warns about any required crate from another lab that is not supplied. Students would have to write that crate too.
 pub(super) fn announce(labs: &Labs, course: &Course) {
     let supplied = labs.supplied();
     for name in labs.needlessly_supplied() {

@@ -1,9 +1,8 @@
-//! Reads and writes `grading.json`, which stores the settings that a grading run started with. They determine whether a
+//! Reads and writes `grading.json`, which stores a grading run's initial settings. These settings determine whether a
 //! later command can resume the run.
 //!
-//! Staff edit the workspace and the policy during the term. A run can be resumed after such edits, unless they affect
-//! the tests that the run grades. A resumed run keeps its original settings, because each stored grade includes a hash
-//! of those settings.
+//! Staff edit the workspace and the policy during the term. A run can still be resumed, unless the edits affect the
+//! run's tests. A resumed run keeps its original settings, because each stored grade includes a hash of those settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -22,8 +21,8 @@ const FILE: &str = "grading.json";
 
 /// The format version of the fields that `Settings` adds to [`Grading`]. A file without these fields is version 0.
 ///
-/// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore them, so the
-/// higher number makes that release refuse the output folder.
+/// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore the deadlines.
+/// The higher version number makes such a release refuse the output folder instead.
 const VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]

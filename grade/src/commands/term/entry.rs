@@ -1,4 +1,4 @@
-//! A student's result on one assignment, and the notes that explain it or say why it has no score yet.
+//! A student's result on one assignment, with notes that explain the score or say why there is no score yet.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,10 @@ use crate::class::unused::Kind;
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Entry {
-    /// The student's name in the grading run. The score is exported to the platform under this name. `None` if the
-    /// score must not be exported, such as the zero for a student who is missing from the run.
+    /// The student's name in the grading run. The score is exported to the platform under this name.
+    ///
+    /// `None` if the score must not be exported. For example, a student who is missing from the grading run may get a
+    /// zero, but that zero is not exported.
     pub(super) member: Option<String>,
     /// The name of the submission that the score is based on.
     pub(super) submission: Option<String>,
@@ -24,7 +26,7 @@ pub(super) struct Entry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Note {
     NoScore,
-    /// The grading run withheld the score because of input that it could not use.
+    /// The grading run could not use some of its input, so it withheld the score.
     InDoubt(Kind),
     TimeUnknown,
     Disputed,
@@ -118,7 +120,7 @@ impl Note {
         }
     }
 
-    /// Returns advice for staff if this note leaves a score unresolved.
+    /// If this note marks a score as unresolved, returns advice for staff on how to resolve the score.
     pub(super) fn remedy(self) -> Option<&'static str> {
         match self {
             Note::NoScore => Some("finish the grading run, or set `score` in --exceptions"),

@@ -1,5 +1,5 @@
-//! Parses the `--exceptions` file, which holds per-student settings. It is separate from `grade.toml`, because that
-//! file is included in autograder packages.
+//! Parses the `--exceptions` file, which holds per-student settings. These settings are kept out of `grade.toml`,
+//! because autograder packages include `grade.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

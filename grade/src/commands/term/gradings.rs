@@ -23,7 +23,8 @@ pub(super) struct Graded {
     /// `true` if the grading run was not made for one of the assignments in `grade.toml`. Such a run presents its
     /// scores as final, whereas a run for an assignment leaves late penalties to `grade term`.
     pub(super) stands_alone: bool,
-    /// Every student who is on the roster or has a submission, keyed by their name in this run.
+    /// Every student who is on the roster or has a submission. The key is the name that this grading run uses for the
+    /// student.
     pub(super) members: BTreeMap<String, Member>,
 }
 

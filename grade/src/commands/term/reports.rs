@@ -1,5 +1,5 @@
-//! Writes a report for each student that shows their late penalties. A single grading run cannot compute these
-//! penalties, because they depend on how many slip days the student has spent on other assignments.
+//! Writes one report per student, showing that student's late penalties. The penalties depend on how many slip days the
+//! student has spent on other assignments, so a single grading run cannot compute them.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -22,7 +22,8 @@ impl Term {
         let mut files = Vec::new();
         for account in &self.accounts {
             let mut name: String = account.student.chars().take(NAME).map(plain).collect();
-            // Number duplicate file names. Compare them in lower case, because some file systems are case-insensitive.
+            // Add a number to a duplicate file name. Compare names in lower case, because some file systems are
+            // case-insensitive.
             let count = bearers.entry(name.to_lowercase()).or_default();
             *count += 1;
             if *count > 1 {

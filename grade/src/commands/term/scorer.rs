@@ -26,13 +26,14 @@ pub(super) struct Scorer<'a> {
     book: Gradebook,
     /// The deadline information from the grading run, adjusted to count late days by the assignment's rules.
     deadlines: Deadlines,
-    /// Each student's score in the grading run's `students.csv`. If `grade term` computes a different score, it adds a
-    /// note. The map is empty unless the run presented its scores as final (`Graded::stands_alone`).
+    /// Each student's score in the grading run's `students.csv`. `grade term` adds a note if its own result differs.
+    /// The map is empty unless the grading run presented its scores as final (`Graded::stands_alone`).
     own_scores: BTreeMap<&'a str, f64>,
     /// `true` if there is work from a student who is not on the roster.
     has_strays: bool,
-    /// For each student who submitted this assignment, the indices of all grading runs that list that student. A
-    /// student who seems to be missing may be one of these students under another name, if no run lists both names.
+    /// One list for each student who submitted this assignment: the indices of the grading runs that include that
+    /// student. The lists help to detect one person under two names. A student with no submission may be the same
+    /// person as a submitter if no grading run includes both names.
     presences: BTreeSet<Vec<usize>>,
 }
 
@@ -87,7 +88,7 @@ impl<'a> Scorer<'a> {
         member.flat_map(|member| self.grading.circumstances.unused.of(member)).map(|fact| fact.kind)
     }
 
-    /// Returns the outcome for a student who may spend `available` slip days.
+    /// Returns the student's outcome. `available` is the number of slip days that the student may spend.
     pub(super) fn outcome(&mut self, student: &Student, available: u64) -> Result<Outcome> {
         let Assignment { name, .. } = self.assignment;
         let by_hand = student.exception.score.get(name).copied();
@@ -213,7 +214,7 @@ impl<'a> Scorer<'a> {
         Outcome::spending_nothing(Entry { score: Some(0.0), ..Entry::noted(Note::NothingHandedIn) })
     }
 
-    /// Adds to `entry` the notes that apply regardless of how many slip days the student has left.
+    /// Adds notes to `entry`. These notes do not depend on how many slip days the student has left.
     pub(super) fn remark(&self, student: &Student, entry: &mut Entry) {
         let Some(member) = student.members.get(&self.n) else { return };
         let is_named = student.exception.name.contains_key(&self.assignment.name);

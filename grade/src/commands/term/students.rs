@@ -1,5 +1,5 @@
-//! Matches students across grading runs. It uses an id that stays the same all term if there is one, and otherwise a
-//! name that only one student has.
+//! Matches students across grading runs. A student is matched by an id that stays the same all term. If there is no
+//! such id, the student is matched by name, provided that the name is unique.
 //!
 //! In this module, a *member* is a person as listed in one grading run, and a *student* is that person across the term.
 
@@ -29,8 +29,8 @@ pub(super) struct Student {
     ids: BTreeMap<String, String>,
 }
 
-/// A way to recognize a member of a grading run as a student from an earlier run. The variants are tried in order, and
-/// each is applied to all unmatched members before the next is tried.
+/// A way to match a person in one grading run to a student from an earlier run. The variants are tried in order. Each
+/// variant is applied to everyone who is still unmatched before the next variant is tried.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     Id,
@@ -50,8 +50,8 @@ pub(super) fn identify(
 ) -> Result<(Vec<Student>, Exceptions)> {
     let graded = || gradings.iter().enumerate().filter_map(|(n, one)| Some((n, one.as_ref()?)));
     let mut students = Vec::new();
-    // In the exceptions file, staff can match a student to members by hand, with `name` settings. This maps the
-    // student's key in that file to those members, each as (assignment index, grading run, member name).
+    // The matches that staff made by hand, with `name` settings in the exceptions file. Each key is a student's key in
+    // that file. Each value lists the student's appearances as (assignment index, grading run, name in that run).
     let mut named: BTreeMap<String, Vec<(usize, &Graded, &str)>> = BTreeMap::new();
     for (n, grading) in graded() {
         let (assignment, folder) = (&course.assignments[n].name, grading.folder.display());
@@ -99,8 +99,8 @@ pub(super) fn identify(
     Ok((students, others))
 }
 
-/// Removes the member called `name` from `open`, and returns that member's exact name. Staff type `name` by hand, so
-/// case and punctuation are ignored unless that makes it ambiguous.
+/// Removes a member from `open` by name, and returns the member's exact name. Staff type `name` by hand, so the lookup
+/// ignores case and punctuation. If several members then match, it requires an exact match.
 fn take<'a>(open: &mut Open<'a>, name: &str) -> Option<&'a str> {
     let similar = open.keys().filter(|member| text::key(member) == text::key(name));
     let member = match similar.collect::<Vec<_>>()[..] {
@@ -136,7 +136,7 @@ fn enrol(students: &mut Vec<Student>, mut open: Open, n: usize) -> Result<()> {
             let keys = evidence.keys(std::slice::from_ref(&identity.name), &identity.ids);
             let mut found: BTreeSet<usize> =
                 keys.iter().filter_map(|key| index.get(key)).flatten().copied().collect();
-            // A student with a different id is someone else with the same name.
+            // If the names match but the ids conflict, these are two different people.
             found.retain(|at| evidence == Evidence::Id || !students[*at].contradicts(identity));
             let Some(at) = found.pop_first() else { continue };
             if let Some(other) = found.first() {
@@ -205,10 +205,10 @@ fn name(students: &mut [Student]) {
     }
 }
 
-/// Returns the index of the student that `who` refers to. `who` is a key in the exceptions file.
+/// Returns the index of the student whose key in the exceptions file is `who`.
 ///
-/// Also links the student to `members`, the people in the grading runs whom staff have identified as `who`. If no
-/// student matches, creates one, or returns `None` if `members` is empty.
+/// `members` lists the people in the grading runs whom staff have matched to that key. This function links them to the
+/// student, and creates the student if necessary. Returns `None` if there is no such student and `members` is empty.
 fn find(
     students: &mut Vec<Student>,
     who: &str,
@@ -239,8 +239,8 @@ fn find(
         }
     };
     for (n, grading, member) in members {
-        // The student may already be matched to someone else in this grading run, such as an entry that comes only from
-        // the roster. Replace that match only if the other entry has no submissions.
+        // The student may already be matched to another member of this grading run, such as someone who appears only in
+        // the roster. Replace that match only if the other member has no submissions.
         if let Some(other) = students[at].members.get(n) {
             let folder = grading.folder.display();
             let has_work = !grading.members[other].rows.is_empty();

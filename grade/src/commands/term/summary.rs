@@ -1,4 +1,4 @@
-//! Formats the summary that `grade term` prints. It stays the same length however large the class is.
+//! Formats the summary that `grade term` prints. The summary's length does not grow with the size of the class.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;

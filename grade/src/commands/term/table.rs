@@ -55,7 +55,8 @@ impl Term {
         notes.join("; ")
     }
 
-    /// Returns the file name and contents of the score export for each assignment that came from a platform.
+    /// Returns the score exports, as pairs of file name and contents. There is one export for each assignment whose
+    /// submissions came from a learning platform.
     pub(super) fn sheets(&self) -> Result<Vec<(String, String)>> {
         let mut files = Vec::new();
         for (n, grading) in self.gradings.iter().enumerate() {

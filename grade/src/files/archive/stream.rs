@@ -177,8 +177,8 @@ pub(super) fn visit_and_verify(
     }
 }
 
-/// A reader that remembers its first error, so that the error is reported even if the `Visit` callback ignores it. The
-/// callback might otherwise blame a read error on a damaged nested archive, and carry on.
+/// A reader that remembers its first error. The error can then be reported even if the `Visit` callback ignores it. For
+/// example, the callback might assume that only a nested archive is damaged, and carry on.
 struct Watched<'a> {
     inner: &'a mut dyn Read,
     failure: Option<io::Error>,

@@ -34,8 +34,8 @@ pub(super) fn is_header(head: &[u8]) -> bool {
 /// Calls `visit` for every member except folders, and reads the stream to its end.
 pub(super) fn walk(stream: &mut dyn BufRead, budget: &Budget, visit: &mut Visit) -> Result<()> {
     // The stream may hold several concatenated tars. If a path is repeated within the first tar, the later file
-    // replaces the earlier one: `tar --update` appends newer versions, and all tools unpack the last. Files in the
-    // other tars never count as replacements, because some tools stop reading after the first tar.
+    // replaces the earlier one. This is because `tar --update` appends newer versions, and all tools unpack the last
+    // version. A file in a later tar never replaces another file, because some tools stop reading after the first tar.
     walk_one(stream, true, budget, visit)?;
     loop {
         budget.count_unpacked(skip_zeros(stream).context(DAMAGED)?)?;

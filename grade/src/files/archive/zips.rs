@@ -117,8 +117,8 @@ fn compare_headers(entry: &ZipFileEntry, file: &mut (impl Read + Seek)) -> Resul
 
 /// The field offsets in a header (sections 4.3.7 and 4.3.12 of PKWARE's APPNOTE).
 struct Layout {
-    /// The offset of the flags field. The method, checksum, name length and extra field length are located relative to
-    /// it, at the same distances in both kinds of header.
+    /// The offset of the flags field. Four other fields are found by their distance from the flags: the method,
+    /// checksum, name length and extra field length. Those distances are the same in local and directory headers.
     flags: usize,
     comment_length: Option<usize>,
     name: usize,

@@ -1,4 +1,4 @@
-//! Manages the build folder. It is reused by later grading runs, which replace only the files that earlier runs wrote.
+//! Manages the build folder. Grading runs reuse the folder, and each run replaces only files that an earlier run wrote.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -54,7 +54,7 @@ pub(super) fn write(sources: &Files, root: &Path) -> Result<()> {
             );
         }
     }
-    // Write the manifest before the sources, so that a run killed in between can resume.
+    // Write the manifest before the sources. If grading is killed between the two writes, it can then still resume.
     let draft = root.join("target/tmp/written");
     fs::write(&draft, String::from_iter(written))?;
     fs::rename(draft, root.join(WRITTEN))?;

@@ -26,8 +26,8 @@ pub(super) struct Compiled<'a> {
 }
 
 impl Compiled<'_> {
-    /// Returns a second binary that can print call stacks, or `None` if it cannot be built. Few submissions panic, so
-    /// it is built on demand.
+    /// Returns a variant of the binary that can print call stacks, or `None` if the build fails. This variant is built
+    /// on demand, because few submissions panic.
     pub(super) fn with_call_stacks(
         &self,
         Grader { builder, examiner, .. }: &Grader,
@@ -91,7 +91,7 @@ impl Grader<'_> {
         Ok(binaries)
     }
 
-    /// Returns the submission's ignored files, each with the reason that it is not graded.
+    /// Returns a map from each ignored file in the submission to the reason for ignoring it.
     pub(super) fn ignored_in(&self, submission: &Submission) -> BTreeMap<String, String> {
         let labs = &self.builder.labs;
         let mut ignored = submission.ignored.clone();
@@ -107,7 +107,7 @@ impl Grader<'_> {
 }
 
 impl<'a> Builds<'a, '_> {
-    /// Returns the indices of a recipe's tests that are not skipped.
+    /// Returns the indices of the tests that belong to `recipe`, leaving out skipped tests.
     fn open_tests(&self, recipe: &Recipe) -> Vec<usize> {
         let tests = self.grade.tests.iter().enumerate();
         let open = tests.filter(|(_, test)| {
@@ -116,8 +116,8 @@ impl<'a> Builds<'a, '_> {
         open.map(|(n, _)| n).collect()
     }
 
-    /// Like [`binary`](Self::binary), but if the student's code does not compile against a reference crate, retries
-    /// with the student's own version of that crate.
+    /// Like [`binary`](Self::binary), but with a fallback. If the student's code does not compile against the reference
+    /// version of a crate, this method retries with the student's own version.
     fn binary_or_alternative(
         &mut self,
         recipe: &Recipe<'a>,
@@ -188,8 +188,8 @@ impl<'a> Builds<'a, '_> {
         Ok(compiled)
     }
 
-    /// Adds the scan's findings to the grade. Returns an error if the grading policy rejects one of the findings, and
-    /// the scan is certain that this finding is correct.
+    /// Adds the scan's findings to the grade. Returns an error if the grading policy rejects a finding. The policy can
+    /// reject only findings that the scan is certain about.
     fn accept(&mut self, objections: Vec<Objection>) -> Result<(), Problem> {
         if self.grade.reviewed_sources().is_some() {
             self.grade.note_accepted(objections.iter().map(|objection| &objection.finding));
@@ -211,8 +211,10 @@ impl<'a> Builds<'a, '_> {
     }
 }
 
-/// Merges the build problems of several labs into one, which lists them from the earliest lab to the latest and omits
-/// duplicates. `failed` is in the opposite order, and pairs each problem with the indices of the affected tests.
+/// Merges the build problems of several labs into one problem, ordered from the earliest lab to the latest. Duplicates
+/// are omitted.
+///
+/// `failed` starts with the latest lab. Each item holds the indices of the affected tests, and the problem.
 fn combined(grade: &Grade, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
     let (_, mut first) = failed.pop()?;
     for (tests, other) in failed.iter().rev() {

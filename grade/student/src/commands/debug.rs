@@ -20,7 +20,7 @@ use crate::testing::suite::TestBinary;
 /// Run a test in a debugger, pausing the whole cluster in one server's code at a given virtual time.
 ///
 /// The easiest way to start is to paste the `debug` line from a failure report. To stop elsewhere, give a server and a
-/// time, such as S1@2.996, followed by the command on the report's `rerun` or `replay` line. In the debugger, use
+/// time, such as S1@2.996, and then paste the command from the report's `rerun` or `replay` line. In the debugger, use
 /// `onward` to continue to that server's next step.
 #[derive(Debug, clap::Args)]
 pub struct Options {

@@ -114,7 +114,7 @@ fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Fin
         if runs.is_empty() {
             continue;
         }
-        // Prefer CPU time to wall time, because it is hardly affected by other load on the machine.
+        // Prefer CPU time to wall time. Other load on the machine hardly affects CPU time.
         let seconds =
             |run: &&RunRecord| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
         let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;

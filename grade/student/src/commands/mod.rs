@@ -31,7 +31,7 @@ pub enum Command {
     Scan,
     /// Run rustfmt and clippy, and check for code that bypasses the simulation or that the grader rejects.
     Lint,
-    /// Build the lab book in both languages: target/book/index.html (needs mdBook).
+    /// Build the lab book in English and Chinese at target/book/index.html (needs mdBook).
     Book,
 }
 

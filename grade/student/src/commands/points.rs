@@ -43,7 +43,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let mut hash_order = HashOrder::default();
     let mut warnings = Vec::new();
     let mut caveats = BTreeSet::new();
-    // Skip any lab for which the student is using a supplied crate, since it earns no points.
+    // Skip a lab if the student uses the supplied version of one of its crates. Such a lab earns no points.
     let supplied = switch::in_use(&build.root, &labs);
     switch::remind(&build.root, &labs);
     for lab in labs.chosen() {

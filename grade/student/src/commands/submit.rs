@@ -1,10 +1,11 @@
 //! `grade submit`: checks a student's work the way the grader will, and packages it.
 //!
 //! The grader uses only the `src` folders of the labs' crates. If the student has changed anything else, this command
-//! copies those folders into a pristine handout and works there. In either case, it runs every graded test once.
+//! copies those folders into a pristine handout and works there. The command always runs every graded test once.
 //!
-//! This shows students, before grading, whether their work depends on something that the grader will discard: a change
-//! outside those folders, or an addition to a crate that the grader replaces with the staff's version.
+//! Students thus learn early if their work depends on a change that the grader will discard. The grader discards
+//! changes outside the `src` folders. It also replaces some crates with the staff's version, so additions to those
+//! crates are lost.
 
 pub(super) mod changes;
 mod rehearsal;
@@ -121,8 +122,9 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-/// Returns the crates to put in the archive: those of the labs that the student has started, and those they build on.
-/// If no lab has been started, returns all of the student's crates, so that submitting can be tried on the first day.
+/// Returns the crates to put in the archive: the student's crates for each started lab and for its prerequisites.
+///
+/// If no lab has been started, returns all of the student's crates, so that students can try submitting on day one.
 fn handed_in<'a>(labs: &'a Labs, untouched: &[&str]) -> Vec<&'a str> {
     let mut crates = Vec::new();
     for recipe in labs.recipes() {

@@ -149,7 +149,8 @@ fn switched(text: &str, version: Version) -> Result<String> {
     })
 }
 
-/// Returns a crate's manifest as it would be with the student's own version selected, or `None` if it cannot be parsed.
+/// Returns a copy of a crate's manifest that selects the student's own version. Returns `None` if the manifest cannot
+/// be parsed.
 pub(crate) fn undone(manifest: &[u8]) -> Option<Vec<u8>> {
     Some(switched(str::from_utf8(manifest).ok()?, Version::Own).ok()?.into_bytes())
 }

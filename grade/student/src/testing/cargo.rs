@@ -20,8 +20,8 @@ use crate::print::phase;
 /// The arguments of the cargo command that builds `target/debug/raftd`.
 pub const RAFTD_ARGUMENTS: [&str; 3] = ["build", "-p", "raftd"];
 
-/// Extra cargo arguments that optimize the hunts and stress tests, which `cargo test` leaves unoptimized. They double
-/// the speed of hunts, and add half a minute of CPU time to the first build.
+/// Extra cargo arguments that turn on optimization for the hunts and stress tests. Plain `cargo test` leaves that code
+/// unoptimized. Optimization doubles the speed of hunts, and adds half a minute of CPU time to the first build.
 pub const OPTIMIZED: [&str; 2] = [
     "--config=profile.dev.package.labrunner.opt-level=2",
     "--config=profile.dev.package.labstress.opt-level=2",
@@ -46,8 +46,8 @@ const REPORT_EVERY: Duration = Duration::from_secs(15);
 /// The start of the message that a Rust program prints when an allocation fails.
 pub const OUT_OF_MEMORY: &str = "memory allocation of";
 
-/// Messages that show that the compiler exceeded a resource limit (signal 24 is SIGXCPU). If the machine itself runs
-/// out of memory, the compiler gets SIGKILL instead.
+/// Error messages showing that the compiler exceeded a resource limit (signal 24 is SIGXCPU). They do not cover the
+/// case where the whole machine runs out of memory, because the compiler then gets SIGKILL.
 const OVER_LIMIT: [&str; 3] = ["(signal: 24", OUT_OF_MEMORY, "LLVM ERROR: out of memory"];
 
 #[derive(Debug, Clone)]
@@ -127,8 +127,8 @@ impl Build {
         self.command_for(&Labs::default().all()[0])
     }
 
-    /// Returns the cargo command that builds a lab's graded tests, with JSON output. The command does not inherit the
-    /// `LAB_` variables, or the variables in which cargo describes the current package, such as `CARGO_PKG_NAME`.
+    /// Returns the cargo command that builds a lab's graded tests, with JSON output. The command inherits neither the
+    /// `LAB_` variables nor cargo's package variables, such as `CARGO_PKG_NAME`.
     pub fn command_for(&self, lab: &Lab) -> Command {
         let mut cargo = self.command_with(&arguments(lab));
         cargo.arg(JSON);
@@ -194,8 +194,8 @@ pub fn arguments(lab: &Lab) -> Vec<String> {
     vec!["test".to_owned(), "--no-run".to_owned(), manifest, format!("--test={}", lab.binary)]
 }
 
-/// Returns the cargo arguments that compile each student crate as a single codegen unit. This builds more slowly than
-/// `cargo test` but runs faster. Cargo caches both builds.
+/// Returns the cargo arguments that compile each student crate as a single codegen unit. Compared with `cargo test`,
+/// the build is slower but the tests run faster. Cargo caches the two builds separately.
 pub(crate) fn whole_crates(labs: &Labs) -> impl Iterator<Item = String> {
     let crates = crates_of(labs.all()).into_iter();
     crates.map(|name| format!("--config=profile.dev.package.{name}.codegen-units=1"))

@@ -1,4 +1,4 @@
-//! A sweep's fault coverage: how often each situation that the tests track occurred.
+//! A sweep's fault coverage. Tests count named *situations*, and this module reports how often each one occurred.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

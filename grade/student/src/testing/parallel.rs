@@ -45,7 +45,8 @@ where
     })
 }
 
-/// Calls `work` on each task, using `jobs` threads. Any follow-up tasks that it returns go to the front of the queue.
+/// Calls `work` on each task, using `jobs` threads. `work` may return follow-up tasks, which go to the front of the
+/// queue.
 ///
 /// After an error, no more tasks are started.
 pub fn depth_first<T: Send>(

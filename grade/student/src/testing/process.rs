@@ -38,9 +38,11 @@ pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
     Ok(abouts)
 }
 
-/// Runs tests in a child process until it exits or has to be killed. Each message from the child is passed to the
-/// `message` callback, which returns an error to reject it as forged. Returns how the process ended, and the tail of
-/// its output.
+/// Runs tests in a child process until the child exits or has to be killed. Returns how the child ended, and the tail
+/// of its output.
+///
+/// The `message` callback receives each message from the child. The callback can reject a message as forged by
+/// returning an error.
 ///
 /// `command` runs the test binary, directly or in a sandbox; this function adds the arguments.
 pub fn supervise(

@@ -24,8 +24,8 @@ impl Shard {
         n % self.count == self.number - 1
     }
 
-    /// Returns the shard selected by the environment and the name of the variable that selected it, or `None` if there
-    /// is no such variable. These variables are recognized:
+    /// Returns the shard that an environment variable selects, along with that variable's name. Returns `None` if no
+    /// variable selects a shard. These variables are recognized:
     ///
     /// | set by | variables |
     /// | --- | --- |

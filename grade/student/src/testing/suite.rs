@@ -98,7 +98,7 @@ impl TestBinary {
     ) -> Result<Vec<About>> {
         let abouts = labsupervisor::describe::scenarios(|| self.command(), tests)?;
         if abouts.is_empty() {
-            // If no test runs a scenario, the binary itself may be broken. Call `describe`, which reports such errors.
+            // No test runs a scenario, so the binary may be broken. If it is, `describe` reports the error.
             return self.describe(tests, host, labs);
         }
         for test in tests.iter().filter(|test| abouts.iter().all(|about| about.test != **test)) {

@@ -34,8 +34,8 @@ pub struct Notes {
     pub forged: Option<String>,
     /// The tail of the output of the last process that ended without sending a record. Empty if that never happened.
     pub printed: String,
-    /// How a process ended, if it ended through no fault of the solution: it was killed from outside, or its test never
-    /// started. `None` if that never happened.
+    /// A description of how a process ended, if the solution was not to blame. Either the process was killed from
+    /// outside, or its test never started. `None` if no process ended in these ways.
     pub disturbed: Option<String>,
     /// `true` if a run got stuck or hit the wall time or CPU time limit.
     pub timed_out: bool,
@@ -60,8 +60,8 @@ impl Trial<'_> {
 
     /// Like `run_each`, but does not start another process once `record` has returned `false`.
     ///
-    /// `watch` may give runs a shorter step timeout, to detect infinite loops early. It can then reject the result of
-    /// a run that exceeded this timeout, in which case that seed is retried in a new process.
+    /// `watch` may give runs a shorter step timeout, to detect infinite loops early. If a run exceeds that timeout,
+    /// `watch` may reject the run's record. The seed is then retried in a new process.
     pub fn run_while(
         &self,
         command: impl Fn() -> Result<Command>,

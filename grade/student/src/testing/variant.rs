@@ -1,7 +1,7 @@
 //! Builds the tests from a modified copy (a *variant*) of the student's workspace, without recompiling the harness.
 //!
-//! The variant is written to a separate folder but shares the workspace's target folder. Cargo treats a package in the
-//! copy and its original as the same package unless their build settings differ, so it reuses the existing artifacts.
+//! The variant is written to a separate folder but shares the workspace's target folder. If a copied package has the
+//! same build settings as its original, cargo treats the two as one package and reuses the existing artifacts.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use labworkspace::labs::{Lab, Labs, crates_of};
 use super::cargo::{self, Build};
 use super::suite::TestBinary;
 
-/// Builds the tests of a lab from `files`, most of which should be identical to those in the workspace at `root`.
+/// Builds a lab's tests from `files`. Most of these files should be unchanged copies from the workspace at `root`.
 pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<TestBinary> {
     let target = std::path::absolute(cargo::target(root))?;
     let copy = Build { root: target.join("variant") };
@@ -25,8 +25,8 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
     // The folders are sorted, so the last one that contains a path is the innermost package.
     let package_of =
         |path: &str| packages.keys().rfind(|folder| Path::new(path).starts_with(folder));
-    // `apart` lists the packages that must not reuse the original workspace's build. It always includes the student's
-    // crates, because their debug information contains their source paths.
+    // The packages in `apart` must not reuse the original workspace's build. The student's crates are always among
+    // them, because a crate's debug information contains the paths of its source files.
     let mut apart = BTreeSet::from_iter(crates_of(labs.all()));
     for (path, contents) in files {
         if fs::read(root.join(path)).ok().as_ref() != Some(contents) {

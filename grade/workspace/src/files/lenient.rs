@@ -19,7 +19,8 @@ pub fn find<T: Default>(
     parse(&text::read(file)?).with_context(|| file.display().to_string())
 }
 
-/// Parses the top-level keys that `is_wanted` accepts. Errors quote the offending line, like those from `toml`.
+/// Parses the top-level keys for which `is_wanted` returns `true`. An error quotes the offending line, as the `toml`
+/// crate's errors do.
 pub fn parse<T: DeserializeOwned>(text: &str, is_wanted: fn(&str) -> bool) -> Result<T> {
     labscan::lenient::parse(&text::normalized(text), is_wanted).map_err(text::brief)
 }

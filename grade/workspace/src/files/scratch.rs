@@ -1,6 +1,6 @@
 //! Temporary folders for a grading run.
 //!
-//! Most live in the run's build folder rather than `/tmp`, so that the next run can clean up after one that was killed.
+//! Most of them are in the run's build folder rather than `/tmp`. If a run is killed, the next run can then clean up.
 
 use std::fs::{self, File};
 use std::io;

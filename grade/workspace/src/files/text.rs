@@ -56,7 +56,7 @@ pub fn excerpt(text: &str) -> String {
 
 /// Shortens a parser error, which would otherwise quote the offending line and value in full.
 pub fn brief(error: impl Display) -> Error {
-    /// The maximum number of characters per line. It leaves room for an error that lists all valid keys of a table.
+    /// The maximum number of characters per line. This is enough for an error to list all valid keys of a table.
     const LINE: usize = 500;
     const LINES: usize = 10;
     let lines: Vec<String> =
@@ -72,7 +72,7 @@ pub fn clip(text: &str, longest: usize, mark: &str) -> String {
     }
 }
 
-/// Decodes UTF-8 and UTF-16, with or without a byte order mark, and guesses any other encoding.
+/// Decodes text. Recognizes UTF-8 and UTF-16, with or without a byte order mark, and otherwise guesses the encoding.
 pub fn decode(bytes: &[u8]) -> Decoded {
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();

@@ -22,8 +22,10 @@ pub const PRISTINE: &str = "grade/pristine.tar.gz";
 /// The top-level folders that are skipped when a workspace is read, because they contain no source files.
 const SKIPPED: [&str; 2] = ["target", ".git"];
 
-/// Returns the root of the workspace that contains `start`. The root is the nearest folder that has either
-/// `tests/lab/main.rs`, or a `Cargo.toml` and a subfolder with a lab manifest.
+/// Returns the root of the workspace that contains `start`. The root is the nearest folder that meets either condition:
+///
+/// - It contains `tests/lab/main.rs`.
+/// - It contains a `Cargo.toml`, and one of its subfolders contains a lab manifest.
 pub fn find(start: &Path) -> Result<PathBuf> {
     let start = resolved(start)?;
     let has_a_lab = |folder: &Path| {
@@ -94,7 +96,7 @@ pub fn write(files: &Files, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Removes `file` from `folder` if it exists, along with any subfolders that this leaves empty.
+/// Removes `file` from `folder`, if the file exists. Then removes the file's empty parent folders below `folder`.
 pub fn remove(folder: &Path, file: &str) -> Result<()> {
     let path = folder.join(file);
     if path.exists() {

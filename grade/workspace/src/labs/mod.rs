@@ -29,7 +29,7 @@ use crate::files::{Files, workspace};
 const ORIGINAL: [(&str, &str); 2] =
     [("raft", include_str!("3.toml")), ("kvraft", include_str!("4.toml"))];
 
-/// All the labs of a workspace, together with the course's choice among them.
+/// The labs of a workspace. Also records which of them the course has chosen.
 #[derive(Debug, Clone)]
 pub struct Labs {
     /// All labs, in dependency order.
@@ -135,7 +135,7 @@ impl Labs {
         Ok(self)
     }
 
-    /// Adds to the chosen labs any lab that one of the test filters refers to, as `2A` refers to Lab 2.
+    /// Also chooses every lab that a test filter refers to. For example, the filter `2A` refers to Lab 2.
     #[must_use]
     pub fn and_named_by(mut self, filters: &[String]) -> Labs {
         for lab in &self.all {
@@ -146,8 +146,10 @@ impl Labs {
         self
     }
 
-    /// Chooses exactly the labs that the test filters refer to. If there are no filters, or if one of them refers to no
-    /// lab, the current labs stay chosen too, as with [`and_named_by`](Self::and_named_by).
+    /// Replaces the chosen labs with the labs that the test filters refer to.
+    ///
+    /// If `filters` is empty, or if some filter does not refer to a lab, this keeps the current choice and only adds to
+    /// it, like [`and_named_by`](Self::and_named_by).
     #[must_use]
     pub fn narrowed_to(mut self, filters: &[String]) -> Labs {
         let names_a_lab = |filter: &String| self.all.iter().any(|lab| lab.is_named_by(filter));
@@ -247,10 +249,10 @@ impl Labs {
         self.all.iter().find(|lab| lab.parts.iter().any(|own| own == part))
     }
 
-    /// Returns the lab that the test `about` belongs to. The test must be in the test binary of the lab `host`.
+    /// Returns the lab that a test belongs to. `about` describes the test, which must be in `host`'s test binary.
     ///
-    /// Some tests are not in any part of a lab, such as stress tests and an instructor's own tests. Such a test belongs
-    /// to the lab whose crate it tests.
+    /// Some tests, such as stress tests and an instructor's own tests, are not in any lab part. Their lab is determined
+    /// by the crate under test.
     pub fn of_test(&self, about: &About, host: &Lab) -> Result<&Lab> {
         let uses_it = |lab: &&Lab| crates_of(self.used_by([*lab])).contains(&&*about.lab);
         host.lab_of(about, &self.all).filter(uses_it).with_context(|| {
@@ -263,9 +265,9 @@ impl Labs {
 
     /// Returns the skeleton: the `src` folders that students start from.
     ///
-    /// The result combines the skeletons of the chosen labs and their prerequisites. A crate that those labs do not
-    /// cover gets its skeleton from the first lab that has one for it. A handout has no separate skeleton folders,
-    /// because they were turned into its `src` folders.
+    /// The result combines the skeletons of the chosen labs and their prerequisites. For any other crate, the skeleton
+    /// comes from the first lab that provides one. A handout has no separate skeleton folders, because its `src`
+    /// folders are made from them.
     pub fn skeleton(&self, workspace: &Files) -> Result<Files> {
         let mut skeleton = Files::new();
         let mut missing = None;
@@ -285,7 +287,8 @@ impl Labs {
                 }
             }
         }
-        // Without its skeleton, a crate that was not submitted would be graded on the reference solution.
+        // If a student does not submit a crate, the grader uses that crate's skeleton. Without the skeleton, it would
+        // grade the reference solution instead.
         if let Some(missing) = missing.filter(|_| !skeleton.is_empty()) {
             bail!("the skeleton {missing} is missing");
         }

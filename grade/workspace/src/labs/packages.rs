@@ -57,7 +57,8 @@ impl Packages {
         self.0.iter().find(|(_, package)| package.name == name).map(|(folder, _)| &**folder)
     }
 
-    /// Returns the folders of a package and of everything that it and its tests depend on.
+    /// Returns `folder` and the folders of its package's dependencies. This includes dev-dependencies and indirect
+    /// dependencies.
     pub fn needed_by(&self, folder: &str) -> BTreeSet<&str> {
         let for_tests =
             self.0.get(folder).into_iter().flat_map(|package| &package.dev_dependencies);

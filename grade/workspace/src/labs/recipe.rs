@@ -18,11 +18,11 @@ pub struct Recipe<'a> {
 }
 
 impl Labs {
-    /// Returns the recipes of the chosen labs. A lab comes before its prerequisite labs, so that their tests can reuse
-    /// its build.
+    /// Returns the recipes of the chosen labs. Each lab is listed before its prerequisites, so that the prerequisites'
+    /// tests can reuse that lab's build.
     ///
-    /// A lab has several recipes if one of its crates is supplied to students. That crate's tests use the student's
-    /// version of it, whereas the tests of the lab's other crates use the supplied version.
+    /// A lab has several recipes if one of its crates is supplied to students. The tests for that crate use the
+    /// student's version. The tests for the lab's other crates use the supplied version.
     pub fn recipes(&self) -> Vec<Recipe<'_>> {
         let mut recipes = Vec::new();
         for lab in self.chosen().into_iter().rev() {
@@ -53,8 +53,8 @@ impl Labs {
 }
 
 impl<'a> Recipe<'a> {
-    /// Returns the name under which students see this build, such as `Lab 5`. If only some of the lab's crates come
-    /// from the student, the name lists them, as in `kvrsm in Lab 4CD`.
+    /// Returns this build's name as shown to students, such as `Lab 5`. If the student provides only some of the lab's
+    /// crates, the name lists those crates, as in `kvrsm in Lab 4CD`.
     pub fn title(&self) -> String {
         let Lab { name, crates, .. } = self.lab;
         let own: Vec<&str> =
@@ -66,8 +66,8 @@ impl<'a> Recipe<'a> {
         }
     }
 
-    /// Returns `true` if the test binary built from this recipe can be reused for `other`. The two labs must share a
-    /// binary, and this recipe must take each of the crates in `other` from the same source, student or staff.
+    /// Returns `true` if `other` can reuse this recipe's test binary. The two labs must share a binary. For every crate
+    /// in `other`, both recipes must also use the same version: the student's or the staff's.
     pub fn serves(&self, other: &Recipe) -> bool {
         self.lab.shares_binary_with(other.lab)
             && other.students.iter().all(|name| self.students.contains(name))

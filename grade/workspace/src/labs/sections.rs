@@ -20,7 +20,8 @@ pub fn of_labs(labs: &Labs, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     Ok(contents)
 }
 
-/// Keeps the sections labelled `course` if `is_in_a_course` is `true`, and those labelled `no course` otherwise.
+/// Tailors a file to its reader. If `is_in_a_course` is `true`, removes the sections labelled `no course`. Otherwise,
+/// removes the sections labelled `course`.
 pub fn of_reader(is_in_a_course: bool, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
     cut("no course", !is_in_a_course, path, &cut("course", is_in_a_course, path, contents)?)
 }
@@ -63,7 +64,8 @@ mod tests {
     #[test]
     fn lines_between_comments_are_removed() {
         let without = |text: &str| without("staff", "x", text.as_bytes());
-        // Keep this on one line: this file is itself handed out, and a marker on a separate line would take effect.
+        // Keep this string on one line. This source file is itself handed out, so a marker on a separate line would be
+        // treated as a real marker.
         let text = "a\n// staff: from here\nb\n  // staff: to here\n<!-- staff: from here -->\n# staff: to here\nc\n";
         assert_eq!(without(text).unwrap(), b"a\nc\n");
         for half in ["// staff: from here\n", "x\n# staff: to here\n"] {

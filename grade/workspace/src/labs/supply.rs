@@ -19,7 +19,7 @@ const HEADER: &str = "\
 #![allow(dead_code, rustdoc::broken_intra_doc_links, reason = \"the code of later labs is left out\")]
 ";
 
-/// Returns the reminder that the supplied version of a crate is in use.
+/// Returns the text that reminds a student that they are using the supplied version of a crate.
 pub fn notice(name: &str) -> String {
     format!("the supplied {name} is in use, not your {name}/src: `cargo use-own` goes back")
 }
@@ -36,8 +36,8 @@ impl Labs {
         Ok(self)
     }
 
-    /// Returns the supplied crates. Crates that no chosen lab builds on are excluded, to avoid publishing a solution
-    /// needlessly.
+    /// Returns the supplied crates. A crate is included only if a chosen lab builds on it, so that no solution is
+    /// published needlessly.
     pub fn supplied(&self) -> Vec<&str> {
         let reference = self.reference();
         let mut crates = self.crates();
@@ -47,7 +47,7 @@ impl Labs {
         crates
     }
 
-    /// Returns the crates that the course is configured to supply, although none of the chosen labs builds on them.
+    /// Returns the crates that are configured as supplied but are not needed by any chosen lab.
     pub fn needlessly_supplied(&self) -> Vec<&str> {
         let supplied = self.supplied();
         self.supplied.iter().map(String::as_str).filter(|name| !supplied.contains(name)).collect()
@@ -71,7 +71,7 @@ impl Labs {
         self.writing(name).iter().position(|lab| self.is_chosen(lab)).is_some_and(|n| n > 0)
     }
 
-    /// Returns `true` if these labs were read from a handout that includes the staff version of a crate.
+    /// Returns `true` if the workspace is a handout and contains the staff's version of the crate `name`.
     pub fn is_handed_out(&self, name: &str) -> bool {
         self.recorded(name).is_some_and(|place| place != Place::Grader)
     }
@@ -108,8 +108,8 @@ impl Labs {
         crates
     }
 
-    /// Also chooses the prerequisites of the chosen labs, as [`and_needed`](Self::and_needed) does. However, a
-    /// prerequisite lab is skipped if the course supplies one of its crates.
+    /// Returns a copy in which the prerequisites of the chosen labs are chosen too. Unlike
+    /// [`and_needed`](Self::and_needed), this skips a prerequisite lab if the course supplies one of that lab's crates.
     #[must_use]
     pub fn and_needed_unless_supplied(&self) -> Labs {
         let supplied = self.supplied();
@@ -122,8 +122,8 @@ impl Labs {
         labs
     }
 
-    /// Returns a handout's labs as the grader sees them. The handout's manifests name the crates for which only the
-    /// grader has the staff's version, and this adds those crates to `reference`.
+    /// Returns a handout's labs as the grader sees them. For some crates, the handout's manifests say that only the
+    /// grader has the staff's version. This method adds those crates to `reference`.
     #[must_use]
     pub fn as_announced(&self) -> Labs {
         let mut labs = self.clone();
@@ -167,8 +167,8 @@ impl Labs {
         Ok(sources)
     }
 
-    /// Returns a source file without the code that later labs add to its crate. That code is in sections that are
-    /// marked `lab NAME`.
+    /// Removes the code of later labs from a source file, and returns the rest. A later lab is one that extends the
+    /// file's crate. Such a lab's code is in sections marked `lab NAME`.
     pub fn without_additions(&self, path: &str, contents: &[u8]) -> Result<Vec<u8>> {
         let name = path.split('/').next().unwrap_or(path);
         let mut contents = contents.to_vec();
@@ -178,7 +178,8 @@ impl Labs {
         Ok(contents)
     }
 
-    /// Returns the stubs that replace the solutions to the labs that extend a crate.
+    /// Returns the stub files for the supplied version of a crate. Later labs may extend the crate, and the stubs
+    /// replace the solutions to those labs.
     fn stand_ins(&self, staff: &Files, name: &str) -> Result<Files> {
         let mut stand_ins = Files::new();
         for lab in self.writing(name).into_iter().skip(1) {

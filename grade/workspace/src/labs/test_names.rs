@@ -10,8 +10,8 @@ pub fn sort(suite: &mut [About]) {
     suite.sort_by_key(|about| (!is_graded(&about.test), about.part == REAL, about.part.clone()));
 }
 
-/// Returns the tests whose names contain one of the filters, such as `3A`, as `cargo test` does. Without filters, it
-/// returns all graded tests. A filter that matches no test is an error.
+/// Filters tests as `cargo test` does: a test is selected if its name contains one of the filters, such as `3A`.
+/// Returns all graded tests if there are no filters. Returns an error if any filter matches no test.
 pub fn select(suite: &[About], filters: &[String]) -> Result<Vec<About>> {
     let matches = |about: &About, filter: &String| about.test.contains(filter.as_str());
     for filter in filters {

@@ -52,14 +52,18 @@ pub trait Disk {
     /// Registers a callback that runs before each save.
     ///
     /// The callback receives this persister and runs in the saving task, after any callbacks that were registered
-    /// earlier. Copies of the disk inherit it. It may block. It may also end the task, in which case nothing is saved.
+    /// earlier. It may block. It may also end the task, in which case nothing is saved.
+    ///
+    /// Copies of the disk inherit the callback.
     fn before_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
 
     /// Registers a callback that runs after each save.
     ///
     /// The callback receives this persister and runs in the saving task, after any callbacks that were registered
-    /// earlier. Copies of the disk inherit it. It may read the persister, but it must not block. It must not call into
-    /// the Raft server that is saving either, because that server is holding its lock.
+    /// earlier. It may read the persister, but must not block. Nor may it call into the Raft server, because the server
+    /// holds its own lock while it saves.
+    ///
+    /// Copies of the disk inherit the callback.
     fn on_save(&self, callback: impl Fn(&Persister) + Send + Sync + 'static);
 }
 
@@ -67,8 +71,8 @@ pub trait Disk {
 pub trait Device {
     /// Sets the callback that writes to the underlying disk. The callback must not return until the write is durable.
     ///
-    /// It runs in the saving task, after the [`before_save`](Disk::before_save) callbacks and before the persister's
-    /// contents change. Copies of the disk inherit it. It may block.
+    /// The callback runs in the saving task, and may block. It runs after the [`before_save`](Disk::before_save)
+    /// callbacks, and before the persister's contents change. Copies of the disk inherit the callback.
     fn on_write(&self, callback: impl Fn(Write<'_>) + Send + Sync + 'static);
 
     /// Makes [`Persister::raft_state_size`] under-report the size by `bytes`.

@@ -46,7 +46,7 @@ pub struct Persister {
 pub enum SnapshotWrite {
     /// Keeps the stored snapshot.
     Keep,
-    /// Replaces the stored snapshot with these bytes, atomically with the Raft state.
+    /// Replaces the stored snapshot with these bytes. The snapshot and the Raft state are saved in one atomic step.
     Replace(Vec<u8>),
 }
 
@@ -72,8 +72,8 @@ pub(crate) struct Saved {
 }
 
 impl Saved {
-    /// Returns `true` if saves should be ignored. The seal alone is not enough, because a killed server's destructors
-    /// run before its disk is sealed.
+    /// Returns `true` if saves should be ignored. Checking `sealed` is not enough, because a killed server runs its
+    /// destructors before the disk is sealed.
     fn is_closed(&self) -> bool {
         self.sealed || labrt::node::is_killed()
     }
@@ -108,8 +108,8 @@ impl Persister {
     /// Atomically replaces the first `replaced` bytes of the Raft state with `head`, and appends
     /// `tail`.
     ///
-    /// Unlike [`save`](Self::save), this does not slow down as the log between `head` and `tail`
-    /// grows.
+    /// Unlike [`save`](Self::save), this method does not get slower as the log grows. The log is the part of the state
+    /// between `head` and `tail`.
     ///
     /// # Panics
     ///
@@ -216,8 +216,8 @@ impl Persister {
 
     /// Returns the size of the Raft state in bytes, excluding the snapshot.
     ///
-    /// In tests, the size is exact. Under `raftd`, it is under-reported when the snapshot is large,
-    /// so that a service with a fixed threshold takes large snapshots less often.
+    /// In tests, the size is exact. Under `raftd`, the result is less than the true size when the snapshot is large. A
+    /// service that takes snapshots at a fixed size threshold then takes large snapshots less often.
     pub fn raft_state_size(&self) -> usize {
         let saved = self.saved.lock();
         let size = saved.raft_state.len();

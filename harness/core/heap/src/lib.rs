@@ -21,9 +21,10 @@ pub use compat::{AllocationInfo, measure};
 #[global_allocator]
 static HEAP: Counting = Counting;
 
-/// Returns the bytes allocated minus the bytes freed by the current run, or by this thread outside a run.
+/// Returns the current run's net allocation: bytes allocated minus bytes freed. Outside a run, returns this thread's
+/// net allocation.
 ///
-/// Subtract two readings to find out how much memory the code between them kept or freed.
+/// To find out how much memory some code kept or freed, call this before and after the code, and subtract.
 pub fn held() -> i64 {
     heap::held()
 }

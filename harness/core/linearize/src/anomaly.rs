@@ -35,8 +35,8 @@ pub fn anomaly<'a, W: Copy>(
     executed: impl IntoIterator<Item = (W, &'a KvOp)>,
 ) -> Option<Anomaly<W>> {
     let mut pieces: Vec<(W, &str)> = Vec::new();
-    // Describes the value that has matched the longest prefix of `answer` so far, among those that the key has held:
-    // (the writes that make up that value, how many of those writes match, the unmatched rest of `answer`).
+    // Tracks which of the key's values so far matches the longest prefix of `answer`. The tuple holds the writes that
+    // make up this value, the number of those writes that match, and the unmatched rest of `answer`.
     let mut nearest = (Vec::new(), 0, answer);
     for (write, op) in executed {
         match op {
@@ -69,8 +69,8 @@ pub fn anomaly<'a, W: Copy>(
 mod tests {
     use super::*;
 
-    /// Returns the first anomaly in `answer`, given these writes to the key `k`. `=a` stands for a put of "a", and `+a`
-    /// for an append. A get and a write to another key are added at the end, and should be ignored.
+    /// Returns the first anomaly in `answer`, given these writes to the key `k`. `=a` puts "a", and `+a` appends "a".
+    /// This helper adds two final operations that should be ignored: a get of `k`, and a write to another key.
     fn of(answer: &str, writes: &[&str]) -> Option<Anomaly<usize>> {
         let op = |write: &&str| match write.split_at(1) {
             ("=", text) => KvOp::put("k", text),

@@ -19,14 +19,14 @@ use crate::search::{Furthest, Search};
 use crate::survey::survey;
 use crate::verdict::{CheckResult, Orders, Violation};
 
-/// The minimum step budget for an explanation, even if the violation was found without a search. `MIN_STEPS_EACH` more
-/// steps are added for each operation. The total takes tens of milliseconds, and is enough to minimize most
-/// explanations.
+/// The minimum step budget for explaining a violation. It applies even if the violation was found without a search.
+/// Each operation adds `MIN_STEPS_EACH` steps. The resulting budget takes tens of milliseconds to use up, and is enough
+/// to minimize most explanations.
 const MIN_STEPS: u64 = 100_000;
 const MIN_STEPS_EACH: u64 = 64;
 /// The maximum step budget for an explanation.
 const MAX_STEPS: u64 = 200_000;
-/// An explanation's minimum budget of comparisons (`Budget::work`), as a multiple of its step budget.
+/// An explanation gets at least this many comparisons (`Budget::work`) for each step in its budget.
 const WORK_EACH: u64 = 256;
 /// Converts the work of preparing a history for a check into budget steps: this many operations cost one step.
 const PREPARED: u64 = 16;
@@ -42,7 +42,8 @@ pub(crate) struct Refuted<'a> {
     pub key: Arc<str>,
     pub items: Vec<Item<'a>>,
     pub cuts: Option<Cuts>,
-    /// The indexes of items that have no valid order, even if all other items are treated as pending.
+    /// The indexes of the conflicting items. These items have no valid order, even if all others are treated as
+    /// pending.
     pub conflict: Vec<usize>,
     /// The longest prefix of the history that the search linearized. Empty if no search was needed.
     pub from: Furthest,
@@ -84,7 +85,7 @@ pub(crate) fn find(
 /// Double-checks that `items`, the reduced history, is not linearizable. Panics if a valid order is found.
 ///
 /// This uses the general search, which is independent of the fast path in the `cutter` and `blocks` modules. The check
-/// is skipped if the values that the gets returned are too many or too long.
+/// is skipped if the history's get results are too numerous or too long.
 fn confirm(items: &[Item<'_>]) {
     let gets = items.iter().filter(|item| !item.is_open() && item.is_get());
     let answers: String = gets.map(Item::text).collect();
@@ -109,14 +110,15 @@ struct IllegalReturn {
     is_first: bool,
 }
 
-/// Checks truncated and weakened variants of one history, within a shared budget.
+/// Checks variants of one history, in which the history is truncated or some operations are treated as pending. All the
+/// checks share one budget.
 struct Blamer {
     /// The remaining budget. The memory limit applies to each search separately.
     left: Budget,
     cuts: Option<Cuts>,
-    /// A conflict: the indexes of items that have no valid order. Of the conflicts found so far, this one ends
-    /// earliest. It is cleared if the general search finds a shorter non-linearizable prefix, because that search does
-    /// not report which items conflict.
+    /// The earliest-ending conflict found so far. A conflict is a list of the indexes of items that have no valid
+    /// order. The general search does not report which items conflict, so this field is cleared if that search finds a
+    /// shorter non-linearizable prefix.
     conflict: Vec<usize>,
 }
 
@@ -192,18 +194,20 @@ impl Blamer {
                     high = number(end(&conflict));
                     self.conflict = conflict;
                 }
-                // The check was inconclusive. Only a proven violation may be reported, so continue with later returns.
+                // The check was inconclusive. Only a proven violation may be reported, so look for one after
+                // `returns[middle]`.
                 Found::Undecided => low = middle + 1,
             }
         }
         IllegalReturn { place: returns[high], prefix, is_first: known_legal == high }
     }
 
-    /// Weakens every completed operation to a pending one, except for `culprit` and the operations that are needed to
-    /// keep the history non-linearizable. Returns the IDs of the needed operations.
+    /// Treats as many operations as possible as pending, while keeping the history non-linearizable. `culprit` always
+    /// stays completed. Returns the IDs of the other operations that had to stay completed.
     fn needed(&mut self, items: &mut [Item<'_>], culprit: usize) -> Vec<OpId> {
-        // If the history is long and a small conflict is already known, take a shortcut: weaken every operation outside
-        // that conflict. Finding the operations closest to the culprit instead would take dozens of checks.
+        // If the history is long and a small conflict is already known, treat every operation outside that conflict as
+        // pending. Without this shortcut, the loop below would take dozens of checks to find the needed operations that
+        // are closest to the culprit.
         if items.len() > LONG && (1..=MAX_CONFLICT).contains(&self.conflict.len()) {
             for i in (0..items.len()).filter(|i| !self.conflict.contains(i)) {
                 items[i] = items[i].open();
@@ -224,8 +228,8 @@ impl Blamer {
     }
 
     /// Weakens (treats as pending) as many consecutive operations in `others` as possible, starting at index `from`.
-    /// The history must stay non-linearizable. Earlier operations go first, so that those left are close in time to the
-    /// culprit.
+    /// The history must stay non-linearizable. Earlier operations are weakened first, so that the remaining ones are
+    /// close in time to the culprit.
     ///
     /// Returns the index of the first operation that cannot be weakened. It and all later ones are left unchanged.
     fn first_needed<'a>(

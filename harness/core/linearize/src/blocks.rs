@@ -1,9 +1,9 @@
-//! The fast path for one key. If the gets' answers identify the writes that produced them, it decides in O(n log n)
-//! whether the operations have a valid order.
+//! The fast path for one key: decides in O(n log n) whether the operations have a valid order. This works if each get's
+//! answer shows which writes produced it.
 //!
-//! A *block* consists of a put, the appends that follow it in the answers, and the gets that returned those answers.
-//! The answers fix the order within a block, and no other write can be interleaved with it. A write that no get
-//! observed forms a block by itself.
+//! A *block* consists of a put, the appends that follow the put in the answers, and the gets that returned those
+//! answers. The answers fix the order within a block, and no other write can take effect in the middle of the block. A
+//! write that no get observed forms a block by itself.
 //!
 //! ```text
 //! [get → ""]  [put a, get → a, append b, append c, get → abc]  [append d]  [put e, get → e]
@@ -27,11 +27,11 @@ pub(crate) const MAX_CONFLICT: usize = 6;
 /// How to interpret an ambiguous answer, which several sequences of writes could have produced.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reading {
-    /// Guess which sequence of writes produced the get's answer, choosing the latest among identical writes. An order
-    /// found this way is valid, but a conflict may only mean that the guess was wrong.
+    /// Guess which sequence of writes produced the get's answer. Among identical writes, choose the latest. An order
+    /// found this way is valid. A conflict found this way may not be real, because the guess may be wrong.
     Guess,
-    /// Use only the unambiguous suffix of the get's answer, and skip any write that is identical to another. A conflict
-    /// found this way is real, but an order found this way may be invalid.
+    /// Use only the unambiguous suffix of the get's answer. If several writes are identical, skip them all. A conflict
+    /// found this way is real. An order found this way may be invalid.
     End,
     /// Use only the put that the get's answer definitely starts with, and ignore appends. A conflict found this way is
     /// real, but an order found this way may be invalid.
@@ -74,7 +74,7 @@ struct Link {
     value: usize,
     /// For a write, the index of the first get whose answer includes the written text.
     seen_by: usize,
-    /// For a write, the index of the append that directly follows it in a get's answer.
+    /// For a write, the index of the next append. A get's answer shows that append's text right after the write's text.
     append: usize,
     /// The index of a get. Gets that returned the same value form a linked list through this field. The write that
     /// produced the value points to the last of those gets, and each get points to the one before it.

@@ -2,9 +2,10 @@
 
 /// Resource limits for the search.
 ///
-/// The limits count steps, comparisons and bytes rather than time, so the verdict is the same on
-/// every machine. If the values read from a key identify the writes that produced them, that key
-/// needs no search and can be checked with any budget.
+/// The limits count steps, comparisons and bytes rather than time, so the verdict is the same on every machine.
+///
+/// A key needs no search if each get's answer shows which writes produced that answer. Such a key can be checked with
+/// any budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     /// The maximum number of search steps, across all keys. A step tries one operation in one
@@ -28,8 +29,8 @@ impl Budget {
         Self { steps, ..Self::default() }
     }
 
-    /// Treats `self` as the amounts used so far, and returns the name of a resource that has reached its `limit`, or
-    /// `None` if all are below their limits.
+    /// Returns the name of a resource that is used up, or `None` if there is none. `self` holds the amounts used so
+    /// far, and `limit` holds the amounts allowed.
     pub(crate) fn exhausted(self, limit: Self) -> Option<&'static str> {
         match self {
             Self { steps, .. } if steps >= limit.steps => Some("steps"),
@@ -57,9 +58,8 @@ impl Budget {
 }
 
 impl Default for Budget {
-    /// Creates a budget of two million steps. That takes a few seconds at most, and is hundreds of
-    /// times what a correct server's history needs. The memory limit is half of what a graded run
-    /// may use.
+    /// Creates a budget of two million steps, which take a few seconds at most. This is hundreds of times more steps
+    /// than a correct server's history needs. The memory limit is half of the limit for a graded run.
     fn default() -> Self {
         Self { steps: 2_000_000, work: 1_000_000_000, bytes: 512 << 20 }
     }

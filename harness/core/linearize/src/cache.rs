@@ -1,10 +1,11 @@
 //! Caches the positions that the search has visited, so that none is explored twice (Lowe, "Testing for
 //! linearizability", 2017).
 //!
-//! A position consists of the set of operations that have taken effect, and the resulting state. Pending operations
-//! (those that have not returned) are tracked separately. Suppose that two positions differ only in their pending
-//! operations, and that the first uses a *subset* of those in the second. Visiting the first then covers everything
-//! reachable from the second, so the second is skipped.
+//! A position consists of the set of operations that have taken effect, and the resulting state.
+//!
+//! Pending operations (those that have not returned) are tracked separately. Suppose that positions A and B differ only
+//! in which pending operations have taken effect, and that A's are a *subset* of B's. Then searching from A covers
+//! everything that is reachable from B. So if A has been visited, B is skipped.
 
 use std::hash::{BuildHasherDefault, DefaultHasher};
 
@@ -92,8 +93,8 @@ pub(crate) struct Cache<S> {
     entries: Map<Entry<S>>,
     /// The number of bitset words compared so far.
     pub(crate) compared: u64,
-    /// The size of the positions in bytes, excluding heap data that their states point to. It counts contents rather
-    /// than allocations, so that it is the same on every machine.
+    /// The size of the cached positions in bytes, excluding any heap data owned by their states. The size is computed
+    /// from contents rather than allocations, so it is the same on every machine.
     pub(crate) bytes: u64,
 }
 
@@ -163,8 +164,8 @@ fn has_subset(sets: &[u64], large: &[u64]) -> bool {
     match *large {
         // There are no pending operations, so the only possible set is the empty set, which is a subset of itself.
         [] => true,
-        // By far the most common case: at most 64 open operations. Scanning in branch-free chunks is several times
-        // faster.
+        // With at most 64 pending operations, each bitset is one word. This is by far the most common case. Scanning in
+        // branch-free chunks is several times faster than the general loop below.
         [large] => sets
             .chunks(64)
             .any(|block| block.iter().fold(u64::MAX, |least, set| least.min(set & !large)) == 0),

@@ -9,7 +9,7 @@ use crate::survey::WORK;
 
 /// A sentinel for a missing index in large tables, where an `Option` would double the size.
 pub(crate) const NONE: usize = usize::MAX;
-/// How far back `Cuts::count` searches a value for an earlier append of the same text, measured in appends.
+/// The maximum number of appends that `Cuts::count` looks back through to find an earlier append of the same text.
 const LOOK_BACK: usize = 1024;
 
 /// A prefix of a get's answer that can be split into writes: a *base* (a put or the initial value), followed by any
@@ -20,13 +20,13 @@ pub(crate) struct Value {
     /// The value before the last append, as an index in `Cuts::values`. [`NONE`] if this value contains no appends.
     pub before: usize,
     /// The put or initial value that this value starts with, as an index in `Cuts::values`. [`NONE`] if this value can
-    /// be split into writes in several ways, and they start differently.
+    /// be split into writes in several ways, and the splits have different bases.
     pub base: usize,
     /// The earliest position in the history at which the key could have held this value. If the value can be split into
     /// writes in several ways, this is the minimum over all of them.
     pub since: u64,
-    /// A lower bound on how many earlier appends in this value have the same text as the last one. It is left at zero
-    /// if only one of the key's writes has that text.
+    /// A lower bound on how often the text of this value's last append was appended earlier in the value. The field is
+    /// left at zero if only one of the key's writes has that text.
     repeats: u32,
     /// `true` if the text of the last write is unambiguous: it is the same in every way of splitting this value into
     /// writes.
@@ -88,8 +88,8 @@ struct Word<'a> {
 }
 
 impl Cuts {
-    /// Splits all answers into writes. Returns `None` if that takes too many comparisons, which happens when many of
-    /// the written texts are prefixes of one another.
+    /// Splits all answers into writes. Returns `None` if splitting takes too many comparisons. That happens when many
+    /// of the written texts are prefixes of one another.
     pub(crate) fn new(items: &[Item<'_>]) -> Option<Self> {
         let mut cuts =
             Self { answers: vec![NONE; items.len()], is_unique: true, ..Self::default() };
@@ -118,8 +118,8 @@ impl Cuts {
         let bases = cuts.add_writes(puts, items);
         let pieces = cuts.add_writes(appends, items);
 
-        // `previous` is the answer that was split most recently. `spots[n]` is the index in `cuts.values` of the first
-        // `n` bytes of `previous`, or `NONE` if those bytes cannot be split into writes.
+        // `previous` is the answer that was split most recently. `spots[n]` identifies the `Value` for `previous[..n]`,
+        // as an index in `cuts.values`. `spots[n]` is `NONE` if that prefix cannot be split into writes.
         let mut spots = Vec::new();
         let mut previous: &[u8] = b"";
         for get in gets {
@@ -184,8 +184,8 @@ impl Cuts {
         spots: &mut [usize],
         least: usize,
     ) -> usize {
-        // Find the last word that sorts at or before `rest`. Every word that `rest` starts with is a prefix of that
-        // word, so following the `shorter` links from there visits them all.
+        // Start at the last word that sorts at or before `rest`. Any word that is a prefix of `rest` is also a prefix
+        // of this starting word, so the `shorter` links lead to every such word.
         let key = Sortable::new(rest);
         let mut next =
             words.partition_point(|word| word.text <= key).checked_sub(1).unwrap_or(NONE);

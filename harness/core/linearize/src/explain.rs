@@ -7,11 +7,11 @@ use crate::history::{Completion, History, OpId, Operation};
 use crate::kv::{KvOp, KvOutput};
 use crate::verdict::Violation;
 
-/// The maximum number of characters in an answer or value that is shown in full.
+/// An answer or value is shortened if it has more than this many characters.
 const SHOWN: usize = 72;
 
-/// The maximum number of contradicted operations that an explanation lists. If there are more (there can be hundreds),
-/// it lists none of them.
+/// An operation that cannot be linearized may contradict hundreds of others. The explanation lists those others only if
+/// there are at most this many.
 const LISTED: usize = 8;
 
 impl Violation {
@@ -62,7 +62,8 @@ impl Violation {
     }
 }
 
-/// Describes an operation that `culprit` contradicts, and when it happened.
+/// Describes `other`, an operation that contradicts `culprit`. The text includes when `other` ran relative to
+/// `culprit`.
 fn because(other: &Operation, culprit: &Operation) -> String {
     let (called, returned) = (seconds(other.called.time), returned(other));
     let relation = match &other.outcome {
@@ -110,7 +111,7 @@ fn value_after(history: &History, order: &[OpId]) -> String {
     format!("{value:?}")
 }
 
-/// Formats a time as `1.234 s`, truncating rather than rounding to match the other reports.
+/// Formats a time as `1.234 s`. Like the other reports, this truncates instead of rounding.
 fn seconds(time: Duration) -> String {
     format!("{}.{:03} s", time.as_secs(), time.subsec_millis())
 }

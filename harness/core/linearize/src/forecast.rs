@@ -10,15 +10,15 @@ const GETS_AHEAD: usize = 32;
 /// The maximum number of appends to match against a get's answer. Any text left over is assumed to be valid.
 const PIECES_AHEAD: usize = 16;
 
-/// Simplifies `state`, the key's current value, by looking at the remaining operations. Returns `None` only if `state`
-/// certainly contradicts them.
+/// Simplifies the key's current value, `state`, by looking at the remaining operations. Returns `None` only if `state`
+/// certainly contradicts those operations.
 ///
 /// The answer of each upcoming get must start with the current value or with the value of an upcoming put. The rest of
 /// the answer must consist of upcoming appends. The put and the appends must be called before the get returns. If no
 /// get observes the current value before a put replaces it, the value does not matter, and the result is `Some(None)`.
 ///
-/// `coming` yields the calls and returns of all operations that have not taken effect, in chronological order. The
-/// `bool` is `true` for a return. The number of events and comparisons is added to `work`.
+/// `coming` covers all operations that have not taken effect. It yields their call events and return events in
+/// chronological order, with `true` for a return. This function adds the number of events and comparisons to `work`.
 pub(crate) fn prune<'a>(
     mut state: State,
     coming: impl Iterator<Item = (&'a Item<'a>, bool)>,
@@ -65,8 +65,8 @@ struct Forecast<'a> {
     puts: Vec<&'a str>,
     /// The texts of the upcoming appends, excluding empty ones.
     appends: Vec<&'a str>,
-    /// The text that comes after the key's current value in the gets' answers so far, split into individual appends.
-    /// Most answers extend the previous answer, so splitting can usually resume from here.
+    /// The text that the answers so far have added to the key's current value, split into individual appends. Most
+    /// answers extend the previous answer, so splitting can usually resume from here.
     cut: Cut<'a>,
 }
 
@@ -86,7 +86,8 @@ impl<'a> Forecast<'a> {
         from_puts.any(|rest| Cut::default().extend(rest, &self.appends, work))
     }
 
-    /// Returns `false` if `rest` certainly does not consist of appends.
+    /// Returns `false` if `rest` certainly cannot be built from the upcoming appends. `rest` is the part of a get's
+    /// answer that follows the key's current value.
     fn may_follow(&mut self, rest: &'a str, work: &mut u64) -> bool {
         if rest.len() <= self.cut.done.len() && self.cut.done.starts_with(rest) {
             return true;
@@ -114,11 +115,10 @@ struct Cut<'a> {
 }
 
 impl<'a> Cut<'a> {
-    /// Continues splitting `text` into `pieces`, the texts of the upcoming appends. `text` must start with `self.done`.
-    /// Stops once [`PIECES_AHEAD`] pieces have been used in total.
+    /// Continues splitting `text` into appends. `pieces` holds the text of each upcoming append, and each piece can be
+    /// used once. `text` must start with `self.done`. Stops once [`PIECES_AHEAD`] pieces have been used in total.
     ///
-    /// Returns `false` if `text` certainly cannot be built from `pieces`, using each at most once. Adds the number of
-    /// pieces examined to `work`.
+    /// Returns `false` if `text` certainly cannot be built from `pieces`. Adds the number of pieces examined to `work`.
     fn extend(&mut self, text: &'a str, pieces: &[&str], work: &mut u64) -> bool {
         while self.done.len() < text.len() && self.used.len() < PIECES_AHEAD {
             let rest = &text[self.done.len()..];
@@ -138,8 +138,8 @@ impl<'a> Cut<'a> {
         true
     }
 
-    /// Returns `true` if the split so far is unambiguous: at no point would a different unused piece also have matched
-    /// `text`.
+    /// Returns `true` if the split so far is unambiguous. It is ambiguous if, at some step, two different unused pieces
+    /// both matched `text`.
     fn is_only_cut(&self, text: &str, pieces: &[&str]) -> bool {
         let mut rest = text;
         self.used.iter().enumerate().all(|(n, &used)| {

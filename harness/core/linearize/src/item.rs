@@ -16,8 +16,8 @@ pub(crate) struct Item<'a> {
     pub returned: Option<u64>,
     /// The result that the operation returned, or `None` if any result is acceptable.
     pub output: Option<&'a KvOutput>,
-    /// A hint for the order in which the search tries operations. When several calls are consecutive in the history,
-    /// the one with the lowest rank is tried first.
+    /// A hint for the order in which the search tries operations. If several operations are called back to back in the
+    /// history, the search first tries the operation with the lowest rank.
     pub rank: u64,
 }
 
@@ -52,7 +52,7 @@ pub(crate) enum Found {
     Order(Vec<OpId>),
     /// No linearization exists.
     Nothing,
-    /// No linearization exists, and the items at these indexes are enough to show it. There would still be none if
+    /// No linearization exists, and the items at these indexes are enough to prove that. They would still conflict if
     /// every other item were treated as pending.
     Conflict(Vec<usize>),
     /// The budget ran out before the search reached a conclusion.

@@ -56,11 +56,12 @@
 //!
 //! # Algorithm
 //!
-//! Each key is checked independently. The `cutter` module splits every value that was read into the
-//! writes that produced it. If the values written to a key are unique, so that there is only one
-//! such split, then `blocks` checks the key in O(n log n), no matter how many operations overlap or
-//! never return. This fast path also handles many other keys. `blame` reduces a violation to a few
-//! operations, and verifies them with the general search.
+//! Each key is checked independently. For every value that a get returned, the `cutter` module
+//! finds the writes that produced that value. If the values written to a key are unique, there is
+//! only one possible set of such writes. The `blocks` module then checks the key in O(n log n), no
+//! matter how many operations overlap or never return. This fast path also handles many keys whose
+//! values are not unique. The `blame` module reduces a violation to a few operations, and verifies
+//! the result with the general search.
 //!
 //! The remaining keys are searched round-robin, so that a hard key cannot hide a violation in
 //! another. The search uses Wing and Gong's algorithm, which tries each operation that could come

@@ -32,7 +32,8 @@ pub(crate) fn events(items: &[Item<'_>]) -> Vec<Event> {
     in_order(items.iter().map(|item| (item.call, item.returned)))
 }
 
-/// Builds the sorted events from each operation's call and return positions.
+/// Returns the call and return events, sorted by position. For each operation, `places` gives the position of its call
+/// and, if it returned, the position of its return.
 pub(crate) fn in_order(places: impl Iterator<Item = (u64, Option<u64>)>) -> Vec<Event> {
     let mut events = Vec::new();
     for (item, (called, returned)) in places.enumerate() {
@@ -89,8 +90,7 @@ impl List {
         })
     }
 
-    /// Returns the operations that may take effect next. These are the remaining operations that were called before any
-    /// remaining operation returned.
+    /// Returns the operations that may take effect next: those whose call precedes every return event left in the list.
     pub(crate) fn callable(&self) -> impl Iterator<Item = usize> {
         self.remaining().take_while(|event| !event.is_return).map(|event| event.item)
     }

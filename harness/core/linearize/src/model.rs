@@ -92,8 +92,8 @@ pub trait Model {
         ""
     }
 
-    /// Returns `true` if `op`, when it returns `output`, changes neither `state` nor any state
-    /// reachable from it.
+    /// Returns `true` if `op` is read-only whenever its result is `output`. This must hold in `state`, and in every
+    /// state that is reachable from `state`.
     ///
     /// The search places such an operation as soon as the model accepts it, without backtracking.
     /// Returning `false` is always safe. Incorrectly returning `true` can make the checker reject a
@@ -218,11 +218,10 @@ impl<State> Verdict<State> {
 pub struct Counterexample<State> {
     /// The key whose operations have no valid order.
     pub key: Arc<str>,
-    /// The first operation, in return order, that cannot be linearized together with those that
-    /// returned before it. If other operations were still pending when it returned, the check uses
-    /// the results that they eventually returned.
+    /// The first operation, in return order, that cannot be linearized together with all earlier ones. Other operations
+    /// may still have been pending when this one returned. For those, the check uses their eventual results.
     pub operation: OpId,
-    /// A linearization of all operations that returned before `operation`.
+    /// A linearization that includes every operation that returned earlier than `operation` did.
     pub prefix: Vec<OpId>,
     /// The state after `prefix`. In this state, `operation` cannot return its recorded result.
     pub state: State,

@@ -158,8 +158,8 @@ impl<'a, M: Model> Search<'a, M> {
                 _ => moves.push(Move { item, state }),
             }
         }
-        // Try operations in the order in which they returned, and then those that never returned. That order works for
-        // most histories. The sort is reversed because moves are popped from the end.
+        // Try operations in the order of their returns, which works for most histories. Operations that never returned
+        // are tried last. The sort is reversed because moves are popped from the end.
         moves.sort_by_key(|next| std::cmp::Reverse(self.return_place(next.item)));
         moves
     }

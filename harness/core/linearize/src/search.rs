@@ -20,8 +20,8 @@ use crate::text::{Chain, Piece};
 pub(crate) struct Furthest {
     /// A linearization that includes every operation that returned before position `place` in the history.
     pub order: Vec<OpId>,
-    /// Where the search got stuck: the position in the history at which an operation missing from `order` first
-    /// returns.
+    /// The position in the history where the search got stuck. It is the earliest return of any operation that is not
+    /// in `order`.
     pub place: u64,
 }
 
@@ -47,8 +47,8 @@ pub(crate) struct Search<'a> {
     used: Budget,
 }
 
-/// How much work (events examined and comparisons made) [`prune`] may do for free in each search step. Only the excess
-/// is charged to the `work` budget.
+/// The amount of work that [`prune`] may do for free in each step of the search. Each event examined and each
+/// comparison is one unit of work. Only the excess is charged to the `work` budget.
 const AHEAD_FREE: u64 = 256;
 
 /// The kind of operation that the search is currently trying. To choose the next operation of the linearization, the
@@ -199,7 +199,7 @@ impl<'a> Search<'a> {
         false
     }
 
-    /// Caches the position that consists of the placed items and `state`. Returns `false` if it was visited before.
+    /// Adds the pair of `self.placed` and `state` to the cache. Returns `false` if that pair was visited before.
     fn visit(&mut self, state: &State) -> bool {
         let hash = state.as_ref().map_or(u64::MAX, Chain::hash);
         let is_new = self.cache.visit(&self.placed, state, hash);

@@ -5,12 +5,14 @@ use crate::item::Item;
 use crate::kv::{KvOp, KvOutput};
 use crate::list::{Event, events};
 
-/// The maximum number of comparisons that `impossible_length` may make. The `cutter` module uses the same limit when it
-/// splits the gets' answers into writes, but adds an allowance for each byte of text.
+/// The maximum number of comparisons that `impossible_length` may make.
+///
+/// The `cutter` module, which splits the gets' answers into writes, also uses this limit. It raises the limit for each
+/// byte of text.
 pub(crate) const WORK: usize = 1 << 24;
 
-/// Looks for an impossible answer among the operations on one key. If it finds one, returns the indexes of that get and
-/// of all operations that returned before it. Adds the number of comparisons to `work`.
+/// Searches the operations on one key for a get with an impossible answer. Returns the indexes of that get and of all
+/// operations that returned before the get did. Adds the number of comparisons to `work`.
 pub(crate) fn survey(items: &[Item<'_>], work: &mut u64) -> Option<Vec<usize>> {
     let events = events(items);
     let last = impossible_length(items, &events, work).or_else(|| shrinks(items, &events))?;
@@ -89,8 +91,8 @@ fn add_all(sums: &mut [u64], length: usize) {
     }
 }
 
-/// Looks for a get with an impossible answer, and returns the position in the history at which that get returned. Only
-/// events before the first put is called are examined, because until then the value can only grow.
+/// Looks for a get with an impossible answer, and returns the position in the history at which that get returned. The
+/// search stops when the first put is called, because it relies on the value only growing.
 ///
 /// An answer is impossible in two cases:
 ///

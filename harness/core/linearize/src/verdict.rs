@@ -45,12 +45,11 @@ pub struct Violation {
     pub key: Arc<str>,
     /// The operation that cannot be linearized. The history was linearizable until it returned.
     pub operation: OpId,
-    /// The operations that `operation` contradicts, in call order. These and `operation` cannot all
-    /// have happened as recorded, regardless of what the other operations did. Empty if `operation`
-    /// is impossible by itself.
+    /// The operations that conflict with `operation`, in call order. The listed operations and `operation` cannot all
+    /// have happened as recorded, whatever the rest of the history did. Empty if `operation` is impossible by itself.
     pub contradicts: Vec<OpId>,
-    /// A linearization of the longest linearizable prefix of the history. It covers every operation
-    /// that returned before `operation`.
+    /// A linearization of the longest linearizable prefix of the history. It includes every operation that returned
+    /// before `operation` did.
     pub prefix: Vec<OpId>,
     /// Whether `prefix` is known to be the longest. This is `false` only if the explanation reached
     /// its step limit. In that case `operation` is still a violation, but may not be the earliest
@@ -62,8 +61,8 @@ pub struct Violation {
     pub steps: u64,
     /// The number of steps spent on explaining the violation.
     ///
-    /// The explanation may take as many steps as the search did. That limit is raised to at least 100,000 plus 64 per
-    /// operation, and then capped at 200,000.
+    /// The explanation may take as many steps as the search took, or 100,000 steps plus 64 per operation, whichever is
+    /// greater. In either case, the limit is capped at 200,000 steps.
     pub blame_steps: u64,
 }
 

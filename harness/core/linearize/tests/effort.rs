@@ -1,5 +1,5 @@
-//! Checks that the checker reaches a verdict on histories for which a naive search could take forever. The tests limit
-//! steps and other counts rather than time, so that they give the same results on every machine.
+//! A naive search could take forever on some histories. These tests check that the checker still reaches a verdict.
+//! They set limits on steps and other counts, not on time, so their results are the same on every machine.
 
 use std::time::Duration;
 
@@ -65,7 +65,7 @@ fn impossible_answers_are_refuted_without_a_search() {
         let mut history = history(open.iter().cloned(), done.iter().cloned());
         let culprit = OpId(history.len() - 1);
         if name == "a value that was never put" {
-            // Add a put of the value that the get returned. The put starts too late to explain that result.
+            // The last get returned "v30;". Add a put of that value, which starts too late to explain the get's result.
             history.call("L", Duration::ZERO, KvOp::put("x", "v30;"));
         }
         match check(&history, Budget::of_steps(0)) {
@@ -96,9 +96,9 @@ fn equal_open_operations_are_one_and_the_same() {
 
 /// Adds operations on `key` that are too hard to check within a budget.
 ///
-/// There are 30 pending appends of 1 to 30 letters, 465 letters in total. Three gets each read 156 letters after an
-/// empty put. The appends can supply two of the gets but not all three, and the checker can only discover that by
-/// searching the subsets of the appends.
+/// There are 30 pending appends of 1 to 30 letters, 465 letters in total. Three times, a put empties the key and a get
+/// then reads 156 letters. The appends have enough letters for two of the gets, but not for all three. To discover
+/// this, the checker must search the subsets of the appends.
 fn add_hard(history: &mut History, key: &str) {
     for n in 1..=30 {
         history.call(format!("{key}{n}"), Duration::ZERO, KvOp::append(key, "a".repeat(n)));

@@ -2,7 +2,7 @@
 
 use linearize::{Budget, CheckResult, KvOp, check, format};
 
-/// This test covers the wording. The tests in `properties` check by brute force that the correct operations are blamed.
+/// Checks the wording of explanations. The brute-force tests in `properties` check which operations are blamed.
 #[test]
 fn contradictions_are_put_into_words() {
     for (text, expected) in [

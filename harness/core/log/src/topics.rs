@@ -36,8 +36,8 @@ impl Topics {
     }
 }
 
-/// Like [`Topics::include`], but also takes the line's level, if it has one. Pass `None` for `nodes` if they are not
-/// known yet, in which case any node matches.
+/// Like [`Topics::include`], but also takes the line's log level, if any. If `nodes` is `None`, any node matches. Pass
+/// `None` when the line's nodes are not known yet.
 pub fn selects(topics: &Topics, topic: &str, level: Option<Level>, nodes: Option<&[&str]>) -> bool {
     topics.0.iter().any(|(wanted, node)| {
         let concerns_node = match (node, nodes) {

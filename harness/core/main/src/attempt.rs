@@ -53,7 +53,7 @@ impl Supervisor<'_> {
             Some(Failed { record, pending: Some(Pending::Confirmation), .. }) => {
                 !watch.accepts(record)
             }
-            // If the worker died while it was running several seeds in parallel, any of them may have been the cause.
+            // If the worker died while it was running several seeds in parallel, we cannot tell which seed killed it.
             Some(Failed { record, .. }) => {
                 record.verdict == Verdict::Missing && self.session.spare_cores > 0
             }
@@ -70,8 +70,8 @@ impl Supervisor<'_> {
         if second.failed.is_none()
             && let Some(Failed { record, .. }) = lost
         {
-            // The first worker died, but the rerun passed. If the OS killed that worker or refused it an allocation,
-            // the cause may be the extra memory that parallel seeds need. In that case, only print a warning.
+            // The first worker died, but the rerun passed. If the OS killed that worker or an allocation failed, the
+            // parallel seeds may just have needed too much memory, so print a warning. Any other death fails the test.
             let is_out_of_memory =
                 record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
             if !first.lacks_verdict && !is_out_of_memory {
@@ -86,8 +86,9 @@ impl Supervisor<'_> {
             let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
             terminal::err(&terminal::fit(&note));
         }
-        // If the first attempt seemed to be in an infinite loop, the second attempt confirms or refutes that. Pass its
-        // record to `watch`, so that other tests that get stuck in the same place can skip their second attempt.
+        // If the first attempt seemed to be in an infinite loop, the second attempt shows whether it really was. Pass
+        // the second attempt's record to `watch`. If the loop is confirmed, other tests that get stuck in the same
+        // place can skip their own second attempt.
         if let Some(record) =
             second.failed.as_ref().map(|failed| &failed.record).or(second.about.as_ref())
         {
@@ -138,7 +139,8 @@ impl Supervisor<'_> {
         let Some((mut outcome, end, how)) = self.run_worker(test, seed, watch, audience)? else {
             return Ok(None);
         };
-        // The cause of an abort appears only in the output. If that was not captured, rerun the seed to capture it.
+        // The cause of an abort appears only in the worker's output. If the output was not captured, rerun the seed
+        // with capturing on.
         let is_unread = audience == Audience::User && !self.session.is_captured;
         if is_unread
             && matches!(end, End::Ended(_))
@@ -222,8 +224,8 @@ impl Supervisor<'_> {
             outcome.failed = Some(death);
             abort::remove_message(&mut outcome.printed);
         } else if has_code(PASSED) {
-            // A test function can pass although its scenario reported a failure, if it expected that failure. Discard
-            // any such report.
+            // A test function may expect its scenario to fail. The function then passes even though the scenario
+            // reported a failure, so discard the report.
             outcome.failed = None;
             if outcome.status == Status::Failed {
                 outcome.status = Status::Passed;

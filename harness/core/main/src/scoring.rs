@@ -34,8 +34,8 @@ pub(crate) struct Scoring {
 }
 
 impl Scoring {
-    /// Prepares to score these tests. Call this before running them, because the user may edit the sources while they
-    /// run.
+    /// Prepares to score `tests`. Call this before the tests start, because the user may edit the sources while the
+    /// tests run.
     pub(crate) fn prepare(tests: &[&TestFn], binary: &Path) -> Result<Scoring> {
         let course = read_course();
         let Some(host) = host(&course) else {

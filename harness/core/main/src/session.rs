@@ -29,8 +29,8 @@ const TICK: Duration = Duration::from_millis(250);
 /// When the output has no live progress line, as in a pipe, progress is printed after this long without a verdict.
 const SILENCE: Duration = Duration::from_secs(30);
 
-/// No more tests are started once the tests that hung or exceeded their budgets have taken this long in total. This
-/// applies only if there are at least three such tests, and no test has passed.
+/// A limit on the total time spent in tests that hung or exceeded their budgets. Once the limit is reached, no more
+/// tests are started. The limit applies only if there are at least three such tests and no test has passed.
 const HOPELESS: Duration = Duration::from_secs(30);
 
 /// Returns `true` if the tests run in this process instead of in workers. Debugging requires this, because a debugger
@@ -242,7 +242,7 @@ impl Schedule<'_> {
         if self.arguments.has("fail-fast") && has(Status::Failed) {
             return Some("--fail-fast stops at the first failure");
         }
-        // Never give up with `LAB_RECORDS`, because the file needs a record for every test.
+        // If `LAB_RECORDS` is set, continue even when the tests look hopeless. That file needs a record for every test.
         let is_hopeless = self.supervisor.records.is_none() && is_hopeless(&self.outcomes);
         is_hopeless.then_some("no test has passed, and several hung or exceeded their budgets")
     }

@@ -24,7 +24,7 @@ const INTERVALS: u64 = 15;
 pub fn sample(end: Micros, mut measure: impl FnMut(Micros) -> Option<Sample>) -> Vec<Sample> {
     let Some(first) = measure(0) else { return Vec::new() };
     let mut samples = vec![first, Sample { at: end, runs: 1, failures: 1 }];
-    // If the run always fails when continued from time 0, no random choice matters, so take no more samples.
+    // If every continuation from time 0 fails, no random choice matters. In that case, take no more samples.
     while first.failures < first.runs
         && let Some(next) = next_instant(&samples, end).and_then(&mut measure)
     {
@@ -61,7 +61,8 @@ pub fn of(run: &Run, samples: Vec<Sample>) -> Option<Risk> {
     (!samples.is_empty()).then_some(Risk { samples, jumps })
 }
 
-/// Returns `true` if an interval is short enough (at most 50 ms) to attribute a jump in it to a single event.
+/// Returns `true` if an interval lasts at most 50 ms. If the failure rate jumps within so short an interval, the jump
+/// can be attributed to a single event.
 pub fn is_narrow(within: &Range<Micros>) -> bool {
     within.end - within.start <= 50_000
 }

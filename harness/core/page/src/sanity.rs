@@ -1,5 +1,5 @@
-//! Validates a stored run, which is untrusted input. This checks the numbers that determine how much memory the
-//! analysis needs, or that are used as indexes.
+//! Validates a stored run, which is untrusted input. Two kinds of number are checked: indexes, and numbers that
+//! determine how much memory the analysis needs.
 
 use labrecord::model::{Leg, Micros, Run};
 

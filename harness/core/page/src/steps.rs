@@ -31,8 +31,8 @@ pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
         let name = peer.map(|peer| &run.peers[peer]);
         let wrong =
             call.is_none() && culprit.is_some_and(|op| (op.from, Some(&op.client)) == (at, name));
-        // Keep `call` only if the step has a `peer`. Steps inside a server group have none, and the page can look up a
-        // call by index only in a run without groups.
+        // Keep `call` only if the step has a `peer`. The page can look up a call by index only if the run has no server
+        // groups, and steps inside a group have no `peer`.
         let call = peer.and(call);
         Step { at, server: peer.unwrap_or(run.peers.len()), event: None, call, text, wrong }
     };
@@ -40,7 +40,7 @@ pub fn quoted_steps(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
 }
 
 /// Returns the steps that a report quotes, without using any knowledge of the protocol. For a linearizability failure,
-/// they include the operation that cannot be linearized, and the operation that it contradicts.
+/// the steps include two operations: the one that cannot be linearized, and the one that it contradicts.
 pub fn steps_of_contradiction(run: &Run) -> Vec<Step> {
     quoted_steps(run, &())
 }

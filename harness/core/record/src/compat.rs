@@ -31,7 +31,7 @@ impl Message {
 }
 
 impl Record {
-    /// Returns [`RunRecord::happened`] for a record in the version 1 format, which stores it among the warnings.
+    /// Like [`RunRecord::happened`], but for a version 1 record. Version 1 stores the events among the warnings.
     #[doc(hidden)]
     pub fn happened(&self) -> Option<&str> {
         self.warnings.iter().find_map(|warning| warning.strip_prefix(HAPPENED))

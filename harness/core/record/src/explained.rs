@@ -54,8 +54,8 @@ impl RunRecord {
         let rows = options.rows.unwrap_or(usize::MAX);
         let mut conclusion = Conclusion::of(self, report, options.replay);
 
-        // A run that reached a `todo!` needs no evidence or rerun command. Its hint, which lists the code to write,
-        // takes priority over the other lines.
+        // If the run reached a `todo!`, the report needs no evidence or rerun command. The hint lists the code that
+        // the student must write, so the hint takes priority when space is short.
         if self.is_unwritten() {
             evidence.clear();
             conclusion.report.rerun.clear();
@@ -82,8 +82,8 @@ impl RunRecord {
         }
         lines.extend(self.environment.iter().map(|setup| labelled_line("setup", setup)));
         if let Some((shrunk, report)) = self.shrunk.as_ref().zip(self.report.as_ref()) {
-            // The report normally describes the shrunk run, so their `observed` texts are equal. If shrinking was
-            // interrupted, the report still has the original run's text.
+            // The report normally describes the shrunk run, and so has the same `observed` text as `shrunk`. If
+            // shrinking was interrupted, the report still has the original run's text.
             let scope = if shrunk.observed == report.observed {
                 "This report describes the shrunk run (`replay`), not the original one (`rerun`)"
             } else {
@@ -117,7 +117,7 @@ impl RunRecord {
         for warning in &self.warnings {
             match warning.strip_prefix(SHOWN_BY_VIEW) {
                 // Omit a warning about `view()` if the report already names an earlier violation. The timeline analysis
-                // chose that violation from the same `view()` results, as the one that explains the failure.
+                // has seen the same `view()` results, and has picked the violation that explains the failure.
                 Some(_) if self.earlier.is_some() => {}
                 // Replace the `SHOWN_BY_VIEW` prefix, which says that the violation costs no points. This run failed,
                 // and the violation may be the reason.

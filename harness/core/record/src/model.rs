@@ -112,8 +112,8 @@ impl Run {
 
     /// Adds a history's operations to the run, and assigns their linearization points.
     ///
-    /// Each item in `orders` is a valid linearization, given as indices into `operations`. Many points are consistent
-    /// with a given order, and each operation gets the earliest possible one.
+    /// Each item in `orders` is a valid linearization, given as indices into `operations`. An order does not fix the
+    /// exact times, so each operation gets the earliest point that the order allows.
     #[doc(hidden)]
     pub fn add_history(
         &mut self,
@@ -137,8 +137,8 @@ impl Run {
     }
 }
 
-/// Builds a [`Risk`], and uses the findings of a failure analysis to explain each sharp rise in the probability of
-/// failure. Implemented by the crate that defines `Finding`.
+/// Builds a [`Risk`] from the findings of a failure analysis. The findings explain each sharp rise in the probability
+/// of failure. The crate that defines `Finding` implements this trait.
 pub trait FromFindings<Finding> {
     /// See [`Risk::of`].
     fn from_findings(run: &Run, findings: &[Finding], samples: Vec<Sample>) -> Option<Risk>;
@@ -155,19 +155,20 @@ impl Risk {
     }
 }
 
-/// One of several groups of servers in a run.
+/// A group of servers, in a run that has several groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// The group's name, such as `G2`.
     pub name: String,
-    /// The group's part of the recording: its servers, numbered from 0, their events and the calls made to them.
+    /// The group's part of the recording: its servers, their events and the calls made to them. The servers are
+    /// numbered from 0.
     pub run: Run,
 }
 
 /// A lock that has blocked a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockingLock {
-    /// When the wait ended, or when the run failed if the task was still blocked.
+    /// When the wait ended. If the task was still blocked when the run failed, this is the time of the failure.
     pub until: Micros,
     /// A description that names three source lines: where the lock was acquired, where its holder was waiting, and
     /// where the blocked task tried to acquire it.
@@ -323,7 +324,7 @@ pub enum EventKind {
     },
     /// A server's state became unobservable because its lock was held.
     Closed {
-        /// When the lock was released; the end of the run if it never was.
+        /// When the lock was released. If it was never released, this is the end of the run.
         until: Micros,
     },
     /// A service handed a snapshot to its server.
@@ -426,7 +427,7 @@ impl Fate {
 pub struct Check {
     /// When the test started waiting.
     pub from: Micros,
-    /// When the test stopped waiting; the end of the run if it never did.
+    /// When the test stopped waiting. If it never stopped, this is the end of the run.
     pub to: Micros,
     /// A description of the expected condition.
     pub what: String,
@@ -480,9 +481,9 @@ pub enum Mark {
     Culprit,
     /// An operation that is contradicted by the one marked `Culprit`.
     Against,
-    /// An operation whose effect appears twice in the result of the one marked `Culprit`.
+    /// The result of the `Culprit` operation contains this operation's effect twice.
     Twice,
-    /// An operation that had already returned, but whose effect is missing from the result of the one marked `Culprit`.
+    /// The result of the `Culprit` operation lacks this operation's effect, although this one had already returned.
     Missing,
 }
 

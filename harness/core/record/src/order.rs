@@ -1,7 +1,7 @@
 //! The protocol between a test process and the supervisor that started it (`LAB_SUPERVISOR=stdin`).
 //!
-//! The test process's standard input is a socket. The supervisor writes a single line to it, called the order. For each
-//! test that it runs, the process answers with one line that describes the test, followed by one line per seed.
+//! The test process's standard input is a socket. The supervisor writes a single line, the *order*, to that socket. The
+//! test process answers for each test that it runs: first one line that describes the test, then one line per seed.
 //!
 //! Every answer starts with the secret token from the order. The tester reads the order and replaces standard input
 //! before any server starts, so a server cannot forge an answer by writing to an open file descriptor.
@@ -28,8 +28,8 @@ pub struct Order {
 }
 
 impl Order {
-    /// The environment variable with which a supervisor overrides the timeout for stuck tasks. Its value is in
-    /// milliseconds of CPU time.
+    /// The name of an environment variable that a supervisor can set to override the timeout for stuck tasks. The
+    /// timeout is given in milliseconds of CPU time.
     pub const PATIENCE_MS: &str = "SUPERVISOR_PATIENCE_MS";
 }
 

@@ -34,7 +34,7 @@ pub struct ViewViolation {
 }
 
 impl ViewViolation {
-    /// Returns the first violation in a record's warnings that was found through `Raft::view`, if there is one.
+    /// Returns the first violation that `Raft::view` revealed, if the record's warnings list any.
     pub fn of(Record { test, seed, warnings, .. }: &Record) -> Option<ViewViolation> {
         let text = warnings.iter().find_map(|warning| warning.strip_prefix(SHOWN_BY_VIEW))?;
         Some(ViewViolation {
@@ -102,9 +102,9 @@ pub struct Record {
     pub warnings: Vec<String>,
     /// The paths of the files written for this run, keyed by kind.
     pub artefacts: BTreeMap<String, String>,
-    /// CPU times in microseconds, or `None` if either is unknown. The first is this run's. The second estimates what
-    /// the reference solution would need for the same number of messages on the same machine. Both vary between runs of
-    /// the same seed.
+    /// Two CPU times in microseconds, or `None` if either is unknown. The first is the time that this run used. The
+    /// second is an estimate for the reference solution, given the same number of messages and the same machine. Both
+    /// times vary between runs of the same seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu: Option<(u64, u64)>,
     /// The amount spent and the limit for each budget that the test checks, keyed by the budget's name.
@@ -113,16 +113,17 @@ pub struct Record {
     /// A human-readable description of the environment that a stress test generated from the seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub environment: Option<String>,
-    /// The test's coverage counters: how often each tracked situation occurred, including those that never did.
+    /// The test's coverage counters: how often each tracked situation occurred. Counters at zero are included.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub coverage: BTreeMap<String, u64>,
-    /// The first rule violation found in the run's recording, if it happened before the test failed.
+    /// The first rule violation in the run's recording. Present only if the violation came before the test's failure.
     #[serde(default, skip_serializing_if = "Option::is_none", alias = "broken_before")]
     pub earlier: Option<EarlierViolation>,
-    /// A description of the first step of a failed run that violates the formal Raft specification.
+    /// For a failed run, a description of the first step that violates the formal Raft specification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spec: Option<String>,
-    /// A description of when the failure became likely, if measured. See [`Risk`](crate::model::Risk).
+    /// A description of the point in the run at which the failure became likely. `None` if the failure's probability
+    /// was not measured. See [`Risk`](crate::model::Risk).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
     /// The result of shrinking, if a smaller failing run was found. In that case the report, the warnings and the
@@ -200,12 +201,12 @@ pub fn fail_line(part: &str, title: &str, failure: &str, seed: Seed, limit: Dura
     wrap(&line, 2) + "\n"
 }
 
-/// The smallest ratio of a solution's CPU time to the reference solution's that is reported. It is well above 1 because
-/// the reference solution's time is only an estimate.
+/// A solution gets a warning only if it uses at least this many times the reference solution's CPU time. The factor is
+/// well above 1 because the reference solution's time is only an estimate.
 const MUCH_CPU: f64 = 3.0;
 
-/// The smallest excess over the reference solution's CPU time that is reported, in microseconds. Smaller differences
-/// are mostly noise.
+/// A solution gets a warning only if its CPU time exceeds the reference solution's by at least this many microseconds.
+/// Smaller differences are mostly noise.
 const SOME_CPU: u64 = 20_000;
 
 /// Returns a warning if the runs used much more CPU time than the reference solution. Each item is a [`Record::cpu`]

@@ -12,8 +12,8 @@ pub const ENDLESS_OPERATION: &str = "an operation does not end";
 /// The failure title for a test that reached its virtual time limit.
 pub const TOO_LONG: &str = "the test took too long";
 
-/// The failure title for a test that reached its time limit because one task blocked others by waiting with a lock
-/// held.
+/// The failure title for a timeout caused by a lock: one task waited while holding the lock, and so blocked other tasks
+/// until the test ran out of time.
 pub const LOCKED_WAIT: &str = "a lock is held during a wait";
 
 /// The hint for a lock that blocked other tasks. It is printed after the word "check".

@@ -1,4 +1,5 @@
-//! Data types for how the probability of a failure changes during a run. `labpage::risk` measures it.
+//! Data types that describe how the probability of a failure changes during a run. `labpage::risk` measures that
+//! probability.
 
 use std::fmt;
 
@@ -57,7 +58,7 @@ pub struct Jump {
     pub before: u32,
     /// The failure probability at the end of the interval, in percent.
     pub after: u32,
-    /// A description of the event, between `from` and `to`, that most likely caused the rise in failure probability.
+    /// A description of the event in this interval that most likely caused the rise in failure probability.
     pub what: String,
 }
 

@@ -1,5 +1,4 @@
-//! Defines `RunRecord`, which extends the older [`Record`] with a field for everything that a report or the grader
-//! needs.
+//! Defines `RunRecord`, which extends the older [`Record`] with the additional fields that reports and the grader need.
 
 mod stored;
 
@@ -42,8 +41,8 @@ use crate::stop::Stop;
 #[serde(try_from = "Stored", into = "Stored")]
 #[non_exhaustive]
 pub struct RunRecord {
-    /// The verdict, report and measurements. In a file, a `Record` encodes some of the fields below as extra
-    /// `warnings`. Those extra warnings are not included here.
+    /// The verdict, report and measurements. In a file, some of the fields below are encoded as extra `warnings` of the
+    /// `Record`. In memory, `base` does not include those extra warnings.
     pub base: Record,
     /// The test's line number in its source file; `None` in records from earlier releases.
     pub line: Option<u32>,

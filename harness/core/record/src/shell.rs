@@ -30,7 +30,7 @@ pub fn portable(command: &str) -> String {
     }
 }
 
-/// Converts a record's command to the form used on this operating system.
+/// Rewrites a command from a run record so that it works in this operating system's shell.
 pub fn local(command: &str) -> String {
     if cfg!(windows) { portable(command) } else { command.to_owned() }
 }

@@ -63,7 +63,7 @@ pub struct Reduction {
 pub struct Shrunk {
     /// The number of injected faults, such as crashes and partitions.
     pub faults: Reduction,
-    /// The number of client operations and commands submitted to servers.
+    /// The number of client operations, plus the number of commands submitted to servers.
     pub commands: Reduction,
     /// The number of messages that were lost, duplicated, delayed or held back.
     pub messages: Reduction,

@@ -105,8 +105,8 @@ pub fn position(record: &RunRecord) -> (&str, &str, Option<u32>, &str) {
 /// Earlier lab parts come first, because later parts build on them. Within a part, the test that is defined first has
 /// the highest priority.
 ///
-/// If that test and most others pass, the bug probably violates just one rule. In that case, the additional tests come
-/// before MIT's tests, because each additional test is named after the rule that it checks.
+/// If a part's first test passes, and so do most of its other tests, the bug probably violates just one rule. The
+/// additional tests then come before MIT's tests, because each additional test is named after the rule that it checks.
 pub fn failures_in_order<'a>(
     records: &[&'a RunRecord],
     is_mits: &dyn Fn(&str) -> bool,
@@ -124,8 +124,8 @@ pub fn failures_in_order<'a>(
         // condition. A `todo!` is the less informative of the two.
         let says_little = (record.is_unwritten(), record.cause == Some(Cause::UnmetPremise));
         let is_cost = record.verdict == Verdict::Budget;
-        // An exceeded budget sorts after any safety violation in the same part. This takes precedence over the rule
-        // that generated runs sort after other tests.
+        // A budget failure sorts after any safety violation in the same part. This holds even for a violation in a
+        // generated run, although generated runs normally sort after other tests.
         let can_wait = is_cost && of_part().any(|other| other.verdict == Verdict::Safety);
         (
             &record.part,

@@ -39,12 +39,12 @@ impl Stop {
     /// The directory for debugger scripts, relative to the workspace. `.vscode/launch.json` also refers to it.
     pub const SCRIPTS: &str = "target/debugger";
 
-    /// The name of the lldb script that a test writes each time it stops in the debugger. The script sets a breakpoint
-    /// in the solution's code.
+    /// The name of the lldb script that sets a breakpoint in the solution's code. A test rewrites this script each time
+    /// the test stops in the debugger.
     pub const LLDB_FILE: &str = "arrive.lldb";
 
-    /// The name of the gdb script that a test writes each time it stops in the debugger. The script has the commands
-    /// for gdb to run after reaching the solution's code.
+    /// The name of the script that gdb runs after reaching the solution's code. A test rewrites this script each time
+    /// the test stops in the debugger.
     pub const GDB_FILE: &str = "arrive.gdb";
 }
 

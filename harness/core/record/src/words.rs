@@ -2,8 +2,8 @@
 
 pub use crate::time::seconds;
 
-/// The log topic that `Failure::about` uses to say what a failure concerns. The text of each such event is the name of
-/// a client or of a timeline track.
+/// The log topic under which `Failure::about` records the subject of a failure. The logged text is the name of a client
+/// or of a timeline track.
 pub const SUBJECT: &str = "subject";
 
 /// Returns `true` if this is the name of a client, such as `C3`.

@@ -1,4 +1,5 @@
-//! Keeps code and replay files from earlier releases working: deprecated aliases, old test names and failure titles.
+//! Compatibility with code and replay files from earlier releases: deprecated aliases, old test names and old failure
+//! titles.
 
 use crate::Test;
 use crate::method::HuntTarget;
@@ -126,7 +127,8 @@ const OUTPUT: [&[&str]; 2] = [
     ],
 ];
 
-/// Returns `true` if a failure titled `title` may be the same failure that a replay file records as `in_file`.
+/// Returns `true` if two titles may name the same failure. `in_file` is the title in a replay file, and `title` is the
+/// title that is reported now.
 pub(crate) fn is_same_failure(in_file: &str, title: &str) -> bool {
     in_file == title
         || TITLES.contains(&(in_file, title))

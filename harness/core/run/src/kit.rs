@@ -60,8 +60,8 @@ impl Kit for () {}
 
 /// A kit's analysis of one recorded run, returned by [`Kit::analyse`].
 pub trait Analysis {
-    /// Looks for the failure's cause at the start of the run, which a partial recording omits, and adds the result to
-    /// this analysis. The `record` callback produces a recording of the start.
+    /// Extends this analysis by looking for the failure's cause at the start of the run. A partial recording omits the
+    /// start, so the `record` callback provides a recording of that part.
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
@@ -78,15 +78,17 @@ pub trait Analysis {
         Blame::default()
     }
 
-    /// Returns the node and time of the violation shown on the report's `earlier` line.
+    /// Returns where and when a rule was violated before the failure. The report shows this violation on the line
+    /// labelled `earlier`.
     #[doc(hidden)]
     fn earlier_violation(&self) -> Option<Stop> {
         None
     }
 
     /// Renders the run's timeline page, and sets [`Record::lost`] to a description of when the failure became likely.
-    /// Each of the `samples` says how often the failure recurred when the run was continued from one point in time with
-    /// different random choices.
+    ///
+    /// Each sample comes from reruns that follow the original run up to some time, and then make different random
+    /// choices. The sample says how many of those reruns had the same failure.
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String;
 }
 

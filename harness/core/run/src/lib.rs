@@ -1,7 +1,7 @@
 //! Runs a simulated test on many seeds, and explains its failures. It works with any protocol.
 //!
-//! When a seed fails, the runner shrinks the run by removing faults, records the smaller run for the report and the
-//! timeline, and estimates when the failure became likely.
+//! When a seed fails, the runner shrinks the run by removing faults, and records the smaller run for the report and the
+//! timeline. It also estimates the point in the run at which the failure became likely.
 //!
 //! ```text
 //!  Test + scenario ──▶ one run per seed ──▶ Record ──▶ terminal, LAB_RECORDS, grade
@@ -21,8 +21,8 @@
 //! - [`Test`] declares a test's part, title and points, and runs its scenario: a closure that drives a
 //!   [`labworld::World`].
 //! - [`Settings`] holds the parsed `LAB_` variables, and [`log`] prints a run's log in columns.
-//! - [`Replay`] describes how to reproduce a run that was shrunk, or found by systematic [`search`] or by fuzzing
-//!   (a [`hunt`]).
+//! - [`Replay`] describes how to reproduce a run. The run may come from shrinking, from a systematic [`search`] or from
+//!   fuzzing (a [`hunt`]).
 //! - A [`Kit`] adds protocol-specific analysis. The Raft kit is in `labrunner`.
 //! - [`unwritten`] lists the `todo!`s that a student has yet to implement.
 //! - Out of scope: selecting tests and assigning them to processes (`labmain`), and code that runs at every simulation

@@ -22,7 +22,7 @@ pub struct Limits {
 pub enum Guide {
     /// The default. It behaves the same as [`Guide::Coverage`].
     Both,
-    /// Coverage guidance: runs continue from the rare states in the corpus.
+    /// Coverage guidance: new runs continue from states that earlier runs have rarely reached.
     Coverage,
     /// An alias for [`Guide::None`]: the hunt is unguided.
     Lineage,
@@ -33,7 +33,7 @@ pub enum Guide {
 /// Where a hunt looks for bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HuntTarget {
-    /// The protocol that the servers run, such as Raft. Some runs are checked against the protocol's specification.
+    /// The servers' protocol, such as Raft. The hunt also checks some of its runs against the protocol's specification.
     Servers,
     /// A service built on top of the servers' protocol.
     Service,

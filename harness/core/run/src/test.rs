@@ -108,10 +108,10 @@ impl Test {
         Test { runs_per_seed: runs, ..self }
     }
 
-    /// Adds one run to [each seed's batch](Self::runs_per_seed) for each of the scenario's `cases` numbered cases.
+    /// Adds `cases` runs to [each seed's batch](Self::runs_per_seed): one for each numbered case of the scenario.
     ///
-    /// Every run in a batch has its own derived seed. The case number is encoded in that derived seed, which therefore
-    /// fully determines the run. The scenario reads the number with [`Seed::case`](labrecord::Seed::case).
+    /// Every run in a batch has its own derived seed. That seed encodes the case number, so the seed alone determines
+    /// the run. The scenario reads the number with [`Seed::case`](labrecord::Seed::case).
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Test {
         Test { cases, ..self }
@@ -136,9 +136,10 @@ impl Test {
         Test { seeds_std_hashers: true, ..self }
     }
 
-    /// Adds `--ignored` to the `rerun` command that a failure report prints.
+    /// Makes failure reports add `--ignored` to their `rerun` command.
     ///
-    /// A test marked `#[ignore]` does not have to call this. By default, its `rerun` command has `--include-ignored`.
+    /// Calling this is optional, even for a test marked `#[ignore]`. By default, the `rerun` command for such a test
+    /// has `--include-ignored`.
     pub const fn ignored(self) -> Test {
         Test { ignored: true, ..self }
     }

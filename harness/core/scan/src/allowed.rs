@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::is_source_of;
 
-/// The library items that one lab's manifest allows, and the crates that students write in that lab.
+/// One lab's allowlist of library items, together with that lab's student crates.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Allowance {
     /// The crates that students write in the lab.
@@ -44,8 +44,8 @@ const STD: &str = "any array ascii assert assert_eq assert_ne borrow boxed cell 
 /// that starts with `*` allows glob imports from the crate.
 ///
 /// A lab's list may also forbid a name (`-Volume`) or a method without arguments (`-.exists`). Other labs may use the
-/// same name for something else, so such a list applies only to its own lab. It is left out if `file` is given and is
-/// not in one of that lab's crates.
+/// same name for something else, so a list that forbids anything applies only to its own lab. If `file` is given, the
+/// result includes such a list only if `file` is in one of that lab's crates.
 pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a str, String> {
     let mut allowed = BTreeMap::from(ALLOWED.map(|(name, items)| (name, items.to_owned())));
     let lists = labs.iter().flat_map(|lab| {
@@ -60,7 +60,7 @@ pub fn allowed<'a>(labs: &'a [Allowance], file: Option<&str>) -> BTreeMap<&'a st
     allowed
 }
 
-/// Returns the names that an allowlist forbids, which are its items that start with `-`.
+/// Returns the names that an allowlist forbids. The list marks each such name with a leading `-`.
 pub(crate) fn forbidden(list: &str) -> impl Iterator<Item = &str> {
     list.split_whitespace().filter_map(|item| item.strip_prefix('-'))
 }

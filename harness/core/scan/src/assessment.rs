@@ -14,7 +14,7 @@ use crate::work::Work;
 pub struct Assessment {
     /// The reasons why crates could not be read, one per unreadable crate.
     pub unreadable: Vec<String>,
-    /// The dependencies that the student has added, which are unavailable in grading.
+    /// The dependencies that the student has added. They are not available during grading.
     pub added: Vec<Added>,
     /// The name of the first dependency in `added` that the student's code needs in order to compile, if any.
     pub missing: Option<String>,

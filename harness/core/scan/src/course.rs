@@ -13,7 +13,8 @@ use crate::rubric::Rubric;
 /// The git config key that records which workspace a learner's lab folder was created from.
 pub const SOURCE: &str = "raftlab.source";
 
-/// Returns the workspace from which `grade learn` last set up `folder`, or `None` if it is not a learner's lab folder.
+/// Returns the workspace that `grade learn` copied from when it last set up `folder`. Returns `None` if `folder` is not
+/// a learner's lab folder.
 pub fn source_of(folder: &Path) -> Option<PathBuf> {
     let mut git = Command::new("git");
     let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;

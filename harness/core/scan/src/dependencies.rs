@@ -7,8 +7,8 @@ use std::{fmt, fs};
 use serde::Deserialize;
 use toml::Value;
 
-/// A key in the `package.metadata` table of a handout's `Cargo.toml`. Its value lists the dependencies that the crate
-/// has in grading, in the format that [`declared`] returns.
+/// A key in the `package.metadata` table of a handout's `Cargo.toml`. Its value lists the dependencies that grading
+/// provides to the crate. The list has the same format as the result of [`declared`].
 pub const GRADED: &str = "graded-dependencies";
 
 /// Advice on replacing popular crates. Each entry has space-separated crate names, and says what to use instead.
@@ -48,7 +48,8 @@ struct Manifest {
     target: BTreeMap<String, Manifest>,
 }
 
-/// Returns a manifest's dependencies as `name`, and the features that it enables as `name/feature`.
+/// Returns a manifest's dependencies and their enabled features. A dependency has the form `name`, and a feature has
+/// the form `name/feature`.
 ///
 /// Dev-dependencies are omitted, because grading does not build unit tests.
 pub fn declared(manifest: &str) -> BTreeSet<String> {

@@ -20,8 +20,8 @@ const PANICS: &str =
 pub(crate) const DISK_METHODS: &str =
     "canonicalize exists is_dir is_file is_symlink read_dir read_link symlink_metadata try_exists";
 
-/// The names that a glob import brings in from each of these forbidden modules. The scan looks for them to tell whether
-/// the import is used. A glob import from any other forbidden module always counts as used.
+/// Forbidden modules, each with the names that a glob import brings in. A glob import of one of these modules counts as
+/// used if the code mentions one of its names. A glob import of any other forbidden module always counts as used.
 pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
     (
         "std::fs",
@@ -32,8 +32,8 @@ pub(crate) const MODULE_ITEMS: [(&str, &str); 2] = [
     ("std::net", "TcpListener TcpStream ToSocketAddrs UdpSocket"),
 ];
 
-/// Trait methods that come from a forbidden module but can be called on allowed types, as `(module, method)`. A call to
-/// such a method does not name the trait, but counts as using the import from that module.
+/// The methods of traits in forbidden modules, as `(module, method)`. Code can call these methods on allowed types
+/// without naming the trait. The scan treats such a call as a use of the import from `module`.
 pub(crate) const TRAIT_METHODS: [(&str, &str); 3] =
     [("std::net", "to_socket_addrs"), ("std::os", "as_fd"), ("std::os", "as_raw_fd")];
 

@@ -28,7 +28,8 @@ pub struct Lab {
     #[serde(default)]
     pub default: bool,
     pub parts: Vec<String>,
-    /// The crates whose `src` folders students write. Each is in a top-level folder of the same name.
+    /// The crates that students implement by writing the `src` folder. Each crate is in a top-level folder named after
+    /// the crate.
     pub crates: Vec<String>,
     /// The names of the other labs whose crates this lab uses.
     #[serde(default)]
@@ -37,8 +38,8 @@ pub struct Lab {
     pub tests: String,
     /// The name of the lab's test target in the `tests` package. Several labs may share a target.
     pub binary: String,
-    /// The threshold at which `grade doctor` reports a machine as slow: the CPU time, in seconds, for running all of
-    /// the lab's tests on one seed.
+    /// The expected maximum CPU time, in seconds, for running all of the lab's tests on one seed. `grade doctor`
+    /// reports a machine as slow if the tests take longer.
     pub cpu_seconds: Option<u64>,
     /// The names of the lab's tests that MIT's version of the lab also has.
     #[serde(default)]
@@ -58,20 +59,21 @@ pub struct Lab {
     /// Folders of packages that are handed out even though no test depends on them.
     #[serde(default)]
     pub packages: Vec<String>,
-    /// Files to omit from a handout that does not include this lab. A trailing `/` marks a folder, and `*` matches one
-    /// path component.
+    /// Files that are omitted from a handout unless the handout includes this lab. A trailing `/` marks a folder, and
+    /// `*` matches one path component.
     #[serde(default)]
     pub files: Vec<String>,
     /// The skeleton folder that students get in place of each crate's `src`, keyed by crate name. Defaults to
     /// `CRATE/skeleton`.
     #[serde(default)]
     pub skeleton: BTreeMap<String, String>,
-    /// The library items that the source scan allows in solutions. Maps each workspace library that the lab's crates
-    /// depend on to a space-separated list of its allowed items.
+    /// The library items that the source scan allows in solutions. Each key is a workspace library that the lab's
+    /// crates depend on. Its value lists the allowed items, separated by spaces.
     #[serde(default)]
     pub allowed: BTreeMap<String, String>,
-    /// If this lab extends an earlier lab's crate, maps that crate's name to a folder of stand-in modules. When the
-    /// crate is supplied to students, the stand-ins replace the modules that would reveal this lab's solution.
+    /// Used if this lab extends an earlier lab's crate. Maps that crate's name to a folder of stand-in modules. Some of
+    /// the crate's real modules would reveal this lab's solution, so the stand-ins replace them when the crate is
+    /// supplied to students.
     #[serde(default)]
     pub without: BTreeMap<String, String>,
     /// The crates for which the course uses the staff's version, each with the location of that version. This is set
@@ -161,8 +163,8 @@ impl Lab {
         by_part.or_else(|| hosted().find(|lab| lab.crates.contains(&test.lab)))
     }
 
-    /// Returns `true` if grading replaces the student's crate `name` with the staff's version. The answer applies to
-    /// this lab's tests for the crate `subject`.
+    /// Returns `true` if the grader replaces the student's crate `name` with the staff's version. `subject` is the
+    /// crate that this lab is testing, and may differ from `name`.
     ///
     /// Call this only if the course has a staff version of `name`. Pass `true` for `is_supplied` if students receive
     /// that version, and `false` if only the grader has it (`reference` in `grade.toml`).

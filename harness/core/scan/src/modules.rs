@@ -1,7 +1,7 @@
 //! Finds the files that the compiler reads, by following the `mod` declarations from each `lib.rs`.
 //!
-//! A file that this module misses is left out of the build as well as the scan. A bug here therefore cannot let
-//! unscanned code into the build.
+//! If this module misses a file, that file is neither scanned nor built. A bug here therefore cannot let unscanned code
+//! into the build.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,8 @@ pub(crate) struct Load {
 
 /// Returns the files that the compiler reads for `crates`.
 ///
-/// The result maps each path that the compiler looks for to the path of the submitted file. The two can differ in
-/// letter case if the student's file system is case-insensitive.
+/// Each key is a path that the compiler looks for, and its value is the path of the submitted file. The two paths can
+/// differ in letter case if the student's file system is case-insensitive.
 pub(crate) fn needed(
     sources: &Sources,
     crates: &[&str],

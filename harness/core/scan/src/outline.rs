@@ -55,7 +55,7 @@ pub(crate) enum Code {
     },
     /// A `cfg` condition, which may be either true or false in the grading build.
     Conditional,
-    /// Syntax that reveals something that an enclosing macro could do with its arguments, such as assembling a path.
+    /// Syntax inside a macro that shows what the macro can do with its arguments, such as assembling a path.
     Ability(Ability),
     /// Code that the scan could not fully parse. The string is a description of that code, for the scan's report.
     Unparsed(String),
@@ -67,7 +67,7 @@ pub(crate) enum Item {
     Module {
         is_inline: bool,
     },
-    /// A type or a trait. Holds the names of the types that a value of it contains, such as a struct's field types.
+    /// A type or a trait. The `TypeNames` lists the types contained in its values, such as a struct's field types.
     Type(TypeNames),
     /// A function, constant or static.
     Value,
@@ -183,8 +183,8 @@ struct Collector {
     string_line: Option<usize>,
     /// The available type information for the variables bound by the pattern that is being visited.
     origin: Arc<Origin>,
-    /// While a macro's tokens are being scanned, the variable or field that the previous token names. If a method call
-    /// follows, this is its receiver.
+    /// The variable or field named by the previous token in a macro. If a method call comes next, this variable or
+    /// field is the call's receiver.
     previous: Place,
 }
 

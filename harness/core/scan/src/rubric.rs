@@ -37,8 +37,8 @@ pub struct Rubric {
 pub enum Graded {
     #[default]
     All,
-    /// Grade only the tests that MIT's labs also have, plus any tests that the policy assigns points to. The points of
-    /// a part's ungraded tests are divided among that part's MIT tests.
+    /// Grade only the tests that MIT's labs also have, plus any test that has points in the policy. Within each part,
+    /// the MIT tests share the points of the ungraded tests.
     Mit,
 }
 
@@ -169,8 +169,8 @@ impl Rubric {
         let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
         let is_mit = |about: &&About| mit.contains(&&*about.test);
         let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|test| &test.part).collect();
-        // A part without MIT tests is graded in full in two cases: the policy assigns points to the part, or its whole
-        // lab has no MIT counterpart.
+        // If a part has no MIT tests, all of its tests are still graded in two cases: the policy assigns points to the
+        // part, or the part belongs to a lab that has no MIT tests at all.
         let is_graded_whole = |part: &String| {
             let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mits_tests().is_empty();
             !mit_parts.contains(&part)

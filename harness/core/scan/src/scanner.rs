@@ -1,15 +1,18 @@
 //! Scans a submission's sources for code that could be used to cheat.
 //!
-//! A submission runs in the same process as the tester. Some ways to cheat there cannot be prevented by the operating
-//! system, such as a `static` that all servers of a cluster share, so the scan looks for them in the sources.
+//! A submission runs in the same process as the tester, so the operating system cannot prevent every way to cheat. For
+//! example, all servers of a cluster could share a `static`. The scan looks for such code in the sources.
 //!
-//! The scan works in three steps. It reduces each file to *facts*: what the file declares, imports and refers to
-//! (`outline.rs`). It resolves each path through the imports to a library item (`names`). It then looks up the rule for
-//! that item (`rules`).
+//! The scan works in three steps:
 //!
-//! An item is either allowed (`allowed.rs`, and `allowed` in each `lab.toml`), flagged or forbidden (`forbidden.rs`),
-//! or unknown. The scan is [sure](Certainty) only about forbidden items. It reports flagged and unknown items for
-//! manual review, so it also finds tricks that we have not thought of.
+//! 1. Reduce each file to *facts*: what the file declares, imports and refers to (`outline.rs`).
+//! 2. Resolve each path to a library item, by following the imports (`names`).
+//! 3. Look up the rule for that item (`rules`).
+//!
+//! An item is allowed, flagged, forbidden or unknown. Allowed items are listed in `allowed.rs`, and under `allowed` in
+//! each `lab.toml`. Flagged and forbidden items are listed in `forbidden.rs`. The scan is [sure](Certainty) only about
+//! forbidden items. It reports flagged and unknown items for manual review, so it also finds tricks that we have not
+//! thought of.
 //!
 //! Some verdicts depend on other files: whether a `static` can change (`statics`), whether an import is used
 //! (`imports`), and whether a method is one of std's timed waits (`waits`).
@@ -48,7 +51,7 @@ use crate::allowed::Allowance;
 use crate::outline::{Code, End, Fact, Gate, Outlines};
 use crate::{Files, is_source_of, syntax};
 
-/// A file that grading may compile, without its test-only code.
+/// A source file that grading may compile. The file's test-only code is left out.
 struct Source<'a> {
     file: &'a str,
     crate_name: &'a str,
@@ -80,8 +83,9 @@ fn read(files: &Files, mut outlines: Outlines) -> (Vec<Source<'_>>, Macros) {
     for source in &mut sources {
         source.facts.retain(|fact| !macros.keep_test_mark(&fact.scope));
     }
-    // A macro that the submission defines but never invokes is probably dead code. It cannot be skipped, because a
-    // library's macro could invoke it. Mark its body as `Gate::Unclear`, which means "probably not compiled".
+    // If the submission defines a macro but never invokes it, the macro is probably dead code. The scan cannot skip the
+    // body, because a library's macro could still invoke it. So mark the body as `Gate::Unclear`, which means "probably
+    // not compiled".
     for Fact { scope, .. } in sources.iter_mut().flat_map(|source| &mut source.facts) {
         if scope.definition.as_deref().is_some_and(|name| macros.expansions(name).next().is_none())
         {
@@ -97,7 +101,7 @@ fn facts<'a>(sources: &'a [Source]) -> impl Iterator<Item = &'a Fact> {
 
 /// The results of a scan.
 pub struct Report {
-    /// The findings, sorted so that those the scan is sure about come first.
+    /// The findings. Those that the scan is sure about come first.
     pub objections: Vec<Objection>,
     pub hash_order: HashOrder,
 }
@@ -134,8 +138,8 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
             Checks { site, rules, macros, names, statics, used, objections }.run();
         }
     }
-    // Hitting the step limit for name resolution is itself a finding. Otherwise a submission could get anything past
-    // the scan by making it give up.
+    // Report a finding if name resolution hit its step limit. Otherwise a submission could hide any code by making the
+    // scan give up.
     if names.is_exhausted() {
         let what = "too many modules and imports to follow";
         objections.push(Objection::new(
@@ -158,8 +162,8 @@ pub fn needs(files: &Files, library: &str) -> bool {
     let mut is_named = false;
     for fact in facts(&sources) {
         match &fact.code {
-            // Return `false` whenever there is doubt: `cfg` may disable the code that uses `library`, or that name may
-            // refer to one of the submission's own modules.
+            // Return `false` if in doubt. A `cfg` may disable the code that uses the crate, or the submission may have
+            // its own module with the crate's name.
             Code::Conditional => return false,
             Code::Definition(name, _) if *name == library => return false,
             Code::Path(path, usage) => {
@@ -199,8 +203,8 @@ pub fn blocking_uses(files: &Files) -> Vec<String> {
     uses
 }
 
-/// Returns the files that [`report`] scans. The build must contain only these files, because a macro could load a
-/// skipped file and so compile unscanned code.
+/// Returns the files that [`report`] scans. The build must contain only these files. Otherwise a macro could load a
+/// skipped file, and unscanned code would be compiled.
 pub fn scanned(files: &Files) -> Files {
     let compiled = test_files::compiled(files, &mut Outlines::default());
     compiled.into_keys().map(|file| (file.to_owned(), files[file].clone())).collect()

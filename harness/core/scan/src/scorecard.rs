@@ -82,8 +82,8 @@ pub fn notes<'a>(marks: impl IntoIterator<Item = &'a Mark>, rubric: &Rubric) -> 
     notes + &violation(&[graded, ungraded].concat()).unwrap_or_default()
 }
 
-/// Returns a warning about the first safety violation that `view` revealed in a passing test, so that full marks are
-/// not mistaken for a correct solution.
+/// Returns a warning if `view` revealed a safety violation in a passing test. Without the warning, a student might take
+/// full marks to mean that the solution is correct. Only the first violation is mentioned.
 fn violation(marks: &[&Mark]) -> Option<String> {
     let mut passed = marks.iter().filter(|mark| mark.has_passed);
     let (test, ViewViolation { title, rerun }) =
@@ -128,8 +128,8 @@ fn limits(marks: &[&Mark], limits: Limits) -> Vec<String> {
             about.test
         ));
     }
-    // Warn only if the course has lowered the memory limit. The default limit is above the heap budget, which every
-    // run already enforces.
+    // Warn only if the course has lowered the memory limit. The default limit needs no warning, because every run
+    // already enforces a smaller heap budget.
     if limits.memory_mib < Limits::default().memory_mib && passed().next().is_some() {
         notes.push(format!(
             "Grading limits a test to {} MiB of address space, which is not checked here.",

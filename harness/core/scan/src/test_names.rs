@@ -1,7 +1,7 @@
 //! Classifies tests by their names, which encode the crate, the lab part and the kind of test.
 
-/// The module name of the tests that run servers as real processes. It also serves as their lab part, in place of a
-/// name such as `3A`.
+/// The name of the module whose tests run servers as real processes. These tests have no lab part such as `3A`, so this
+/// name is used as their part.
 pub const REAL: &str = "real";
 
 pub fn is_real(name: &str) -> bool {

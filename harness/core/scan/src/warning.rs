@@ -36,14 +36,15 @@ pub struct Warning {
     pub forbidden: Option<String>,
     /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
     pub forfeits: BTreeMap<String, String>,
-    /// One line of text for each crate whose tested version differs from the one that grading uses. For example, the
-    /// tests may have just run on the student's version, while grading uses the staff's.
+    /// One line of text for each crate for which the tests and grading use different code. For example, the tests may
+    /// have just run on the student's version of a crate, while grading uses the staff's version.
     pub caveats: BTreeSet<String>,
 }
 
-/// Scans the crates that `tests` use, and returns the warnings. The tests must be in the test binary of the lab `host`.
+/// Scans the crates that `tests` use, and returns the warnings. `host` is the lab whose test binary contains the tests.
 ///
-/// A scan costs as much as several short tests, so a clean result is cached next to `program`, the running executable.
+/// A scan costs as much as several short tests, so a clean result is cached. The cache file is stored next to the
+/// running executable, whose path is `program`.
 pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Path>) -> Warning {
     let mut warning = Warning::default();
     let mut used = BTreeSet::new();
@@ -141,7 +142,7 @@ fn text(Assessment { unreadable, added, rejected, flagged, .. }: &Assessment) ->
     list(heading, costly) + &list(&format!("note: this code {UNSURE}"), flagged)
 }
 
-/// Returns the first few entries under a heading, or nothing if there are none.
+/// Formats a heading followed by the first few entries. Returns an empty string if there are no entries.
 fn list(heading: &str, mut entries: Vec<String>) -> String {
     if entries.is_empty() {
         return String::new();
@@ -161,7 +162,7 @@ mod tests {
     use crate::manifest;
     use crate::rubric::Rubric;
 
-    /// Returns the warning for one test in `part`, with the scan cache enabled.
+    /// Runs `warning` on a single test that belongs to `part`. The scan cache is enabled.
     fn check(root: &Path, part: &str, policy: &str) -> Warning {
         let labs = manifest::read_all(root).unwrap();
         let course = Course { root: root.into(), labs, rubric: Rubric::parse(policy).unwrap() };

@@ -1,5 +1,5 @@
-//! Collects a student's work: the Rust files that the compiler reads from the `src` folders of the labs' crates, and
-//! nothing else.
+//! Collects a student's work from the `src` folders of the labs' crates. The work consists only of the Rust files that
+//! the compiler reads.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -41,8 +41,8 @@ pub struct Work {
 }
 
 impl Work {
-    /// Keeps the sources that the compiler reads. A crate that cannot be read is left out, so that only the labs that
-    /// use it lose points.
+    /// Keeps the sources that the compiler reads. If a crate is unreadable, it is left out and the other crates are
+    /// kept. Only the labs that use the unreadable crate then lose points.
     pub fn of(sources: Sources, crates: &[&str]) -> Work {
         Work::select(sources, crates, &mut Outlines::default())
     }
@@ -146,7 +146,7 @@ pub fn unused(files: &Files, crates: &[&str]) -> Vec<String> {
     sources.into_keys().filter(|path| !needed.contains_key(path)).collect()
 }
 
-/// Removes the files that the compiler reads for a crate from `sources`, and returns them.
+/// Finds the files that the compiler reads for one crate. Removes those files from `sources`, and returns them.
 fn take_crate(sources: &mut Sources, name: &str, outlines: &mut Outlines) -> Result<Files, String> {
     let mut files = Files::new();
     let mut unavailable = None;
@@ -170,8 +170,8 @@ fn is_rust(path: &str) -> bool {
     Path::new(path).extension().is_some_and(|found| found == "rs")
 }
 
-/// Returns `true` if `path` names a Rust file and is valid on every system. So that it cannot collide with another
-/// path, it must not contain `..`, or a folder name that is empty or has a dot.
+/// Returns `true` if `path` names a Rust file and is valid on every system. The path must not contain `..`, and its
+/// folder names must not be empty or contain a dot. These rules keep two paths from colliding.
 ///
 /// Hidden files are rejected, because `tar` on macOS adds metadata files such as `._lib.rs`, which are not Rust.
 pub fn is_gradable(path: &str) -> bool {

@@ -18,8 +18,9 @@ struct Abort {
     hint: &'static str,
 }
 
-/// The text that identifies labrt's message for a double panic, in which a destructor panicked while an earlier panic
-/// was unwinding. The message describes the earlier panic, and the indented lines after it become the report's hint.
+/// The text that identifies labrt's message for a double panic. A double panic occurs when a destructor panics while an
+/// earlier panic is unwinding. The message describes the earlier panic. The indented lines after the message become the
+/// report's hint.
 const FIRST_PANIC: &str = " panicked first: ";
 
 const ABORTS: [Abort; 4] = [

@@ -33,8 +33,8 @@ const FLAGS: [[&str; 3]; 17] = [
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// The default format. It is like `Pretty`, but each failure's line includes its title, and failures are not listed
-    /// again at the end.
+    /// The default format. It is like `Pretty`, but a failed test's result line includes the title of the failure
+    /// report. Failures are also not listed again at the end.
     Lab,
     Pretty,
     Terse,

@@ -33,8 +33,8 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     let mut rest: Vec<&String> = tests.iter().filter(|test| **test > last).collect();
     rest.retain(|test| abouts.iter().all(|about| about.test != **test));
     rest.sort();
-    // The worker has already called the first test in `rest`, which gave no description. The loop below skips that
-    // test, unless the worker timed out or was killed by another program.
+    // The worker has already called the first test in `rest`, and got no description from it. The loop below calls that
+    // test again only if the worker timed out or was killed by another program.
     let was_disturbed = end.is_from_outside() || end == End::OutOfTime;
     if let Some(test) = rest.first().filter(|_| end == End::OutOfTime) {
         terminal::err(&terminal::fit(&format!(
@@ -53,8 +53,8 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     Ok(abouts)
 }
 
-/// Starts a worker for `tests`, and returns the descriptions that it sent and how it ended. The worker is given no
-/// seeds, so it does not run any scenario.
+/// Starts a worker for `tests`. Returns the descriptions that the worker sent, and how the worker ended. The worker is
+/// given no seeds, so it does not run any scenario.
 fn ask(mut command: Command, tests: &[String]) -> io::Result<(Vec<About>, End)> {
     command.env("LAB_SUPERVISOR", "stdin");
     let limits = Limits { wall: PATIENCE, print: 1, stop: &AtomicBool::new(false) };

@@ -6,8 +6,8 @@ use std::io;
 use labrecord::{DoesNotRepeat, Order, RunRecord, Seed, Shrunk, ViewViolation};
 use serde::{Deserialize, Serialize};
 
-/// The request that a worker reads at startup, as one line of JSON. If `session` is `None`, the job has the same format
-/// as a plain [`Order`].
+/// The request that a worker reads at startup. It is sent as one line of JSON. If `session` is `None`, the JSON is the
+/// same as for a plain [`Order`].
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Job {
     #[serde(flatten)]
@@ -119,7 +119,7 @@ pub enum Pending {
 /// highest cost is printed.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Remark {
-    /// The cost of the slow coding pattern, as a percentage of the cost that triggers a warning.
+    /// The cost of the slow coding pattern, as a percentage of the warning threshold.
     pub percent: u64,
     pub line: String,
 }

@@ -8,7 +8,8 @@
 //!
 //! - [`process`] spawns a worker, reads its messages, and terminates it.
 //! - [`loops`] limits the time lost to infinite loops.
-//! - [`pinned`] and [`clock`] ensure that rebuilding the binary or suspending the process does not affect a verdict.
+//! - [`pinned`] keeps the current test binary available, so that a rebuild does not affect a verdict.
+//! - [`clock`] ignores the time during which the process is suspended, so that a suspension does not affect a verdict.
 //! - [`describe`] asks a test binary for the titles and points of its tests.
 //! - [`worker`] implements the worker's side of the connection.
 //! - The `grade` commands request specific seeds ([`labrecord::Order`]) and receive one record per seed. Under

@@ -1,11 +1,11 @@
 //! Detects known infinite loops early, so that one loop does not cost three seconds in every test of a submission.
 //!
 //! A task counts as stuck if one of its steps exceeds a timeout. Each run starts with a short timeout, a twelfth of the
-//! usual one. If a step exceeds it, the result is discarded and the run is retried with the usual timeout. If the retry
-//! gets stuck too, that location is recorded as an infinite loop, and later runs that exceed the short timeout at the
-//! same location are not retried.
+//! usual one. If a step exceeds the short timeout, the result is discarded and the run is retried with the usual
+//! timeout. If the retry gets stuck too, the source location is recorded as an infinite loop. A later run is not
+//! retried if it exceeds the short timeout at that location.
 //!
-//! The short timeout therefore never changes the results of a submission whose steps all finish within the usual one.
+//! If all of a submission's steps finish within the usual timeout, the short timeout never changes its results.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -14,7 +14,7 @@ use labrecord::{Order, RunRecord, TOO_MUCH_MEMORY, Verdict};
 use parking_lot::Mutex;
 
 /// The short timeout for one step of a task, in milliseconds. Each run is first tried with this timeout instead of the
-/// usual one. It is ample for a correct server, whose steps take microseconds.
+/// usual one. A correct server's steps take microseconds, so even the short timeout is ample.
 const SHORT_MS: u64 = 250;
 
 /// The places in a submission's code where a task's step has exceeded the short timeout. Each place is identified by
@@ -98,8 +98,8 @@ mod tests {
         RunRecord::new(Record { verdict, signature: Some(place.to_owned()), ..record })
     }
 
-    /// Simulates a test that gets stuck at `place` when it runs with the short timeout. With the usual timeout, its
-    /// verdict is the argument `finally`. Returns the verdict that was accepted, and the number of processes used.
+    /// Simulates a test. Under the short timeout, the test gets stuck at `place`. Under the usual timeout, the test's
+    /// verdict is `finally`. Returns the accepted verdict and the number of processes used.
     fn test(loops: &Loops, place: &str, finally: Verdict) -> (Verdict, u32) {
         let mut watch = Watch::new(Some(loops));
         let process = |count| {

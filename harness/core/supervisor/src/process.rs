@@ -1,4 +1,4 @@
-//! Supervises a worker: sends it the order, checks and collects its answers, and enforces limits.
+//! Supervises a worker: sends it a job, checks and collects its answers, and enforces limits.
 
 mod output;
 
@@ -36,8 +36,8 @@ pub struct Limits<'a> {
     pub wall: Duration,
     /// The number of bytes to keep from the end of the process's output.
     ///
-    /// If this is 0, the output is not captured. A worker whose `Job` has a `session` then has its output relayed to
-    /// the user. Any other process writes wherever its `Command` directs.
+    /// If this is 0, the output is not captured. In that case, the supervisor relays a worker's output to the user if
+    /// the worker's `Job` has a `session`. Any other process writes to the streams that its `Command` specifies.
     pub print: u64,
     pub stop: &'a AtomicBool,
 }
@@ -86,11 +86,11 @@ impl End {
     }
 }
 
-/// A handle to a worker process, which runs tests. Dropping the handle kills the process, and the process exits by
-/// itself if its supervisor dies.
+/// A handle to a worker, which is a process that runs tests. Dropping the handle kills the worker. The worker also
+/// exits by itself if its supervisor dies.
 pub struct Worker<'a> {
     process: Process,
-    /// The stream on which the job was sent. It is kept open because the worker exits when it closes.
+    /// The stream on which the job was sent. Closing this stream makes the worker exit, so it is kept open.
     _orders: Box<dyn io::Write>,
     token: String,
     /// The worker's messages to the supervisor, one line each. The channel disconnects once both the message stream and
@@ -232,7 +232,7 @@ pub fn run_captured(mut command: Command, limits: &Limits) -> io::Result<(End, S
     Ok((end, output.captured()))
 }
 
-/// Returns a flag that Ctrl-C or SIGTERM sets. A second signal ends this process immediately.
+/// Returns a flag that becomes `true` on Ctrl-C or SIGTERM. A second signal ends this process immediately.
 pub fn stop_at_signals() -> io::Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {

@@ -1,7 +1,7 @@
 //! The worker's end of the connection to its supervisor.
 //!
-//! The servers under test run in the worker's process, and must not be able to forge its messages to the supervisor. So
-//! before the first server starts, the worker reads its job and detaches the connection from the standard streams.
+//! The servers under test run in the worker's process, and must not be able to forge messages to the supervisor. Before
+//! the first server starts, the worker therefore reads its job and detaches the connection from the standard streams.
 //! Child processes do not inherit the connection, and every message includes a secret token from the job.
 
 use std::fs::File;
@@ -99,7 +99,7 @@ impl Link {
         }
 
         // Exit when the connection closes, which means that the supervisor is gone. The operating system closes the
-        // supervisor's end even if it is killed with SIGKILL.
+        // connection even if the supervisor is killed with SIGKILL.
         thread::Builder::new().name("supervisor".to_owned()).spawn(move || {
             let _ = io::copy(&mut orders, &mut io::sink());
             system::die()

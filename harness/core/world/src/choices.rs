@@ -32,13 +32,15 @@ use crate::forced::{Choice, Forced, Point, Position};
 use crate::report::{Failure, Verdict};
 use crate::world::World;
 
-/// The failure title for a run that ends without a verdict because shrinking omitted a fault. The original run had all
-/// its faults, so this is never the failure being shrunk, and shrinking discards any rerun that ends with it.
+/// The failure title for a run that ends without a verdict because shrinking omitted a fault.
+///
+/// The original run omits no faults, so its failure never has this title. Shrinking therefore discards any rerun that
+/// ends with this title.
 #[doc(hidden)]
 pub const FAULT_IS_MISSING: &str = "the story needs a fault that was left out";
 
-/// The virtual time that an omitted command takes. It is not zero, so that time still advances in a scenario's retry
-/// loops and they terminate.
+/// The virtual time that an omitted command takes. If this were zero, time would not advance in a scenario's retry
+/// loop, and the loop would never end.
 pub const LEFT_OUT: Duration = Duration::from_micros(100);
 
 /// The shortest wait that shrinking may shorten. Most waits below this length are only polling intervals.
@@ -102,12 +104,12 @@ impl Verb {
 
 /// A kind of fault that a scenario injects itself, rather than through a method of [`Group`](crate::Group).
 ///
-/// Pass it to [`World::injects`] first, so that shrinking can omit the fault. No expectation may depend on such a fault
-/// having happened.
+/// Call [`World::injects`] before injecting such a fault, so that shrinking can omit the fault. The scenario's
+/// expectations must hold even if the fault is omitted.
 ///
-/// Each kind has its own counter, separate from those of the [`Verb`]s, and its own name in replay files, as in
-/// `resend 3`. To be stored as a [`Step`], such a fault borrows the most similar verb, and gets a number from a
-/// reserved range that ordinary steps never reach.
+/// Each kind has its own counter, separate from the counters of the [`Verb`]s. Each kind also has its own name in
+/// replay files, as in `resend 3`. When a scenario fault is stored as a [`Step`], the step uses the most similar verb.
+/// The step's number comes from a reserved range that ordinary steps never reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScenarioFault {
     name: &'static str,
@@ -164,8 +166,8 @@ impl ScenarioFault {
     #[doc(hidden)]
     pub const TORN_SIZE: ScenarioFault = ScenarioFault::of_a_disk("torn-size");
 
-    /// One of the scenario's long waits is cut to a tenth of its length. Unlike other scenario faults, this one is off
-    /// by default. It happens only to the waits whose steps are listed in `Subset::faults`.
+    /// One of the scenario's long waits is cut to a tenth of its length. Unlike other scenario faults, this fault is
+    /// off by default. A wait is shortened only if `Subset::faults` lists the step for that wait.
     #[doc(hidden)]
     pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
 
@@ -182,7 +184,7 @@ impl ScenarioFault {
     /// consecutive, starting at [`BASE`](Self::BASE).
     const SPAN: u64 = 1 << 48;
 
-    // Add new kinds at the end: the position in this list determines the numbers of a kind's steps.
+    // Add new kinds at the end, because a kind's position in this list determines its range of step numbers.
     const KINDS: [ScenarioFault; 16] = [
         ScenarioFault::PAUSE_CLIENT,
         ScenarioFault::KILL_CLIENT,
@@ -250,8 +252,8 @@ impl FromStr for Step {
     }
 }
 
-/// The faults, commands and message faults to keep in a run. A field that is `None` keeps
-/// everything of that kind.
+/// Selects which faults, commands and message faults a run keeps. If a field is `None`, the run keeps everything of
+/// that kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subset {
     /// The faults to inject.
@@ -278,7 +280,7 @@ pub type Events<T> = Vec<(T, Duration, String)>;
 pub struct Happened<Id = Position> {
     /// Faults that were injected.
     pub faults: Events<Step>,
-    /// Commands that a server accepted, and client operations.
+    /// Client operations, and commands that a server accepted.
     pub commands: Events<Step>,
     /// Messages that were lost, duplicated, late or held back.
     pub messages: Events<MessageId>,
@@ -306,8 +308,8 @@ struct Progress {
 }
 
 impl Choices {
-    /// Creates the state for a run that includes only the faults and commands in `kept`. If `record` is `true`, those
-    /// that occur are recorded.
+    /// Creates the state for one run. The run includes only the faults and commands in `kept`. If `record` is `true`,
+    /// each fault and command is recorded when it occurs.
     pub fn new(kept: Subset, record: bool) -> Choices {
         Choices { kept, record, progress: Mutex::default() }
     }
@@ -357,8 +359,8 @@ impl Choices {
         progress.long_waits += 1;
         let step = ScenarioFault::SHORT_WAIT.step(progress.long_waits);
         if listed.contains(&step) {
-            // Treat this like an omitted fault, because a shorter wait can end a fault before it has had the effect
-            // that the scenario expects.
+            // Treat the shortened wait like an omitted fault. The scenario may be waiting for a fault to take effect,
+            // and may now end that fault too soon.
             progress.altered = true;
             return length / 10;
         }

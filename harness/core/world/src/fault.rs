@@ -1,9 +1,10 @@
 //! The faults that the tester can inject, and a switch for disabling one of them.
 //!
-//! A fault that stopped working would go unnoticed, since all tests would still pass. Each fault therefore has a test
-//! in `labstress` that fails if the fault has no effect. To verify that those tests really do fail, `make dead-faults`
-//! builds with the `dead-faults` feature, which disables the fault named by `LAB_DEAD_FAULT`. Other builds do not have
-//! this switch.
+//! If a fault stopped working, the graded tests would still pass, and nobody would notice. `labstress` therefore has a
+//! test for each fault. That test fails if the fault has no effect.
+//!
+//! `make dead-faults` verifies that those tests really do fail. It builds with the `dead-faults` feature, which
+//! disables the fault named by `LAB_DEAD_FAULT`. Other builds do not have this switch.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -64,7 +65,7 @@ impl Fault {
 }
 
 /// Returns whether `make dead-faults` has disabled a fault. This is like [`Fault::is_dead`], but for a fault that has
-/// no variant in `Fault`. `name` is the name of the `labstress` test that checks that the fault works.
+/// no variant in `Fault`. `name` is the name of the fault's test in `labstress`.
 #[inline]
 pub fn is_dead(name: &str) -> bool {
     static DEAD: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("LAB_DEAD_FAULT").ok());

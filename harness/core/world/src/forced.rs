@@ -1,5 +1,5 @@
-//! The faults that systematic exploration and hunts can force, and the *choice points* in a run at which they can be
-//! forced.
+//! The faults that systematic exploration and hunts can force. A fault can be forced only at certain events in a run,
+//! called *choice points*.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -46,8 +46,8 @@ pub enum Choice {
     Stall,
     /// A client submits its next command at this point.
     Propose,
-    /// Checks that the entry that was just applied is durable. A majority of servers is started from copies of their
-    /// disks, and must have the entry.
+    /// Checks the durability of the entry that was just applied. The check starts a majority of the servers from copies
+    /// of their disks. That majority must still have the entry.
     CheckDisks,
     /// The message is lost, and so are later messages from the same sender to the same receiver, for a duration chosen
     /// by the seed.
@@ -109,7 +109,7 @@ impl FromStr for ForcedChoice {
     }
 }
 
-/// The choices forced in a run, keyed by point number.
+/// The choices that a run forces, keyed by the number of the choice point.
 pub type Forced = BTreeMap<u32, Choice>;
 
 /// The position of an entry in a replicated log.
@@ -168,7 +168,7 @@ pub enum Trigger<Id = Position> {
     Gap {
         /// The server that the task belongs to.
         server: ServerId,
-        /// The source locations of the previous critical section and of the task's next lock or channel operation.
+        /// Two source locations: the task's previous critical section, and its next operation on a lock or a channel.
         gap: Gap,
     },
     /// A message between a client and a leader is about to be sent.
@@ -193,7 +193,8 @@ impl<Id: Default> Trigger<Id> {
         }
     }
 
-    /// Returns the event with its save count or entry id cleared, since those depend on how far the run has progressed.
+    /// Returns this event, but resets the `times` of a save or the `id` of an applied entry. Those fields depend on how
+    /// far the run has progressed.
     #[must_use]
     pub fn unnumbered(self) -> Trigger<Id> {
         match self {

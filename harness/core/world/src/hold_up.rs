@@ -1,4 +1,4 @@
-//! Delays a solution's tasks while they hold no lock, to expose code that acts on values that have become stale.
+//! Delays a solution's tasks while they hold no lock. The delays expose code that acts on stale values.
 
 use labrt::time::{self, Duration};
 use labrt::{place, sim};
@@ -12,8 +12,8 @@ use crate::choices::ScenarioFault;
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub enum Gaps {
-    /// Delays a task between releasing a lock and its next lock or channel operation. Both must be in source files
-    /// whose path contains the given string.
+    /// Delays a task after it releases a lock, and before its next lock or channel operation. The release and that
+    /// operation must both be in source files whose path contains the given string.
     BetweenLocks(&'static str),
     /// Delays a task just before a lock or channel operation in a source file whose path contains the given string. The
     /// task must hold no lock. It is delayed even if it has just woken up or returned from a call into Raft.
@@ -30,8 +30,9 @@ impl World {
         &self,
         tasks: &str,
         gaps: Gaps,
-        // A generic method would be compiled at the calling crate's optimization level. Boxing the closure keeps this
-        // method optimized, which matters because the `place::is_in` check below runs on nearly every step.
+        // The closure is boxed so that this method is not generic. A generic method would be compiled at the calling
+        // crate's optimization level. This method must be optimized, because the `place::is_in` check below runs on
+        // nearly every step.
         length: Box<dyn FnMut() -> Option<Duration> + Send>,
     ) {
         let when = match gaps {

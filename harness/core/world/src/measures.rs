@@ -77,8 +77,8 @@ impl Measures {
         *self.retries.lock() = Retries::default();
     }
 
-    /// Records that the test gave a server work directly, for example by calling Raft's `start`. This keeps the
-    /// resulting requests from being mistaken for retries.
+    /// Records a direct call from the test to a server, such as a call to Raft's `start`. The call gives the server new
+    /// work, so the requests that follow must not be mistaken for retries.
     #[doc(hidden)]
     pub fn count_direct_call(&self) {
         self.direct_calls.fetch_add(1, Ordering::Relaxed);

@@ -20,8 +20,8 @@ pub fn server(name: &str) -> Option<ServerId> {
 
 /// Splits a node's name into its group's name, which may be empty, and its name within the group.
 pub fn split(name: &str) -> (&str, &str) {
-    // This runs for every message, and at this crate's optimization level `split_once` and range indexing are several
-    // times slower.
+    // This function runs for every message. At this crate's optimization level, `memchr` and `split_at` are several
+    // times faster than `split_once` and range indexing.
     match memchr::memchr(b'.', name.as_bytes()) {
         Some(dot) => (name.split_at(dot).0, name.split_at(dot + 1).1),
         None => ("", name),

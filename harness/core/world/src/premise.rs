@@ -5,13 +5,12 @@ use crate::report::Failure;
 /// A coverage condition: something that must happen during a test for a pass to count, such as a
 /// read being answered.
 ///
-/// Checks only rule out incorrect behaviour, so without coverage conditions a solution that does
-/// nothing would pass.
+/// Checks only rule out incorrect behaviour. Without coverage conditions, a solution could pass by doing nothing.
 ///
-/// A test declares its conditions along with its points, and the code that observes one calls
-/// [`World::witness`](crate::World::witness). If a scenario ends with a condition unmet, it is
-/// rerun with different random choices, and the test fails only if the reruns miss the condition
-/// too. Choose conditions that every correct solution meets in most runs.
+/// A test declares its conditions along with its points. When the tester sees that a condition is met, it calls
+/// [`World::witness`](crate::World::witness). If a scenario ends with a condition unmet, the scenario is rerun with
+/// different random choices. The test fails only if the reruns miss the condition too. Choose conditions that every
+/// correct solution meets in most runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Premise {
     what: &'static str,
@@ -31,7 +30,7 @@ impl Premise {
         Premise { what, hint }
     }
 
-    /// Returns the failure for a test that missed this condition in all of its `runs`.
+    /// Returns the failure to report when no run of a test met this condition. `runs` is the number of runs tried.
     #[doc(hidden)]
     pub fn never_happened(self, runs: u64) -> Failure {
         let what = self.what;

@@ -10,10 +10,9 @@ pub use labrecord::{Report, Verdict};
 
 /// A failed check: what was expected, what was observed, and where to look.
 ///
-/// Create one with [`safety`](Self::safety), [`liveness`](Self::liveness) or
-/// [`budget`](Self::budget), add details, and call [`raise`](Self::raise) inside the simulation.
-/// That ends the run with a silent panic whose payload is the failure. The test runner adds the
-/// command that reproduces the run.
+/// Create a failure with [`safety`](Self::safety), [`liveness`](Self::liveness) or [`budget`](Self::budget), and add
+/// details. Then call [`raise`](Self::raise) inside the simulation. `raise` ends the run with a silent panic, and the
+/// failure is the panic's payload. The test runner adds the command that reproduces the run.
 ///
 /// ```ignore
 /// Failure::safety("a write was lost")
@@ -37,7 +36,8 @@ pub struct Failure {
     /// A hint about where to look for the bug, phrased to follow the word "check". It should name a rule rather than
     /// give a fix. For a panic, this is the source location.
     pub hint: String,
-    /// The servers, term and index involved, which guide the analysis of the run.
+    /// The servers, term and index that the failure is about. The analysis of the run uses them to decide where to
+    /// look.
     pub subject: Box<Subject>,
     /// Whether the broken rule is an invariant that holds in any scenario.
     ///

@@ -1,8 +1,8 @@
-//! Requirements, which cost points only in the tests dedicated to them.
+//! Requirements: rules whose violation costs points only in the tests dedicated to them.
 //!
-//! If every test enforced every rule, one small bug could cost a student the whole lab. Only two kinds of rules are
-//! therefore enforced in all graded tests: safety rules, and checks that a solution does not bypass the feature being
-//! taught. Every other rule is a [`Requirement`].
+//! If every test enforced every rule, one small bug could cost a student the whole lab. So only two kinds of rules are
+//! enforced in all graded tests: safety rules, and rules against bypassing the feature being taught. Every other rule
+//! is a [`Requirement`].
 
 use std::sync::Arc;
 
@@ -24,7 +24,8 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    /// Creates a requirement. `test` is a filter that selects a test which [enforces](World::enforce) it.
+    /// Creates a requirement. `test` is a `cargo test` filter. It must select a test that [enforces](World::enforce)
+    /// the requirement.
     #[doc(hidden)]
     pub const fn new(name: &'static str, test: &'static str) -> Requirement {
         Requirement { name, test }
@@ -52,8 +53,8 @@ impl World {
         self.enforced().0.lock().as_ref().is_none_or(|enforced| enforced.contains(&requirement))
     }
 
-    /// Handles a violated requirement. Returns the failure if the run enforces the requirement, and otherwise records
-    /// it as a warning, at most once per run. This does not affect scheduling.
+    /// Handles a violated requirement. Returns `failure` as an error if the run enforces the requirement. Otherwise,
+    /// records `failure` as a warning, at most once per run. Calling this method does not affect scheduling.
     #[cold]
     pub fn report_violation(
         &self,

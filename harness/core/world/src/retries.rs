@@ -9,8 +9,8 @@ use labrpc::NetEvent;
 
 /// The longest gap between two lost messages in the same burst of retries.
 ///
-/// On an otherwise reliable network, a call fails within half this time if its message is lost. A longer gap therefore
-/// means that the caller waited before retrying.
+/// If a message is lost on an otherwise reliable network, its call fails within `PAUSE / 2`. A gap longer than `PAUSE`
+/// therefore means that the caller waited before retrying.
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// How long a burst of failed calls must last to be reported. A correct solution's bursts are shorter, even when it

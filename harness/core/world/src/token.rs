@@ -1,4 +1,4 @@
-//! A flag that stays set while a guard exists. Killing a task drops its guards, so a dead task cannot leave it set.
+//! A flag that stays set while a guard exists. Killing a task drops its guards, so a dead task cannot keep a flag set.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 #[derive(Clone, Default)]
 pub struct Token(Arc<AtomicUsize>);
 
-/// Holds a [`Token`] until it is dropped.
+/// A guard that holds a [`Token`]. Dropping the guard releases the hold.
 #[must_use = "dropping this releases the token"]
 pub struct Hold(Arc<AtomicUsize>);
 

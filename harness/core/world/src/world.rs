@@ -67,8 +67,8 @@ pub(crate) struct Shared {
 struct Weather {
     /// The current conditions, before `has_long_delays` is applied to them.
     conditions: Conditions,
-    /// `false` if the conditions that the scenario last requested allow lost or late messages. It is `false` even if
-    /// shrinking removed that fault, so that the network is in fact reliable.
+    /// `false` if the scenario's latest request was for conditions that allow lost or late messages. Shrinking may omit
+    /// that request and leave the network reliable, but this field is still `false` then.
     is_reliable: bool,
     has_long_delays: bool,
 }

@@ -79,7 +79,8 @@ impl Kit for RaftKit {
 
     fn summary(&self, message: &str) -> Option<String> {
         let known = Fields::of(message);
-        // A term alone does not identify a Raft message, since other messages may have one too.
+        // Other kinds of message may also have a term field, so that field alone does not show that this is a Raft
+        // message.
         let only_term = Fields { term: known.term, ..Fields::default() };
         (known != only_term).then(|| known.to_string())
     }
@@ -99,26 +100,26 @@ fn place(group: &str) -> String {
     if group.is_empty() { String::new() } else { format!("in group {group}: ") }
 }
 
-/// Checks Raft's rules in each group of servers, so that a bug in Raft is not blamed on the service above it. Returns
-/// the name of the first group for which the failure can be explained, and the explanation.
+/// Checks Raft's rules in each group of servers, so that the service is not blamed for a bug in Raft. Finds the first
+/// group that can explain the failure, and returns the group's name and the explanation.
 fn explain_groups(recording: &Run) -> Option<(String, Explanation)> {
     let mut clusters = clusters(recording);
     // Start with the group that broke a rule, which is the one whose recording has a verdict.
     clusters.sort_by_key(|(_, run)| run.verdict.is_none());
     clusters.into_iter().find_map(|(group, run)| {
         let is_blamed = run.verdict.is_some();
-        // Check this group only against the client operations that it answered. It may have refused others, which a
-        // different group then answered, but those results say nothing about this group.
+        // Keep only the client operations that this group answered. If it refused an operation and another group then
+        // answered, the result says nothing about this group.
         let mut operations = recording.operations.clone();
         operations.retain(|op| op.mark.is_some() && answering_group(recording, op) == Some(&group));
         let run = Run { verdict: Some(recording.verdict.clone()?), operations, ..run.clone() };
         let mut findings = findings(&run);
-        // Drop any finding that two clients use the same id. That check does not work on a single group, because client
-        // ids move between groups along with their shard.
+        // Drop the findings that say two clients use the same id. The check behind them does not work on a single
+        // group, because a client id moves between groups along with its shard.
         findings.retain(|found| (found.rule, found.act) != (Rule::Clients, Act::Request));
         let mut explanation = Explanation::of(&run, &findings);
-        // If the failure is not attributed to this group, the test may have stopped it or left it idle on purpose. So
-        // ignore a lack of progress, and report the group only if it violated some other rule.
+        // The test may have stopped a group or left it idle on purpose. So if the failure is not attributed to this
+        // group, ignore any lack of progress. Report the group only if it violated some other rule.
         if !is_blamed {
             let is_late = |rule| matches!(rule, Rule::Elections | Rule::Speech | Rule::Progress);
             explanation.earlier.as_ref().filter(|found| !is_late(found.rule))?;
@@ -156,7 +157,8 @@ struct Analysed {
     /// The name of the group that the explanation is about. Empty if the run has only one group.
     group: String,
     explanation: Explanation,
-    /// Whether the recording can be checked against the specification, which requires it to cover the whole failed run.
+    /// Whether the recording can be checked against the specification. That check needs a recording of the whole failed
+    /// run.
     is_checkable: bool,
 }
 
@@ -169,7 +171,7 @@ impl Analysis for Analysed {
         self.explanation.discard_omissions();
     }
 
-    /// Adds the explanation to the report, both in the timeline page and in the run's record.
+    /// Adds the explanation to the timeline page and to the run's record.
     fn explain(&mut self, record: &mut Record) -> Blame {
         let outranks_check = self.explanation.outranks_check(&self.recording);
         let Some(verdict) = &mut self.recording.verdict else { return Blame::default() };

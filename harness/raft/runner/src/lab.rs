@@ -120,12 +120,13 @@ impl Lab {
         Lab { test: self.test.default_runs(runs), ..self }
     }
 
-    /// Performs `runs` runs for each seed, using seeds derived from it. A seed passes only if all of its runs pass.
+    /// Expands each seed into a batch of `runs` runs, each with a derived seed. The original seed passes only if the
+    /// whole batch passes.
     pub const fn runs_per_seed(self, runs: u64) -> Lab {
         Lab { test: self.test.runs_per_seed(runs), ..self }
     }
 
-    /// Adds `cases` runs to each seed's batch of runs, one for each numbered case that the scenario defines. See
+    /// Adds one run to each seed's batch for every numbered case in the scenario. `cases` is the number of cases. See
     /// [`Test::enumerated_cases`].
     #[doc(hidden)]
     pub const fn enumerated_cases(self, cases: u64) -> Lab {

@@ -40,7 +40,8 @@ pub use walk::check;
 pub struct Outcome {
     /// The first step that the specification does not permit.
     pub refusal: Option<Refusal>,
-    /// The number of steps that were checked. A step is a server starting, changing its view or sending a message.
+    /// The number of steps that were checked. In one step, a server starts, changes its visible state or sends a
+    /// message.
     pub steps: u64,
     /// The parts of the run that could not be checked, with the reasons. Each item completes the sentence "the
     /// specification did not check ...".
@@ -56,8 +57,7 @@ pub struct Refusal {
     pub server: usize,
     /// What the server did, such as `votes for S2 in T4`.
     pub step: String,
-    /// The condition that the step violates. It belongs to the action in the specification that comes closest to
-    /// matching the step.
+    /// The condition that the step violates. This condition is part of the specification's closest matching action.
     pub conjunct: Conjunct,
 }
 
@@ -73,8 +73,8 @@ impl Refusal {
             NotVoted, VoteRecorded, VoteTerm,
         };
         let is_affected = match self.conjunct {
-            // These conditions are violated by not saving state, which does harm only if the server then crashes. The
-            // step is refused even if no crash follows, so it may have nothing to do with the failure.
+            // A server violates these conditions when it fails to save its state. That does harm only if the server
+            // then crashes. The step is refused even without a crash, so the refusal may be unrelated to the failure.
             KeepsTerm | KeepsVote | KeepsLog => false,
             NewerTerm | HeardTerm | NextTerm | VoteTerm | NotVoted | VoteRecorded | IsCandidate
             | Elected => subject.term.is_some() && subject.index.is_none(),

@@ -12,8 +12,8 @@ const REQUEST_FIELDS: &str = "term candidate candidateid leader leaderid from pr
     prev prevlog previndex prevterm prevlogindex prevlogterm entries log leadercommit commitindex commit \
     lastincluded lastincludedindex lastincludedterm data snapshot offset done";
 
-/// The known reply fields. Any other field might say that the follower accepted only some of the entries. So if a reply
-/// has such a field, its success is not taken to mean that the follower stored them all.
+/// The known reply fields. An unknown field might say that the follower accepted only some of the entries. So a
+/// successful reply with an unknown field does not prove that the follower stored every entry.
 const REPLY_FIELDS: &str =
     "term success hint conflict conflictindex conflictterm xterm xindex xlen";
 
@@ -61,7 +61,7 @@ impl Message<'_> {
         self.request.prev.unwrap_or((0, 0))
     }
 
-    /// Returns the last entry in the sender's log that the request refers to.
+    /// Returns the highest log entry that the request refers to, or `None` if that entry is unknown.
     pub(crate) fn last(&self) -> Option<Entry> {
         match self.kind {
             Kind::PreVote | Kind::Vote => self.request.last,
@@ -78,8 +78,8 @@ impl Message<'_> {
         self.last().unwrap_or((u64::MAX, 0)).0
     }
 
-    /// Returns the term that the request gives for the entry at `index`, which may be one of its new entries or the
-    /// entry that precedes them. Returns `None` if the request does not say.
+    /// Returns the term of the entry at `index` according to the request, or `None` if the request does not say. A
+    /// request gives the terms of its new entries and of the entry just before them.
     pub(crate) fn term_at(&self, index: u64) -> Option<u64> {
         let prev = self.request.prev?;
         match usize::try_from(index.checked_sub(prev.0)?).ok()? {

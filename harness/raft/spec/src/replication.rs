@@ -60,8 +60,8 @@ impl Server<'_> {
         Ok(())
     }
 
-    /// Checks that the conflict case of `HandleAppendEntriesRequest` could have removed the entry at `index`. The
-    /// removal must have been possible after the server was in state `from`, and no later than in term `until`.
+    /// Checks that `HandleAppendEntriesRequest` could have removed the entry at `index` because of a conflict. The
+    /// server starts in state `from`, and must be able to remove the entry in term `until` or earlier.
     ///
     /// Extension to the specification: a conflict at `mprevLogIndex`, or at the end of a snapshot, also allows removal.
     pub(crate) fn remove_entry(&self, from: &State, until: u64, index: u64) -> Enabled {
@@ -123,8 +123,8 @@ impl Server<'_> {
         step(enabled, format_args!("commits up to i{index} in T{term}{unsaved}"))
     }
 
-    /// Checks that the specification allows `commitIndex` to reach `index`, starting from state `from` and no later
-    /// than in term `until`.
+    /// Checks that the specification allows `commitIndex` to reach `index`. The server starts in state `from`, and must
+    /// be able to commit `index` in term `until` or earlier.
     fn commit(&self, from: &State, until: u64, index: u64) -> Enabled {
         if index <= from.commit.max(from.base.0) {
             return Ok(());
@@ -146,7 +146,8 @@ impl Server<'_> {
     ///
     /// Extension: the leader may count its own copy of an entry only after saving it.
     fn advance_commit_index(&self, from: &State, term: u64, index: u64) -> Enabled {
-        // Computes `Max(agreeIndexes)`, the highest index that a majority has, if the leader's log ends at `own`.
+        // Computes `Max(agreeIndexes)`: the highest index that is stored on a majority. `own` is the index to assume
+        // for the end of the leader's log.
         let agreed = |own: u64| {
             let of = |k| if k == self.me { own } else { self.matched(term, k) };
             let agree = |index: &u64| (0..self.servers).filter(|k| of(*k) >= *index).count();
@@ -163,7 +164,7 @@ impl Server<'_> {
         KeepsLog.requires(self.disk.as_ref().is_none_or(|disk| index <= agreed(disk.last().0)))
     }
 
-    /// Checks a follower's commit against the case of `HandleAppendEntriesRequest` that sets `commitIndex`.
+    /// Checks that `HandleAppendEntriesRequest` allows a follower to set `commitIndex` to `index`.
     ///
     /// Extension: in the specification, the leader caps the commit index at the last index in its request. Here the
     /// follower applies the cap, and may take the commit index and the cap from two different requests.

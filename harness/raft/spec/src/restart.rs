@@ -1,7 +1,7 @@
-//! Checks the `Restart` action, which leaves `currentTerm`, `votedFor` and `log` unchanged.
+//! Checks the specification's `Restart` action, which leaves `currentTerm`, `votedFor` and `log` unchanged.
 //!
-//! Extension to the specification: a crash may lose changes that no other server relies on. All other changes must be
-//! on disk whenever a message is sent. This is checked even if no crash follows, because the specification allows a
+//! Extension to the specification: a crash may lose a change if no other server relies on it. All other changes must be
+//! on disk whenever a message is sent. The disk is checked even if no crash follows, because the specification allows a
 //! `Restart` at any moment.
 
 use timeline::fields::Entry;
@@ -12,7 +12,7 @@ use crate::conjunct::Conjunct::{KeepsLog, KeepsTerm, KeepsVote, NewerTerm, Store
 use crate::conjunct::Enabled;
 use crate::server::{Permitted, Server, holds, step};
 
-/// The state that a server has claimed in the messages that it sent during one term. It must survive a restart.
+/// The state that a server's outgoing messages have revealed during one term. This state must survive a restart.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Promise {
     pub(crate) term: u64,
@@ -41,8 +41,8 @@ impl Promise {
 }
 
 impl Server<'_> {
-    /// Records the term, vote and acknowledged entry that an outgoing message reveals. Checks that they are on disk, so
-    /// that they would survive a restart.
+    /// Records the state that an outgoing message reveals: a term, a vote and an acknowledged entry. Checks that this
+    /// state is on disk, and would therefore survive a restart.
     pub(crate) fn promise(&mut self, new: Promise) -> Enabled {
         let old = &mut self.promise;
         if new.term > old.term {
@@ -53,7 +53,7 @@ impl Server<'_> {
         self.disk.as_ref().map_or(Ok(()), |disk| new.survives(disk))
     }
 
-    /// Checks a response that claims nothing about the server's state except its term.
+    /// Checks that the term in a reply would survive a restart. Use this for replies that reveal no other state.
     pub(crate) fn reply(&mut self, term: u64) -> Permitted {
         let enabled = self.promise(Promise { term, ..Promise::default() });
         step(enabled, format_args!("replies in T{term}, which a crash would undo"))
@@ -66,7 +66,7 @@ impl Server<'_> {
         step(NewerTerm.requires(new >= old), format_args!("saves T{new} after T{old}"))
     }
 
-    /// Clears the variables that `Restart` resets.
+    /// Clears the volatile variables, as the specification's `Restart` action does.
     pub(crate) fn crash(&mut self) {
         self.earlier.clear();
         self.voted_for.clear();

@@ -16,8 +16,7 @@ use crate::restart::Promise;
 /// `Ok` if a step is permitted; otherwise the conjunct that is false, and a description of the step.
 pub(crate) type Permitted = Result<(), (Conjunct, String)>;
 
-/// Converts `Enabled` to `Permitted`. If the action is not enabled, adds `what`, a description of the step, to the
-/// error.
+/// Converts `Enabled` to `Permitted`. `what` describes the step, and is added to the error if there is one.
 pub(crate) fn step(enabled: Enabled, what: std::fmt::Arguments<'_>) -> Permitted {
     enabled.map_err(|conjunct| (conjunct, what.to_string()))
 }
@@ -28,8 +27,8 @@ pub(crate) struct Server<'a> {
     pub(crate) servers: usize,
     /// `true` if any server in the run sends pre-vote requests.
     pub(crate) pre_votes: bool,
-    /// `true` if the run pauses one of this server's tasks at any point. Such a pause can delay the server's vote
-    /// requests, so that one of its elections is never observed.
+    /// `true` if the run ever pauses one of this server's tasks. A pause can delay the server's vote requests, so the
+    /// server may have started an election that was never observed.
     pub(crate) had_paused_task: bool,
     /// `currentTerm`, `state`, `votedFor`, `log` and `commitIndex`, as last observed.
     pub(crate) seen: State,
@@ -38,18 +37,19 @@ pub(crate) struct Server<'a> {
     /// The requests that have arrived, in order. They are never removed, because the specification's `DuplicateMessage`
     /// action may deliver any of them again.
     pub(crate) requests: Vec<&'a Message<'a>>,
-    /// The terms that this server knows of: those of all messages that it has received, and of its own elections.
+    /// The terms that this server knows of. It learns a term by receiving a message or by starting an election.
     pub(crate) heard: BTreeSet<u64>,
     /// The server's `votedFor` in each term, as shown by its views and its responses.
     pub(crate) voted_for: BTreeMap<u64, usize>,
     /// `votesGranted`, as pairs of term and voter.
     pub(crate) votes_granted: BTreeSet<(u64, usize)>,
-    /// The value of `votesGranted` before the last crash. A server may restart as the leader if it has lost no entries,
-    /// in which case these votes are restored.
+    /// The value of `votesGranted` before the last crash. A leader that has lost no entries may restart as the leader.
+    /// If it does, these votes are restored.
     pub(crate) votes_before_crash: BTreeSet<(u64, usize)>,
     /// The highest `mmatchIndex` that has arrived, by term and follower.
     pub(crate) match_index: BTreeMap<(u64, usize), u64>,
-    /// For each follower, the term of the last request from this server that it answered, or 0 if there is none.
+    /// For each follower, the term of the last request that it answered, or 0 if it has answered none. Only requests
+    /// from this server count.
     pub(crate) answered: Vec<u64>,
     /// The state from which the server would restart. `None` if that state is unknown, or if no server saves anything.
     pub(crate) disk: Option<State>,
@@ -111,11 +111,12 @@ impl Server<'_> {
         self.requests.iter().rev().any(|m| fits(m))
     }
 
-    /// Returns `true` if the log may have contained `entry` between the state `from` and the end of the term `until`.
+    /// Returns `true` if the log may have contained `entry` at some time in an interval. The interval starts at the
+    /// observed state `from`, and ends when term number `until` ends.
     pub(crate) fn may_hold(&self, from: &State, until: u64, entry: Entry) -> bool {
-        // A request can add an entry only if the log holds the request's previous entry. So search backwards from
-        // `entry` through the received requests, collecting their previous entries in `enough`. If the log may have
-        // held any entry in `enough`, it may have held `entry` too.
+        // A request can add an entry only if the log already holds the entry at the request's `prevLogIndex`. So search
+        // backwards from `entry` through the received requests, and collect these prerequisite entries in `enough`. If
+        // the log may have held any one of them, it may have held `entry` too.
         let (mut enough, mut tried) = (vec![entry], 0);
         while let Some(&entry) = enough.get(tried) {
             if holds(from, entry)
@@ -134,11 +135,11 @@ impl Server<'_> {
     }
 }
 
-/// Returns `true` if the server may have handled `m` between the state `from` and the end of the term `until`. The
-/// specification requires the server to be in the message's term: `m.mterm = currentTerm[i]`.
+/// Returns `true` if the server may have handled the message `m` at some time in an interval. The interval starts at
+/// the observed state `from`, and ends when term number `until` ends.
 ///
-/// As an extension to the specification, a snapshot may be installed in a later term, since it has only committed
-/// entries.
+/// The specification requires the server to be in the message's term: `m.mterm = currentTerm[i]`. As an extension, a
+/// server may install a snapshot in a later term, since a snapshot holds only committed entries.
 pub(crate) fn may_handle(from: &State, until: u64, m: &Message<'_>) -> bool {
     m.term <= until && (from.term <= m.term || m.kind == Kind::Install)
 }

@@ -227,8 +227,8 @@ impl<'a> Walk<'a> {
                 if let Some(disk) = &recorded.disk {
                     server.note_saved_election(disk);
                 }
-                // The recorder reads a disk by starting a copy of the server from it and taking the copy's view. If the
-                // copy is not a follower, it has already started an election, and its view no longer matches the disk.
+                // To read a disk, the recorder starts a copy of the server from that disk and takes the copy's view. A
+                // copy that is not a follower has already started an election, so its view no longer matches the disk.
                 server.save(recorded.disk.clone().filter(|disk| disk.role == Role::Follower))?;
                 if server.disk.is_none() {
                     self.skip("all saves: some could not be read");
@@ -293,8 +293,8 @@ impl<'a> Walk<'a> {
                 server.votes_granted.insert((m.term, j));
             }
             Kind::Append | Kind::Install if !m.is_outdated() => {
-                // If a response leaves and arrives in the same microsecond, its arrival is replayed first (see
-                // `Phase`). Its match index is not known yet at that point, so allow any value.
+                // If a response leaves and arrives in the same microsecond, the arrival is replayed before the
+                // departure (see `Phase`). The response's match index is then still unknown, so allow any value.
                 let index = self.matched[nth].unwrap_or(u64::MAX).max(server.matched(m.term, j));
                 server.match_index.insert((m.term, j), index);
                 server.answered[j] = m.term;

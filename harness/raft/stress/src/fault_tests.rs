@@ -1,4 +1,5 @@
-//! Checks that every fault actually works. Each test is named after a fault, and fails if it has no visible effect.
+//! Checks that every fault actually works. Each test is named after a fault, and fails if that fault has no visible
+//! effect.
 
 #![expect(non_snake_case, reason = "a test has the name of its fault, for `make dead-faults`")]
 
@@ -191,7 +192,7 @@ fn expect_crashes(what: Situation, chance: f64) {
     });
 }
 
-/// Checks that this fault, injected at every save, causes a delay that `watch` measures.
+/// Injects a fault at every save, and checks that the fault causes a delay. `watch` measures the delay.
 fn expect_slow(what: Situation, watch: fn(&Cluster) -> Arc<Mutex<Duration>>) {
     let environment = Environment { chances: [(what, 1.0)].into(), ..calm() };
     with_faults(environment, move |cluster, injector| {

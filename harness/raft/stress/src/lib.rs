@@ -1,7 +1,7 @@
 //! Stress tests, whose scenarios are generated from a seed or found by a search.
 //!
-//! - [`generated`] implements the graded `generated_runs` test of each lab part, which consists of many short runs. The
-//!   other modules are internal, and their tests are worth no points.
+//! - [`generated`] implements each lab part's graded `generated_runs` test. Such a test consists of many short runs.
+//!   The other modules are internal, and their tests are worth no points.
 //! - `torture` injects all kinds of faults together, at random.
 //! - `search` tries every combination of a few faults.
 //! - `real` runs servers as real processes, and replays the faults of those runs in the simulation.
@@ -15,13 +15,13 @@
 //! has recovered. In the *stepped* runs of Lab 3 (`stepped/`), the network holds back every message until the scene
 //! delivers it.
 //!
-//! A crash between two saves can leave a server's disk in a bad state. The other servers nearly always outvote that
-//! server, which hides the bug. Parts 3C and 3D therefore also test such a disk in a separate run, where the server
-//! that uses it has the deciding vote.
+//! A crash between two saves can leave a server's disk in a bad state. The bug nearly always stays hidden, because the
+//! other servers outvote that server. Parts 3C and 3D therefore also test such a disk in a separate run, in which the
+//! disk's server has the deciding vote.
 //!
 //! # Hunts
 //!
-//! A hunt fuzzes for rare bugs. At an event, it may force one of the faults, or *choices*, in the table below
+//! A hunt fuzzes for rare bugs. At an event, it may force a fault, called a *choice*. The table below lists the choices
 //! (`search/scope.rs`). Each run enables only some kinds of choices, so that leaders often last long enough for their
 //! delayed messages to arrive. The seed determines the number of servers, how often they take snapshots, and which
 //! components are slow.

@@ -12,8 +12,8 @@ use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::task;
 
-/// The time allowed for the client's operations while one minority is disconnected. It covers several elections, and a
-/// clerk that waits a long time between retries.
+/// The time allowed for the client's operations while one minority is disconnected. It is long enough for several
+/// elections, and for a clerk that waits a long time between retries.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The length of the random alphanumeric value that a client writes while each minority of the servers is disconnected.
@@ -86,8 +86,8 @@ impl Cluster {
 
     /// Starts a watchdog that fails the run unless the returned sender is dropped in time.
     fn limit_turn(&self, absent: &[ServerId]) -> Sender<()> {
-        // Do not call `.servers(..)` on this failure, so that the report shows the history of the waiting client rather
-        // than that of a server.
+        // The report should show the history of the waiting client. Do not call `.servers(..)` on this failure, or the
+        // report would show a server's history instead.
         let failure = Failure::liveness("the service stops when a minority is away")
             .expected(format!(
                 "any connected majority serves a client within {} (Raft 2, 8)",

@@ -1,11 +1,10 @@
-//! Support for designs in which RPCs return nothing, and responses are separate RPCs in the other direction, as in
-//! etcd.
+//! Supports Raft designs like etcd's, in which RPCs return nothing. In these designs, a server responds to a request by
+//! sending a separate RPC back.
 //!
-//! When a scenario delays or drops replies, it means to affect the responses. In these designs, however, the tester
-//! cannot tell a response from a request. Such a fault therefore affects everything that the responding server sends on
-//! the link.
+//! When a scenario delays or drops replies, the fault is meant to affect these responses. However, the tester cannot
+//! tell a response from a request. The fault therefore affects everything that the responding server sends on the link.
 //!
-//! Likewise, a test's limit on requests is treated as a limit on request/response pairs.
+//! If a test limits the number of requests, a request and its response count as one.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 

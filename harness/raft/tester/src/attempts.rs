@@ -1,17 +1,17 @@
-//! Stops the tester from trying to read servers' state if that can never succeed. For example, `sim::observe` always
-//! fails on a `get_state` that waits for another task.
+//! Makes the tester give up on observing servers whose state can never be read. For example, `sim::observe` always
+//! fails if the solution's `get_state` waits for another task.
 //!
-//! Giving up saves CPU time. Observations are triggered by messages, and a failed one unwinds the stack, which costs
-//! ten times as much as the message itself.
+//! Giving up saves CPU time. Messages trigger observations, and each failed observation unwinds the stack. That
+//! unwinding costs ten times as much as the message itself.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 use labrt::sim::{self, ObserveError};
 
-/// The tester stops trying to observe the servers after this many failed attempts, unless one has ever succeeded.
+/// The tester gives up on observing the servers if this many attempts have failed and none has succeeded.
 ///
-/// If a solution can be observed at all, an attempt fails only while a lock is held. An attempt therefore succeeds as
-/// soon as a request reaches an idle server.
+/// If a solution can be observed at all, an attempt fails only while a lock is held. Such a solution is therefore
+/// observed successfully as soon as a request reaches an idle server.
 const PATIENCE: u32 = 64;
 
 /// Tracks whether attempts to observe a cluster's servers succeed. `get_state` and `view` are tracked separately,

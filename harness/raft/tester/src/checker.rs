@@ -65,8 +65,8 @@ impl Deref for Measures {
 pub struct Checker {
     history: Mutex<History>,
     changed: Condvar,
-    /// The checks that elections and commits involve a majority. The lock is a real one rather than a simulated one,
-    /// because network observers update this state.
+    /// Checks that a majority takes part in each election and each commit. Network observers update this field, so it
+    /// uses a real lock rather than a simulated one.
     pub(crate) majorities: parking_lot::Mutex<Majorities>,
     /// Attributes a failure to this cluster's server group, if the group has a name.
     accuse: Box<Amend>,
@@ -99,7 +99,7 @@ impl Checker {
 
 #[doc(hidden)]
 impl Checker {
-    /// Creates an empty history for a cluster of `servers`.
+    /// Creates a checker with an empty history, for a cluster of the given size.
     pub fn new(servers: usize) -> Checker {
         let history = History {
             applied: Applied::new(servers),

@@ -18,7 +18,8 @@ use raftapi::{ApplyMsg, LogIndex, ServerId};
 use crate::cluster::Cluster;
 use crate::report::Failure;
 
-/// Tracks when a cluster's servers delivered commands and saved state. Using it does not affect scheduling.
+/// Records the times at which a cluster's servers deliver commands and save their state. Using this type does not
+/// affect scheduling.
 #[derive(Default)]
 pub(crate) struct Commits(Mutex<Seen>);
 
@@ -73,7 +74,7 @@ impl Commits {
     }
 }
 
-/// These methods require a cluster that runs a service under test
+/// These methods require the cluster to be running the service under test
 /// ([`ServiceKind::Kv`](crate::cluster::ServiceKind::Kv)).
 impl Cluster {
     /// Returns `true` if a command could have been appended and committed since the given time.
@@ -82,8 +83,11 @@ impl Cluster {
         self.missing_commit(since).is_none()
     }
 
-    /// Checks that a write that began at `called`, and has just succeeded, could have gone through Raft. `success`
-    /// describes the event for the report, as in "put x of C0 was acknowledged".
+    /// Checks that a successful write had the side effects of a commit. The write began at time `called`, and has just
+    /// finished. During that interval, a majority must have saved something. In a simulation, some server must also
+    /// have received a new command on its apply channel.
+    ///
+    /// `success` returns a description of the event for the report, such as "put x of C0 was acknowledged".
     #[doc(hidden)]
     pub fn expect_committed_since(&self, called: Duration, success: impl FnOnce() -> String) {
         let Some(Missing { what, hint }) = self.missing_commit(called) else { return };
@@ -119,8 +123,8 @@ impl Cluster {
     }
 }
 
-/// Says which side effect of a commit the tester did not observe: a delivery on an apply channel, or saves by a
-/// majority. The text is for the failure report.
+/// Text for a failure report, saying which side effect of a commit is missing. Either no command was delivered on an
+/// apply channel, or too few servers saved anything.
 struct Missing {
     what: String,
     hint: &'static str,

@@ -8,8 +8,8 @@ use labworld::Requirement;
 pub use labworld::choices::StoryFault;
 use raftapi::{RaftView, ServerId, Term};
 
-// `Lives` is not marked deprecated, because a re-export cannot be. A type alias could be, but it would break imports of
-// variants, such as `use Lives::Short`.
+// `Lives` is not marked deprecated, because `#[deprecated]` does not work on a re-export. It works on a type alias, but
+// an alias would break imports of variants, such as `use Lives::Short`.
 pub use crate::kv::Incarnations as Lives;
 use crate::views::Seen;
 use crate::{Applied, Cluster, Failure, Following, KvCluster, Views};
@@ -35,7 +35,8 @@ impl Cluster {
 }
 
 impl KvCluster {
-    /// Adds a note unless the network has lost at least one request and one reply, for tests that rely on message loss.
+    /// Reports a skipped check if the network has lost no requests or no replies. Tests that rely on message loss call
+    /// this.
     pub fn expect_losses(&self) {
         let stats = self.stats();
         self.note_premise(stats.requests_lost > 0 && stats.replies_lost > 0, "messages are lost");
@@ -104,8 +105,8 @@ impl Views {
 ///
 /// This is kept for copies of the released 4C and 4D tests. New tests use `World::hold_up`.
 pub fn before_steps_in(folder: &'static str, hook: Box<dyn Fn() + Send + Sync>) {
-    // Watch all folders (`""`), and filter only on where a gap ends. A gap that begins inside Raft and ends in
-    // `folder`, just after a call into Raft returns, would otherwise be missed.
+    // Watch all folders (`""`), and filter only on where a gap ends. When a call into Raft returns, a gap can begin
+    // inside Raft and end in `folder`. Watching only `folder` would miss that gap.
     labrt::sim::at_gaps_and_wakeups("", move |gap| {
         if labrt::place::is_in(gap.before, folder) {
             hook();

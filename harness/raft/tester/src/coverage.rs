@@ -12,8 +12,8 @@ use raftapi::harness::Disk as _;
 
 use crate::cluster::{Cluster, ServiceKind};
 
-/// Declares the situations, each with the name used in records. Do not reorder them: the order determines which random
-/// numbers a stress test draws for each situation.
+/// Declares the `Situation` enum, and the name that each variant has in a run's record. Do not reorder the variants:
+/// their order determines which random numbers a stress test draws for each one.
 macro_rules! situations {
     ($($(#[$doc:meta])* $situation:ident = $name:literal,)*) => {
         /// A situation that is counted when it occurs in a run.
@@ -38,12 +38,12 @@ situations! {
     Leaders = "leaders",
     /// A term ended without a leader, because of a split vote or an isolated candidate.
     TermsWithoutLeader = "terms-without-leader",
-    /// A server's log lost one entry that conflicted with its leader's.
+    /// A server deleted one log entry because of a conflict with the leader's log.
     ConflictsOfOne = "conflicts-of-1",
     ConflictsOfFew = "conflicts-of-2-to-9",
     ConflictsOfMany = "conflicts-of-10-or-more",
     SnapshotsInstalled = "snapshots-installed",
-    /// Snapshots that a service took; in Lab 4, all snapshots saved, including those received from the leader.
+    /// A service took a snapshot. In Lab 4, this counts every saved snapshot, including those received from the leader.
     SnapshotsTaken = "snapshots-taken",
     CrashesAnyTime = "crashes-any-time",
     CrashesAtSave = "crashes-at-save",
@@ -88,7 +88,7 @@ situations! {
     /// Commands that a server accepted and no server applied.
     CommandsLost = "commands-lost",
     Operations = "operations",
-    /// Requests that a client sent for an operation after its first attempt.
+    /// A client sent another request for the same operation. Every request after the first counts as one retry.
     Retries = "retries",
     Duplicates = "duplicates",
     /// Requests that arrived after the caller had given up.
@@ -112,7 +112,8 @@ const IN_ANY_TEST: [Situation; 6] = [
     Situation::LateReplies,
 ];
 
-/// How often each situation has occurred. It omits situations that the scenario cannot produce or cannot observe.
+/// The number of times that each [`Situation`] has occurred. A situation has no counter if the scenario cannot produce
+/// it or cannot observe it.
 #[derive(Debug)]
 pub struct Coverage(Mutex<[Option<u64>; Situation::ALL.len()]>);
 

@@ -1,7 +1,8 @@
 //! Finds out what a server would recover from its disk if it crashed at this moment.
 //!
-//! Only the server's own code can decode what it saved. The tester therefore starts a server from a copy of the disk,
-//! in a separate simulation that does not affect the current run, and reads its view.
+//! Only the server's own code can decode the saved state. The tester therefore starts a second instance of the server
+//! from a copy of the disk, and reads that instance's `RaftView`. The instance runs in a separate simulation, so it
+//! does not affect the current run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,8 +26,8 @@ pub fn copy(disk: &Persister) -> Disk {
     (disk.read_raft_state(), disk.read_snapshot())
 }
 
-/// Starts server `me` of a cluster of `servers` on a new node, from a copy of a disk. Returns `None` if it fails to
-/// start.
+/// Starts a server on a new node, from a copy of a disk. `me` is the server's ID, and `servers` is the size of the
+/// cluster. Returns `None` if the server fails to start.
 ///
 /// The caller must register the server's RPC service on the network.
 pub fn start(
@@ -48,7 +49,8 @@ pub fn start(
 
 /// Calls a function in a separate simulation, which does not affect the current run.
 ///
-/// Returns `None` if that simulation fails. The same failure will then occur in the current run, and be reported there.
+/// Returns `None` if the separate simulation fails. The caller need not report that failure, because the current run
+/// will fail in the same way and report it.
 pub fn aside<T: Send + 'static>(
     seed: u64,
     run: impl FnOnce() -> Option<T> + Send + 'static,
@@ -143,7 +145,8 @@ pub fn take_over(
     };
     let started: Vec<_> = disks.into_iter().map(start).collect::<Option<_>>()?;
     let (_, node, raft, _) = started.first()?;
-    // Allow two attempts. If the server's term is stale, it may lose the first election, but learns the newer term.
+    // Allow two attempts. A server with a stale term may lose the first election, but that election tells it the newer
+    // term.
     for _ in 0..2 {
         if !node.run(|| raft.get_state().1).ok()? {
             campaign(node, &network);

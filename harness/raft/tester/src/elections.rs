@@ -28,8 +28,8 @@ pub struct Elections {
     /// The first time that any server was seen in each term.
     began: BTreeMap<Term, Duration>,
     resigned: Vec<(ServerId, Term, Duration)>,
-    /// For each term, the first `start()` call that succeeded in that term before any leader of the term was observed.
-    /// Holds the server, the entry that it returned, and the time of the call.
+    /// For each term, the first successful `start()` call, if that call came before the term's leader was observed. The
+    /// value holds the server, the entry that the call returned, and the time of the call.
     took: BTreeMap<Term, (ServerId, EntryId, Duration)>,
 }
 
@@ -40,14 +40,15 @@ struct Terms {
     /// Each term in which this incarnation was observed, with the time of the first observation. Empty until the
     /// incarnation is first observed.
     seen: Vec<(Term, Duration)>,
-    /// The term that this incarnation led when it was last observed, or `None` if it was not the leader then.
+    /// The term of this incarnation at the last observation, if it was the leader then. Otherwise `None`.
     leads: Option<Term>,
-    /// The newest term that this incarnation must remember, and when an earlier incarnation reported it.
+    /// The newest term that this incarnation must remember, and the time at which an earlier incarnation reported that
+    /// term.
     saved: (Term, Duration),
 }
 
 impl Elections {
-    /// Creates an empty history for a cluster of `servers`.
+    /// Creates an empty history for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Elections {
         Elections { servers: vec![Terms::default(); servers], ..Elections::default() }
     }
@@ -151,8 +152,8 @@ impl Elections {
 
     /// Records that a call to `start()` on `server` returned the entry `id`.
     ///
-    /// `shown` is `None` if the server could not be observed at that instant. Otherwise, its first field is the
-    /// server's term. Its second is `true` if the server could have been leader in the entry's term.
+    /// `shown` is the server's state at that instant, or `None` if the server could not be observed. It holds the
+    /// server's term, and a flag that says whether the server could have been leader in the entry's term.
     pub fn took(
         &mut self,
         (server, id): (ServerId, EntryId),
@@ -192,8 +193,8 @@ impl Elections {
     }
 
     /// Returns the leaders that stepped down without a change of term, each with its term and the time of the
-    /// observation. This is allowed only for a leader that knows it has lost its majority (dissertation 6.2). Any other
-    /// leader stays leader until it learns of a newer term.
+    /// observation. A leader may do so only if it knows that it has lost its majority (dissertation 6.2). Otherwise, it
+    /// must keep leading until it learns of a newer term.
     pub fn resigned(&self) -> Vec<(ServerId, Term, Duration)> {
         self.resigned.clone()
     }

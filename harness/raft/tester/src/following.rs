@@ -13,8 +13,8 @@ use raftapi::{ServerId, Term};
 use crate::report::Failure;
 use crate::text::{at, span};
 
-/// For this long after handling a request, a server is not blamed for starting an election. It may have decided on the
-/// election earlier, and kept replying to its leader while its election task waited for the lock.
+/// How long after handling a request a server may still start an election. The server may have decided on the election
+/// earlier, and then kept replying to its leader while its election task waited for the lock.
 const DECIDED: Duration = Duration::from_millis(20);
 
 /// How long an observation of a server's term is cached before the server is observed again.
@@ -29,10 +29,11 @@ pub struct Following {
 #[derive(Debug, Clone, Default)]
 struct Server {
     leadership: Option<Leadership>,
-    /// When the server last received or finished handling any request, including one whose caller had given up.
+    /// The last time that the server received a request or finished handling one. This includes requests whose callers
+    /// had given up.
     last_request_at: Option<Duration>,
-    /// The server's most recent reply to its leader. A reply counts only if its recipient is known to have been leading
-    /// the server's term when the reply was sent.
+    /// The server's most recent reply to its leader. A reply is recorded here only if the recipient is known to have
+    /// been the leader of the server's term at that moment.
     last_answer: Option<Answer>,
     /// The newest term in which the server requested votes.
     campaigned_in: Option<Term>,
@@ -107,7 +108,7 @@ impl Following {
         let Some(Leadership { term, first_call, .. }) = self.servers[leader.0].leadership else {
             return;
         };
-        // Ignore a call that precedes the caller's first known call as leader, because it may not have been leader yet.
+        // The caller may not have been leader before `first_call`, so ignore earlier calls.
         if call < first_call {
             return;
         }
@@ -150,8 +151,8 @@ impl Following {
         if candidate.last_request_at.is_some_and(|at| now < at + DECIDED) {
             return Ok(());
         }
-        // A pre-vote leaves the server's term unchanged, and a real election increments it. Any other difference means
-        // that something else has changed the server's term since it replied to its leader, so ignore that reply.
+        // Compare the server's term with its term at the time of the reply. A pre-vote leaves the term unchanged, and a
+        // real election adds one. Any other difference means that something else changed the term, so ignore the reply.
         if term != answer.term && term.0.checked_sub(1) != Some(answer.term.0) {
             return Ok(());
         }

@@ -1,9 +1,9 @@
 //! Observes servers as they send and receive messages, without affecting the run.
 //!
-//! A server can be observed when it receives or replies to a request, and when it sends a request or receives the
-//! reply. To keep runs fast, views are checked at only a sample of these events. A violation that is visible only
-//! through `view` produces a [warning](crate::notes) instead of a failure. A failed run is recorded in full, so its
-//! timeline may reveal an earlier violation that the sampling missed.
+//! A server can be observed whenever it sends or receives a request or a reply. To keep runs fast, the tester checks
+//! views at only a sample of these events. If a violation is visible only through `view`, the run gets a
+//! [warning](crate::notes) instead of failing. A failed run is recorded in full, so its timeline may reveal an earlier
+//! violation that the sampling missed.
 
 use std::sync::atomic::Ordering;
 
@@ -49,9 +49,8 @@ struct Inspector {
     pause: u64,
 }
 
-/// Returns a network observer that checks the promises implied by a server's messages: it must not change a vote that
-/// it has announced, or start an election just after replying to its leader. The observer returns each message's
-/// purpose.
+/// Returns a network observer that checks two rules. A server must not change its vote after announcing it, and must
+/// not start an election just after replying to its leader. The observer returns each message's purpose.
 pub(crate) fn observer(
     cluster: &Cluster,
 ) -> impl Fn(&NetEvent<'_>) -> Purpose + Send + Sync + use<> {
@@ -152,15 +151,15 @@ fn check_election_timer(
         (NetEventKind::ReplySent, Purpose::Append) => {
             following.on_append_answered(to, from, event.call, state, event.at);
         }
-        // A server is not blamed for requesting votes just after it handles a request of any kind, so record the time.
-        // Vote requests count too, because some solutions respond to them by sending a separate request.
+        // Record when the server handles a request, because the check allows an election right after that. Include
+        // vote requests, because some solutions respond to a vote request by sending a separate request.
         (
             NetEventKind::RequestDelivered | NetEventKind::ReplySent | NetEventKind::ReplyDiscarded,
             _,
         ) => following.on_request_handled(to, event.at),
         (NetEventKind::RequestSent, Purpose::Vote) => {
-            // Exempt a server that the tester has only just resumed. It may have decided on this election before it
-            // replied to its leader, and then been paused before it could request votes.
+            // Exempt a server that has only just resumed from a pause. The server may have decided on this election
+            // before it replied to its leader. The pause may then have delayed its vote requests.
             let was_paused =
                 Node::current().resumed_at().is_some_and(|at| event.at < at + SHORTEST_TIMEOUT);
             let is_held_up = was_paused || cluster.relaxes_deadlines();
@@ -174,7 +173,7 @@ fn check_election_timer(
     Ok(())
 }
 
-/// Checks that a server keeps a vote that it has announced, even across a crash.
+/// Checks that a server never changes or forgets its vote after announcing it, even across a crash.
 fn check_votes(
     votes: &mut Votes,
     cluster: &Cluster,

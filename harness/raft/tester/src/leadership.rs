@@ -29,8 +29,8 @@ use crate::text::{at, span};
 /// its next timer tick.
 const HEARD_WITHIN: Duration = Duration::from_millis(40);
 
-/// The cap on each leader's delay between its election and its first call, applied before the delays are averaged. A
-/// leader may be deposed before it makes any call, and one such leader must not dominate the average.
+/// The cap on the delay from a leader's election to its first call. Each delay is capped before the delays are
+/// averaged. A leader may be deposed before it makes any call, and one such leader must not dominate the average.
 const SILENT: Duration = Duration::from_millis(300);
 
 /// The period after an election in which the new leader's calls are counted.
@@ -39,8 +39,8 @@ const FIRST_CALLS: Duration = Duration::from_millis(40);
 /// The number of calls that a new leader may make to each follower within [`FIRST_CALLS`]. It needs only one.
 const MAX_FIRST_CALLS: usize = 3;
 
-/// How long an old leader may take to learn of a newer term. This covers the longest that a call over a dead link can
-/// hang, plus time for another call.
+/// How long an old leader may take to learn of a newer term. This leaves time for one call to hang on a dead link for
+/// as long as possible, and then for another call.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The grace period between deciding to start an election and requesting votes. A server may still reply to its leader
@@ -126,9 +126,10 @@ impl Cluster {
         }
     }
 
-    /// Checks that no leader has stepped down while staying in the same term. Ignores the server `except`, and anything
-    /// before the time `since`. Use this only if all servers but `except` have been able to reach a majority since
-    /// then.
+    /// Checks that no leader has stepped down while staying in the same term. `since` is the start of the period to
+    /// check, and `except` is a server to ignore.
+    ///
+    /// Use this only if all other servers have been able to reach a majority throughout that period.
     pub fn expect_no_resignation(&self, except: ServerId, since: Duration) {
         let resigned = self.checker().ask(|history| history.elections.resigned());
         let found = resigned.into_iter().find(|(who, _, when)| *who != except && *when >= since);
@@ -174,8 +175,10 @@ impl Cluster {
         }
     }
 
-    /// Waits up to 5 s for a connected server to become leader in a term after `than`. Returns early if the old leader
-    /// `old` steps down or changes its term, since it may then start elections itself.
+    /// Waits up to 5 s for a connected server to become leader in a newer term. `than` is the term to exceed.
+    ///
+    /// `old` is the old leader. The wait ends early if `old` steps down or changes its term, because `old` may then
+    /// start elections itself.
     pub fn expect_newer_leader(&self, than: Term, old: ServerId) {
         if !self.all_faults_applied() {
             return; // if shrinking omitted a fault, `old` may still lead or may not be isolated
@@ -229,8 +232,8 @@ impl Cluster {
         }
     }
 
-    /// Waits for an isolated candidate to enter a new term, lets it reach these voters, and then disconnects them.
-    /// Returns `false` if the candidate's term does not advance, as happens with pre-vote.
+    /// Waits for an isolated candidate to enter a new term. Then lets the candidate reach `voters`, and disconnects the
+    /// voters again. Returns `false` if the candidate's term does not advance, as happens with pre-vote.
     fn vote_in_a_new_term(&self, voters: &[ServerId], candidate: ServerId) -> bool {
         const STEP: Duration = Duration::from_millis(20);
         let term = |server| self.look(server).map(|(term, _)| term);
@@ -276,8 +279,8 @@ impl Cluster {
                 _ => {}
             }
         });
-        // A newly started follower may have begun an election before it was connected. It is then in a newer term, and
-        // is right to ignore this leader.
+        // A newly started follower may have begun an election before it was connected. Such a follower is in a newer
+        // term than `leader`, so it may ignore `leader`.
         let [own, leaders] =
             [follower, leader].map(|server| self.look(server).map(|(term, _)| term));
         self.sleep(length);

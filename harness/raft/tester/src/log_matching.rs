@@ -20,7 +20,7 @@ type First = (Term, ServerId, Duration);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Logs {
-    /// Maps each entry seen in any log to the entry just before it, as first observed. By Log Matching, an entry must
+    /// Maps each entry to its predecessor in the first log where the entry was seen. By Log Matching, the entry must
     /// have the same predecessor in every log.
     before: HashMap<EntryId, First>,
     /// For each index, the first sighting of a committed entry at that index.
@@ -30,8 +30,8 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
-    /// Records a server's log and commit index. Returns a failure if the log is malformed, or if either one conflicts
-    /// with other servers' logs or with the entries that have been applied.
+    /// Records a server's log and commit index. Returns a failure if the log is malformed. Also returns a failure if
+    /// the log or the commit index conflicts with another server's log or with the applied entries.
     ///
     /// `known` is the index up to which an earlier call has checked this server's committed entries. `began` is when
     /// this server's current term was first seen on any server.

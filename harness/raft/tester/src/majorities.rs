@@ -47,8 +47,8 @@ impl Majorities {
         }
     }
 
-    /// Checks that a new leader could have won its election: together with the servers that have ever received a
-    /// message from it, it must form a majority.
+    /// Checks that a new leader could have won its election. A server can have voted for the leader only if it has
+    /// received a message from the leader at some time. Those servers and the leader must form a majority.
     pub(crate) fn on_leader(
         &self,
         leader: ServerId,
@@ -73,7 +73,8 @@ impl Majorities {
         self.unapplied.insert(id, (leader, called_at));
     }
 
-    /// Checks that a majority could have received an entry before it was applied.
+    /// Checks that a newly applied entry could have reached a majority. A server other than the leader can have the
+    /// entry only if it has received a message since `start` was called.
     pub(crate) fn on_applied(&mut self, id: EntryId, now: Duration) -> Result<(), Failure> {
         let Some((leader, called_at)) = self.unapplied.remove(&id) else { return Ok(()) };
         let may_have_it = |server: &Server| server.last_received_at >= Some(called_at);
@@ -90,8 +91,8 @@ impl Majorities {
             )))
     }
 
-    /// Checks whether `leader` and the other servers that satisfy `took_part` form a majority. Returns `None` if they
-    /// do. Otherwise, returns those other servers as text for the report, such as "none" or "only S1".
+    /// Selects the servers other than `leader` that satisfy `took_part`. Returns `None` if they form a majority
+    /// together with `leader`. Otherwise, lists the selected servers for the report, as in "none" or "only S1".
     fn too_few(&self, leader: ServerId, took_part: impl Fn(&Server) -> bool) -> Option<String> {
         let all = (0..self.servers.len()).map(ServerId);
         let others = all.filter(|server| *server != leader && took_part(&self.servers[server.0]));

@@ -1,7 +1,8 @@
 //! Commands that can be recognized inside messages and saved state, whatever format a solution uses.
 //!
-//! Each such command contains a number, its *mark*. Marks only guide a scenario, for example in choosing a message to
-//! delay or a crash to try. No verdict depends on them, so a solution that compresses its commands is not penalized.
+//! Each such command contains a number, its *mark*. A scenario uses marks only to make decisions, such as which message
+//! to delay or which crash to try. No verdict depends on marks, so a solution that compresses its commands is not
+//! penalized.
 
 use labgob::Bytes;
 

@@ -1,5 +1,5 @@
-//! Prefixes of the warnings that a run reports even if it passes: skipped checks, and violations that are visible only
-//! through `view`.
+//! Prefixes for two kinds of warning, which are reported even if the run passes. One kind says that a check was
+//! skipped. The other reports a violation that is visible only through `view`.
 //!
 //! Points depend only on behaviour. `view` is optional, so implementing it must never cost a student points.
 

@@ -10,7 +10,7 @@ use raftapi::harness::Disk as _;
 use crate::checker::History;
 use crate::cluster::Cluster;
 
-/// A server has become leader. Merely claiming to lead is not enough, because every test also checks that a new
+/// A server has become leader. A solution cannot pass by merely claiming to lead: every test also checks that a new
 /// leader's messages have reached a majority.
 pub const LEADER_ELECTED: Premise = Premise::that("a leader is elected");
 
@@ -20,7 +20,7 @@ pub const LEADER_REPLACED: Premise = Premise::that("a leader is replaced by anot
 /// A server has applied a command.
 pub const COMMAND_APPLIED: Premise = Premise::that("a command is committed and applied");
 
-/// Commands accepted by at least two different leaders have been applied.
+/// At least two different leaders have each accepted a command that was later applied.
 pub const TWO_LEADERS_COMMIT: Premise =
     Premise::that("commands are committed under two different leaders");
 
@@ -42,7 +42,7 @@ pub const ENTRIES_DISCARDED: Premise = Premise::new(
     "what snapshot() drops from the log, and that the shorter log is saved (Raft 7)",
 );
 
-/// A service has received a snapshot other than the one that its server started from.
+/// A service has received a snapshot. The snapshot that its server loaded at startup does not count.
 pub const SNAPSHOT_INSTALLED: Premise =
     Premise::that("a follower is brought up to date by a snapshot");
 

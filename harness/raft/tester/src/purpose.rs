@@ -45,7 +45,8 @@ impl Purpose {
 #[derive(Debug, Default)]
 pub(crate) struct Purposes {
     known: Vec<(&'static str, Purpose)>,
-    /// First calls that cannot be classified until the tester knows whether their sender is leader.
+    /// The first calls of methods that are not classified yet. Each call stays here until the tester knows whether its
+    /// sender is leader.
     pending: Vec<FirstCall>,
     /// The servers that have ever been observed as leader.
     leaders: Vec<ServerId>,
@@ -59,8 +60,9 @@ pub(crate) struct FirstCall {
     when: Duration,
 }
 
-/// If an RPC's sender is seen to be a non-leader within this time of the call, it is assumed not to have been leader
-/// when it made the call. A later observation proves nothing, because the sender may have stepped down in between.
+/// How long after a call the tester can still tell that the sender was not leader. If the sender is seen as a
+/// non-leader within this time, the tester assumes that a non-leader made the call. A later observation proves nothing,
+/// because the sender may have stepped down in between.
 const FRESH: Duration = Duration::from_millis(1);
 
 impl Purposes {
@@ -68,7 +70,7 @@ impl Purposes {
         self.known.iter().find(|(known, _)| *known == method).map(|(_, purpose)| *purpose)
     }
 
-    /// Returns `true` if some RPC method has been called, but has yet to be classified from that call.
+    /// Returns `true` if the first call of some RPC method is still waiting to be classified.
     pub(crate) fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
@@ -77,8 +79,8 @@ impl Purposes {
         self.known.iter().any(|(_, known)| *known == purpose)
     }
 
-    /// Removes and returns the RPCs from `sender` whose methods have yet to be classified. After taking them, check
-    /// whether `sender` is leader, and then pass each one to [`decide`](Self::decide).
+    /// Removes and returns the unclassified calls that `sender` has made. The caller must then check whether `sender`
+    /// is leader, and pass each call to [`decide`](Self::decide).
     pub(crate) fn take_pending(&mut self, sender: ServerId) -> Vec<FirstCall> {
         // Fast path: this runs whenever the tester calls `get_state`, but `pending` is almost always empty. It holds
         // only the first calls of each RPC method.
@@ -118,12 +120,14 @@ impl Purposes {
 }
 
 impl Cluster {
-    /// Returns what the servers use this method for, whatever its name is.
+    /// Returns the purpose of an RPC method. The purpose is inferred from how servers use the method, not from its
+    /// name.
     pub fn purpose(&self, method: &str) -> Purpose {
         self.purposes().of(method).unwrap_or(Purpose::Other)
     }
 
-    /// Like [`purpose`](Self::purpose), but first tries to classify the method if this event is its first call.
+    /// Like [`purpose`](Self::purpose), for the method in `event`. If the event is the method's first call, this tries
+    /// to classify the method before returning.
     pub(crate) fn purpose_at(&self, event: &NetEvent<'_>) -> Purpose {
         let known = self.purposes().of(event.method);
         known.unwrap_or_else(|| {
@@ -149,8 +153,9 @@ impl Cluster {
         if state.is_some_and(|(_, leads)| leads) {
             self.purposes().saw_leader(sender);
         } else if may_lead_alone || !self.purposes().known.is_empty() {
-            // The sender may be leader even though it was not seen as one, so classify the method later. Its lock may
-            // be held, or it may start acting as leader slightly before `get_state` reports that.
+            // Classify the method later, because the sender may be leader even though it was not seen as one. The
+            // sender's lock may have been held during the observation. The sender may also act as leader slightly
+            // before `get_state` reports its new role.
             return self.purposes().pending.push(call);
         }
         self.decide_purpose(call);

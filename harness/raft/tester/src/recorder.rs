@@ -36,7 +36,7 @@ pub trait Recorder: Send + Sync {
     fn runs(&self, server: ServerId, node: &Node, raft: Arc<dyn RaftServer>) {}
     /// Records that a server is about to crash.
     fn crashes(&self, server: ServerId) {}
-    /// Records that the test calls a server's `kill`, without crashing it.
+    /// Records that the test calls `kill` on a server but does not crash the server.
     fn killed(&self, server: ServerId) {}
     /// Records that the test pauses a server.
     fn paused(&self, server: ServerId) {}

@@ -9,7 +9,8 @@ use labrt::sim::Opening;
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-/// The gaps between critical sections that a run's tasks have reached, numbered in order of first visit.
+/// A list of the gaps that tasks have reached in this run. A *gap* is the window between two critical sections. The
+/// gaps are numbered in the order in which they were first reached.
 ///
 /// Random decisions are keyed by these numbers. If they were keyed by source line, every edit to the solution would
 /// change the run.
@@ -30,7 +31,8 @@ struct Site {
 }
 
 impl Sites {
-    /// Creates an empty list of gaps. `share` is the fraction of gaps, from 0 to 1, at which tasks may be suspended.
+    /// Creates an empty list of gaps. Tasks may be suspended at only some gaps, and `share` is the fraction of such
+    /// gaps, from 0 to 1.
     pub fn new(fate: Stream, share: f64) -> Sites {
         Sites { fate, share, known: Mutex::default() }
     }

@@ -1,12 +1,12 @@
-//! Simulates a slow service, which stops reading its apply channel for a while. Raft must keep running in the meantime,
-//! and must still deliver everything in order.
+//! Simulates a slow service by keeping the service from reading its apply channel for a while. Raft must keep running
+//! in the meantime, and must still deliver everything in order.
 
 use std::sync::Arc;
 
 use labrt::sync::{Condvar, Mutex};
 use raftapi::ServerId;
 
-/// The servers whose services are stalled, and whether a message has arrived for each since its stall began.
+/// The servers whose services are stalled. Each server has a flag that is set once a message arrives during its stall.
 #[derive(Default)]
 pub(crate) struct Stalls {
     servers: Mutex<Vec<(ServerId, bool)>>,
@@ -14,8 +14,8 @@ pub(crate) struct Stalls {
 }
 
 impl Stalls {
-    /// Starts a stall. If `happens` is `false`, returns a guard that has no effect, so that the scenario runs the same
-    /// way when shrinking omits the fault.
+    /// Starts a stall. `happens` is `false` if shrinking omits this fault. The returned guard then has no effect, and
+    /// the scenario can use it as usual.
     pub(crate) fn begin(stalls: &Arc<Stalls>, server: ServerId, happens: bool) -> Stall {
         if happens {
             stalls.servers.lock().push((server, false));

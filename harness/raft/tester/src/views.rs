@@ -99,8 +99,8 @@ impl Views {
         Views { servers: vec![Shown::default(); servers], ..Views::default() }
     }
 
-    /// Records an observation of a server. Returns a failure if its view violates one of Raft's properties, given the
-    /// earlier views and the history of elections and applied entries.
+    /// Records an observation of a server, and returns a failure if the server's view violates one of Raft's
+    /// properties. The view is checked against earlier views, past elections and applied entries.
     pub fn check(
         &mut self,
         server: ServerId,
@@ -118,8 +118,8 @@ impl Views {
         self.check_seen(seen, state, elections.began(state.0), applied)
     }
 
-    /// Checks one view. `state` is what `get_state` returned at the same instant, and `began` is the first time that
-    /// any server was seen in that term.
+    /// Checks one view. `state` is the term and leader flag that `get_state` returned at the same instant. `began` is
+    /// when that term was first seen on any server.
     pub(crate) fn check_seen(
         &mut self,
         seen: Seen,

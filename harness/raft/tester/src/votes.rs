@@ -1,9 +1,11 @@
-//! Checks that a server keeps the votes that it has announced, across all its incarnations (Raft 5.2; Figure 2,
-//! "Persistent state").
+//! Checks that a server remembers its announced votes, even after a restart (Raft 5.2; Figure 2, "Persistent state").
 //!
-//! Votes are inferred rather than decoded from messages. A reply is assumed to grant a vote if the server voted for the
-//! requester between the request's arrival and the reply, and was handling no other vote request. A candidate announces
-//! its vote for itself by requesting votes. Once announced, a vote is a promise that must survive a crash.
+//! A voter announces its vote by granting a request. A candidate announces its vote for itself by requesting votes.
+//! Once announced, a vote is a promise that must survive a crash.
+//!
+//! This module infers votes instead of decoding them from messages. It assumes that a reply grants a vote if two things
+//! were true while the request was being handled: the server voted for the requester, and the server was handling no
+//! other vote request.
 //!
 //! Like [`crate::elections`], this module only processes the observations that callers pass to it.
 
@@ -97,8 +99,8 @@ impl Votes {
         if vote.1 == Some(from) && vote != before { self.tells(seen, from) } else { Ok(()) }
     }
 
-    /// Records that a server asks for votes. If it has voted for itself, the request announces that vote. Returns a
-    /// failure if the server has already announced a vote for another candidate in this term.
+    /// Records a server's request for votes. If the server has voted for itself, the request announces that vote.
+    /// Returns a failure if the server has already announced a vote for another candidate in this term.
     pub fn asks(&mut self, seen: &Seen) -> Result<(), Failure> {
         let is_its_own = seen.view.voted_for == Some(seen.server);
         if is_its_own { self.tells(seen, seen.server) } else { Ok(()) }

@@ -1,7 +1,7 @@
 //! Queries a server whenever a message may have changed its state.
 //!
-//! This detects even a leader that lasts only a few milliseconds, which a test that samples every half second would
-//! miss.
+//! The tester therefore detects even a leader that lasts only a few milliseconds. Sampling every half second would miss
+//! such a leader.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -6,8 +6,8 @@ use crate::model::Role;
 
 /// The part of a solution that is probably wrong.
 ///
-/// Each variant's comment describes the evidence in a run that points to that cause. Its [`hint`](Cause::hint) tells
-/// the student what to check.
+/// Each variant's comment describes the evidence for that cause in a run. The cause's [`hint`](Cause::hint) tells the
+/// student what to check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// A candidate becomes leader without the votes of a majority.
@@ -18,8 +18,8 @@ pub(crate) enum Cause {
     OneVote,
     /// A candidate has not voted for itself in its term: it has voted for another server, or not at all.
     OwnVote,
-    /// A server enters a new term but keeps its vote from the old one, although that candidate has not asked for a vote
-    /// in the new term.
+    /// A server enters a new term, but keeps its vote for a candidate of the old term. That candidate has not asked for
+    /// a vote in the new term.
     NewTermNewVote,
     /// A server votes for a candidate whose log is less up-to-date, or refuses a vote without a valid reason.
     UpToDate,
@@ -50,10 +50,10 @@ pub(crate) enum Cause {
     SnapshotRestored,
     /// A server's messages are inconsistent with the last entry in its snapshot, and no restart explains this.
     SnapshotBoundary,
-    /// A follower acknowledges an entry, but later rejects AppendEntries that names it as the previous entry. No
-    /// restart or snapshot happened in between.
+    /// A follower acknowledges an entry, but later rejects an AppendEntries request whose previous entry is that same
+    /// entry. No restart or snapshot happened in between.
     KeepsEntries,
-    /// A candidate's vote request reports a last log entry that is older than an entry it has acknowledged.
+    /// A candidate has acknowledged an entry, but its vote request reports an older entry as the last in its log.
     LastEntry,
     /// A write is in the log twice, and takes effect again on a server that got the first copy as part of a snapshot.
     DuplicatesInSnapshot,
@@ -65,14 +65,15 @@ pub(crate) enum Cause {
     Stores,
     /// A follower accepts AppendEntries even though its log lacks the request's previous entry.
     Previous,
-    /// A follower rejects AppendEntries even though its log has the request's previous entry, or `prevLogIndex` is 0.
+    /// A follower rejects AppendEntries although the consistency check should pass: either the follower has the
+    /// request's previous entry, or `prevLogIndex` is 0.
     Rejects,
     /// A follower mishandles requests whose `prevLogIndex` lies inside its snapshot: it keeps rejecting them, or
     /// accepts them but loses their entries.
     BeforeSnapshot,
     /// After a rejection, a leader keeps sending the same or a higher `prevLogIndex`.
     Conflicts,
-    /// A leader sends a `prevLogTerm` that differs from the term with which it applied or sent that entry earlier.
+    /// A leader has applied or sent an entry with one term, but later sends a different `prevLogTerm` for that entry.
     PrevTerm,
     /// A leader deletes its own entries.
     AppendOnly,
@@ -93,7 +94,7 @@ pub(crate) enum Cause {
     CommitAfterRestart,
     /// A majority acknowledged the leader's last entry long ago, but the leader still sends a lower commit index.
     LeaderCommits,
-    /// A follower accepted a commit index long ago, but has not applied up to it.
+    /// A follower accepted a commit index long ago, but has not applied all entries up to that index.
     LearnsCommit,
     /// A newly elected leader's match index for a follower points to an entry that the follower lacks.
     InitialIndexes,
@@ -117,7 +118,7 @@ pub(crate) enum Cause {
     HeedsVote,
     /// In most elections, several servers campaign at almost the same time.
     RandomTimeouts,
-    /// A server is seen to lead a term, but sends nothing in it.
+    /// A server is observed to be leader, but sends nothing during its term.
     FirstHeartbeat,
     /// A leader stops sending to a reachable follower, although the follower answered its last call.
     Heartbeats,
@@ -127,11 +128,12 @@ pub(crate) enum Cause {
     InParallel,
     /// Commands are slow, and spend most of that time waiting to be sent.
     SendsImmediately,
-    /// A task waits while holding a lock that blocks another task.
+    /// A task waits while it holds a lock, and another task is blocked on that lock.
     Locks,
     /// A server answers a client's get with a wrong value, and did not hear from a majority before answering.
     Reads,
-    /// Two clerks use the same id, or a write took effect twice and its request differed between attempts.
+    /// Either two clerks use the same id, or a clerk changes its request when it retries a write, and the write takes
+    /// effect twice.
     ClientIds,
     /// Commands are slow, and spend most of that time waiting for a majority.
     SlowAcknowledgements,
@@ -142,7 +144,7 @@ pub(crate) enum Cause {
     /// A server that was the leader stops sending altogether. It neither sends heartbeats as leader, nor steps down and
     /// starts an election.
     KeepsSending,
-    /// A follower keeps rejecting entries that the leader's snapshot includes, and is not sent that snapshot.
+    /// A follower keeps rejecting entries that the leader's snapshot covers, but the leader does not send the snapshot.
     SendsSnapshot,
     /// A follower has rejected every request for a long time, while the leader keeps lowering `prevLogIndex`.
     BacksUp,
@@ -177,8 +179,8 @@ impl Cause {
             (Rule::LogMatching | Rule::Consistency, _) => Cause::Stores,
             (Rule::Stored, Act::Progress) => Cause::OutdatedReply,
             (Rule::Stored, _) if role == Role::Leader => Cause::Majority,
-            // The leader committed a conflicting entry, but the bug lies elsewhere. Had it committed without a
-            // majority, `Rule::Stored` would have been reported first.
+            // The leader committed a conflicting entry, but the bug lies elsewhere. If the leader had committed without
+            // a majority, a violation of `Rule::Stored` would have been reported first.
             (Rule::StateMachineSafety, _) if role == Role::Leader => return None,
             (Rule::Stored | Rule::StateMachineSafety, _) => Cause::FollowerCommits,
             (Rule::OwnTerm, _) => Cause::OwnTerm,

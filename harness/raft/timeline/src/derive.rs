@@ -9,8 +9,10 @@ use crate::messages::{Message, Way, exchanges, messages};
 use crate::model::{Change, Elected, Event, EventKind, Micros, Role, Run};
 use crate::replay::State;
 
-/// Adds state events, inferred from messages, for every server that has no recorded state. Lists those servers in
-/// [`Run::derived`]. This inserts events, so call it before anything refers to an event by index.
+/// Infers state events from messages for every server that has no recorded state, and lists those servers in
+/// [`Run::derived`].
+///
+/// The inferred events are inserted into `run.events`, so call this function before storing any index into that list.
 pub fn add_derived_states(run: &mut Run) {
     let shown = |server: usize| {
         let mut own = run.events.iter().filter(|event| event.server == Some(server));
@@ -83,8 +85,8 @@ fn change_by(message: &Message, old: &State) -> Change {
         (Way::ReplyLeaves, _) => {
             let granted = message.reply.granted == Some(true);
             let accepted = message.reply.success == Some(true);
-            // A server may put its old term in the reply, although the request moved it to a newer term. So if it
-            // granted or accepted the request, use the request's term when that is higher.
+            // A server may reply with its old term even though the request moved it to a newer term. If the server
+            // granted or accepted the request, use the higher of the request's term and the reply's term.
             let told = message.reply.term.max(request.filter(|_| granted || accepted));
             if let Some(newer) = told.filter(|told| *told > term) {
                 (term, role, vote) = (newer, Role::Follower, None);

@@ -74,8 +74,8 @@ impl Dialect {
         Dialect { methods, counts_from_one }
     }
 
-    /// Parses the text of a request. Returns the Raft RPC that it belongs to, and the fields that could be identified.
-    /// `method` is the index of the request's method in `self.methods`.
+    /// Parses the text of a request. Returns which Raft RPC the request is, and the fields that could be identified.
+    /// `method` is an index into `self.methods`.
     pub(crate) fn request(&self, method: usize, text: &str) -> (Method, Fields) {
         let leaves = Leaves::of(text);
         let method = self.methods.get(method).copied().unwrap_or(Method::Other);
@@ -102,8 +102,8 @@ impl Dialect {
             }
             Method::Vote => {
                 let is_pre = |name: &str| mentions(name, &["pre", "trial"]);
-                // A standard vote request has only numeric fields. If this one has others, and none is a recognized
-                // pre-vote flag, it may be a pre-vote that is marked in some other way. Do not treat it as a real vote.
+                // A standard vote request has only numeric fields. A request with other fields may be a pre-vote, even
+                // if it has no recognized pre-vote flag. Do not treat such a request as a real vote request.
                 let is_plain = leaves.0.iter().all(|(_, value)| value.is_number());
                 if !is_plain && leaves.flags().all(|(name, _)| !is_pre(name)) {
                     return (Method::Other, fields);
@@ -117,8 +117,8 @@ impl Dialect {
     }
 }
 
-/// Parses the reply to a `method` request whose entries end at index `end`. `learned` is the call's outcome, if it
-/// could be inferred from the servers' behaviour.
+/// Parses the text of a reply. `method` is the request's RPC, and `end` is the index at which the request's entries
+/// end. `learned` is the call's outcome, if that outcome could be inferred from the servers' behaviour.
 pub(crate) fn reply(method: Method, end: Option<u64>, text: &str, learned: Option<bool>) -> Fields {
     let leaves = Leaves::of(text);
     let outcome = leaves.outcome().or(learned);
@@ -143,10 +143,10 @@ pub(crate) fn reply(method: Method, end: Option<u64>, text: &str, learned: Optio
     fields
 }
 
-/// Returns the terms of the entries in `list`, which follow the entry `prev`. Returns `None` if an entry's term cannot
-/// be read, or if the entries' indexes are not consecutive.
+/// Returns the term of each entry in `list`. `prev` is the entry just before them in the log. Returns `None` if an
+/// entry's term cannot be read, or if the entries' indexes are not consecutive.
 ///
-/// If the entries include their indexes, the list may start with `prev` itself, which is then skipped.
+/// If the entries include their indexes, the list may start with `prev` itself. That entry is then skipped.
 pub(crate) fn new_terms(prev: Option<Entry>, list: &[Value]) -> Option<Vec<u64>> {
     let mut terms = Vec::new();
     for entry in list {

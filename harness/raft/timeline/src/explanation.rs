@@ -32,7 +32,8 @@ pub struct Explanation {
     pub diagnosis: Option<Diagnosis>,
     /// A description of the lock that kept a server from working, if that could explain the failure.
     pub lock: Option<String>,
-    /// The first safety violation in the run. Set only if no violation could have caused the failure.
+    /// The first safety violation in the run, if none of the run's violations could have caused the failure. Otherwise
+    /// `None`.
     pub unrelated: Option<Finding>,
 }
 
@@ -75,8 +76,8 @@ impl Explanation {
         self.diagnosis.take_if(|found| found.hint.cause.is_about_timing());
     }
 
-    /// Searches `beginning`, a recording that ends before the failure, for the first violation that could have caused
-    /// the failure, and stores it in this explanation.
+    /// Finds the first violation that could have caused the failure, and stores the violation in this explanation.
+    /// `beginning` is the recording to search. It ends before the failure.
     pub fn add_beginning(&mut self, beginning: &Run) {
         let mut lasting = findings(beginning);
         // Ignore timing violations. Also ignore violations in the recording's last steps, because the recording ends
@@ -118,11 +119,11 @@ impl Explanation {
         is_fact && !run.verdict.as_ref().is_some_and(is_place) && run.extensions.is_empty()
     }
 
-    /// Appends this explanation's hint, if it has one, to `report.hint`, along with the evidence for it.
+    /// Appends this explanation's hint and the supporting evidence to `report.hint`. Does nothing if there is no hint.
     pub fn add_to(&self, report: &mut FailureReport) {
         let Some(Hint { rule, evidence }) = self.hint() else { return };
         let advice = format!("check {rule}");
-        // If the failed check already gave the same advice, remove it to avoid repeating it.
+        // The failed check may have given the same advice already. Clear that copy, so that the advice appears once.
         if report.hint == advice {
             report.hint.clear();
         }
@@ -161,7 +162,7 @@ fn is_consequence(found: &Finding) -> bool {
     )
 }
 
-/// Returns `true` if this violation can make servers disagree in some run.
+/// Returns `true` if this kind of violation can make servers disagree, whether or not it did so in this run.
 fn is_about_safety(found: &Finding) -> bool {
     is_about_votes(found) || matches!(found.rule, Rule::Persistence | Rule::OwnTerm | Rule::Stored)
 }
@@ -192,15 +193,17 @@ impl Failure<'_> {
         }
     }
 
-    /// Returns `true` if the state that a server failed to save in `found` could have been lost in a crash.
+    /// Returns `true` if a crash could have lost a server's unsaved state. `found` is the violation in which the server
+    /// failed to save that state.
     fn has_crashed(&self, found: &Finding) -> bool {
         let FailureReport { kind, at, .. } = self.verdict;
         // The tester detects a `NotSaved` failure by inspecting a copy of the disk, so no crash is needed.
         if Symptom::of(self.verdict) == Symptom::NotSaved {
             return true;
         }
-        // Normally, only a crash after the violation counts. But a missing save may be noticed only after the restart,
-        // so count earlier crashes too if the violation comes shortly before a safety failure.
+        // Normally, only a crash after the violation can lose the state. But a missing save may be detected only after
+        // the restart, and the crash then precedes the violation. So if a safety failure follows shortly after the
+        // violation, consider earlier crashes too.
         let since = if *kind == Verdict::Safety && found.at + LASTS > *at { 0 } else { found.at };
         let mut own = self.run.events.iter().filter(|event| event.server == Some(found.server));
         own.any(|event| {
@@ -218,8 +221,8 @@ impl Failure<'_> {
             || found.at + LASTS >= waiting_since(self.run, verdict.at);
         match found.rule {
             Rule::Elections | Rule::Speech => {
-                // These are timing violations. Ignore them if the lack of progress has a diagnosis that is not about
-                // timing: that diagnosis already explains why the run lasted long enough for them to occur.
+                // These are timing violations. Ignore them if the diagnosis blames something other than timing. They
+                // are then just a side effect: the diagnosed problem stalled the run long enough for them to occur.
                 let fits =
                     self.diagnosis.is_none_or(|diagnosis| diagnosis.hint.cause.is_about_timing());
                 is_recent
@@ -231,8 +234,8 @@ impl Failure<'_> {
             // Only one voting bug prevents elections: keeping an old vote when entering a new term.
             _ if is_about_votes(found) => found.act == Act::Term,
             Rule::OwnTerm | Rule::OnlyForward => false,
-            // A diagnosis means that Raft is making no progress. In that case Raft is why the clients are waiting, not
-            // the mishandled client operation.
+            // A diagnosis means that Raft is making no progress. The clients are then waiting for Raft, so a mishandled
+            // client operation is not the cause.
             Rule::Clients => self.diagnosis.is_none(),
             _ => true,
         }
@@ -248,8 +251,8 @@ impl Failure<'_> {
             .copied()
             .filter(|found| (found.rule, found.act) == (first.rule, first.act));
         let closest = match subject.index {
-            // A violation that affects several entries records only the last one's index. So take the nearest
-            // violation at or after the failure's index.
+            // If a violation affects several entries, it records only the index of the last entry. So among the
+            // violations whose index is at least the failure's index, take the one with the lowest index.
             Some(_) => same_kind
                 .filter(|found| found.index >= subject.index)
                 .min_by_key(|found| found.index),
@@ -258,8 +261,8 @@ impl Failure<'_> {
         Some(closest.unwrap_or(first))
     }
 
-    /// Returns a description of the lock that blocked a task, if that lock could explain the failure. If a violation
-    /// was chosen as the failure's `cause`, the lock must be able to explain that violation too.
+    /// Returns a description of the lock that blocked a task, if that lock could explain the failure. `cause` is the
+    /// violation that was blamed for the failure, if any. The lock must be able to explain that violation too.
     fn blocking_lock(&self, cause: Option<&Finding>) -> Option<String> {
         let lock = self.run.blocking_lock.as_ref()?;
         let is_slow = match self.verdict.kind {

@@ -1,5 +1,5 @@
-//! Parses the contents of messages into the fields of the Raft paper's Figures 2 and 13, by looking for the names that
-//! implementations usually give them.
+//! Parses messages into the fields defined in Figures 2 and 13 of the Raft paper. The parser looks for the field names
+//! that implementations usually use.
 
 use std::fmt;
 
@@ -195,8 +195,8 @@ impl Fields {
         first.into_iter().chain(self.new_entries()).filter(|entry| entry.index.0 > 0)
     }
 
-    /// Returns the index up to which a follower's log matches the leader's once it accepts this request. Returns
-    /// [`UNBOUNDED`] if that is unknown, for example because the message was too long to be recorded.
+    /// Returns the index up to which a follower's log will match the leader's log if the follower accepts this request.
+    /// Returns [`UNBOUNDED`] if that index is unknown, for example because the message was too long to be recorded.
     pub(crate) fn reach(&self) -> LogIndex {
         self.end_index().or(self.snapshot().map(|last| last.index)).unwrap_or(UNBOUNDED)
     }

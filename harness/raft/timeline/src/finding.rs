@@ -85,7 +85,7 @@ pub enum Act {
     Progress,
     /// A server or a client sends a request.
     Request,
-    /// A server waits.
+    /// A server waits for its election timer or its heartbeat timer.
     Timer,
     /// A server's service executes an applied command.
     Execute,

@@ -74,7 +74,8 @@ fn work(mut arguments: impl Iterator<Item = String>) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns `true` if writing to `path` would overwrite something other than earlier output in this format.
+/// Returns `true` if writing to `path` would overwrite an unrelated file. This command's earlier output may be
+/// overwritten, provided that it has the same format.
 fn is_in_the_way(path: &Path, format: &str) -> bool {
     if !path.is_file() || path.starts_with("/dev") {
         return false;

@@ -1,4 +1,4 @@
-//! Parses the calls between a run's servers, so that the analysis can work with their fields instead of their text.
+//! Parses the calls between a run's servers, so that the analysis can use message fields instead of raw text.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -96,7 +96,8 @@ pub(crate) fn majority(run: &Run) -> usize {
     labrecord::Quorum::of_all(run.servers).needed()
 }
 
-/// Returns `true` if the servers run the student's service, whose calls to `start` and `snapshot` are not recorded.
+/// Returns `true` if the servers run the student's service. The recording then lacks the service's calls to `start` and
+/// `snapshot`.
 pub(crate) fn has_service(run: &Run) -> bool {
     !run.operations.is_empty() || run.calls.iter().any(|call| call.from >= run.servers)
 }
@@ -148,8 +149,9 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
             reply: reply_fields.unwrap_or_default(),
         });
     }
-    // No real entry has term 0. A leader that sends such an entry must be including the entry at `prevLogIndex` along
-    // with the new ones. We cannot tell which of its requests do this, so treat the entries of all requests as unknown.
+    // No real entry has term 0. If a request carries a term-0 entry, the leader must be sending the entry at
+    // `prevLogIndex` along with the new entries. We cannot tell which other requests include that extra entry, so treat
+    // the entries of all requests as unknown.
     if exchanges.iter().any(|call| call.request.new_entries().any(|entry| entry.term.0 == 0)) {
         for call in &mut exchanges {
             Rc::make_mut(&mut call.request).entries = None;
@@ -164,7 +166,7 @@ pub(crate) fn exchanges(run: &Run, until: Micros) -> Vec<Exchange> {
     exchanges
 }
 
-/// Infers whether each call to `method` succeeded, if its reply has no field recognized as `success` or `granted`.
+/// Infers the outcome of calls to `method` whose replies have no recognizable `success` or `granted` field.
 fn add_learned_outcomes(run: &Run, exchanges: &mut [Exchange], method: Method) {
     let is_unknown = |call: &Exchange| {
         let outcome = call.reply.success.or(call.reply.granted);
@@ -188,10 +190,11 @@ pub fn readings(run: &Run) -> BTreeMap<usize, [Rc<Fields>; 2]> {
     calls.map(|exchange| (exchange.call, [exchange.request, exchange.reply])).collect()
 }
 
-/// Returns `true` if the servers use only the paper's RPCs and pre-votes, and the terms in those RPCs can be parsed.
+/// Returns `true` if the servers send only pre-votes and the paper's RPCs, and the terms in the paper's RPCs can be
+/// parsed.
 ///
-/// If they use other messages, those could carry any information, so a rule cannot conclude anything from the absence
-/// of a standard message.
+/// Any other message could carry any information. If the servers send such messages, a rule can conclude nothing from
+/// the absence of a standard message.
 pub(crate) fn are_understood(run: &Run, exchanges: &[Exchange]) -> bool {
     exchanges.iter().all(|call| {
         if call.method != Method::Other {

@@ -1,10 +1,10 @@
-//! Infers from the servers' behaviour which replies mean success and which mean failure, whatever their fields are
-//! called.
+//! Infers which replies mean success and which mean failure. The inference relies on the servers' behaviour, not on the
+//! names of the replies' fields.
 //!
-//! The *shape* of a reply consists of its flags and enum variants. The outcome of some calls is evident. For example, a
-//! follower that applies an entry must have accepted the only request that carried it, and a request from an old term
-//! is refused. All replies with the same shape are then taken to have the same outcome. If there is evidence for both
-//! outcomes, the meaning of that shape stays unknown.
+//! The *shape* of a reply consists of its flags and enum variants. The outcome of some calls is evident. For example,
+//! if a follower applies an entry that only one request carried, it must have accepted that request. Likewise, a
+//! request from an old term must have been refused. All replies with the same shape are then taken to have the same
+//! outcome. If a shape has evidence for both outcomes, its meaning stays unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,8 +41,8 @@ pub(crate) fn learn(run: &Run, exchanges: &[Exchange], method: Method) -> BTreeM
     known.map(|(call, shape)| (*call, yes.contains(shape))).collect()
 }
 
-/// Returns the shape of a reply, which is the list of its flags and enum variants. If it has neither, the shape records
-/// which of its fields are `None`.
+/// Returns the *shape* of a reply: the list of its flags and enum variants. If the reply has no flags or variants, the
+/// shape instead records which fields are `None`.
 fn shape(reply: &Value) -> String {
     let tags = tags(reply);
     match reply {
@@ -93,8 +93,8 @@ fn sole_deliveries<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange
     sole.collect()
 }
 
-/// Returns the requests that must have been rejected, because the follower had neither received nor created their
-/// previous entry by the time it replied.
+/// Returns the requests that must have been rejected because the follower lacked the entry at `prevLogIndex`. The
+/// follower lacked that entry if it had neither received nor created it before replying.
 fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut led = BTreeSet::new();
     let mut received = BTreeSet::new();
@@ -128,8 +128,8 @@ fn requests_beyond_the_log<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a 
     exchanges.iter().filter(|call| beyond.contains(&call.call)).collect()
 }
 
-/// Returns the vote requests that must have been granted, because the candidate won and needed every reply that it had
-/// received to reach a majority.
+/// Returns the vote requests that must have been granted. If a candidate won with just enough replies for a majority,
+/// each of those replies granted a vote.
 fn decisive_votes<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange> {
     let mut elected = BTreeMap::new();
     for call in exchanges.iter().filter(|call| call.method.is_of_leader()) {
@@ -145,8 +145,8 @@ fn decisive_votes<'a>(run: &Run, exchanges: &'a [Exchange]) -> Vec<&'a Exchange>
     replies.into_values().filter(|calls| calls.len() + 1 == majority(run)).flatten().collect()
 }
 
-/// Returns the vote requests that must have been refused, because the receiver campaigned in the same term and so voted
-/// for itself.
+/// Returns the vote requests whose receiver also campaigned in the same term. Such a receiver voted for itself, so it
+/// must have refused the request.
 fn requests_to_rivals(exchanges: &[Exchange]) -> Vec<&Exchange> {
     let votes = || exchanges.iter().filter(|call| call.method == Method::Vote);
     let candidates: BTreeSet<_> = votes().map(|call| (call.from, call.request.term)).collect();

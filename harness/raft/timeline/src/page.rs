@@ -21,8 +21,8 @@ struct Analysis {
 
 impl Analysis {
     fn of(run: &Run, postmortem: Postmortem) -> Analysis {
-        // Analyse each group for violations only. The whole run's `Postmortem` already quotes the other steps of every
-        // group.
+        // Each group's `Postmortem` lists only violations. The `Postmortem` for the whole run already quotes the
+        // groups' other steps.
         let of_group =
             |run: &Run| run.is_raft().then(|| Analysis::of(run, Postmortem::of_violations(run)));
         let groups = run.groups.iter().map(|group| of_group(&group.run)).collect();

@@ -16,7 +16,7 @@ use crate::messages::exchanges;
 use crate::replay::{Replay, State};
 use crate::stored::StoppedTask;
 
-/// Supplies the Raft-specific steps for the `happened` block of a failure report, which lists what led to the failure.
+/// Supplies the Raft-specific steps for a failure report's `happened` block. That block lists what led to the failure.
 #[derive(Debug)]
 pub struct Raft;
 
@@ -204,8 +204,8 @@ impl Tagger<'_, '_> {
                 if Some(*index) == self.index {
                     self.add(event, Weight::History, &what);
                 } else if holds && self.index.is_none() {
-                    // If nobody won the election in the failure's term, highlight the last command accepted before that
-                    // term. Its entry may be the one that the candidate lacked.
+                    // If the failure concerns a term that had no leader, highlight the last command accepted before
+                    // that term. The candidate may have lacked that command's entry.
                     let is_before =
                         self.term.is_some_and(|own| *term < own) && self.leader.is_none();
                     let latest = self.add_latest(
@@ -256,8 +256,8 @@ impl Tagger<'_, '_> {
                     self.add_latest(event, Kind::Applies { server }, &what);
                 }
             }
-            // Quote saves, because they show how much state the server keeps. The calls that a student's service makes
-            // to Raft, such as taking a snapshot, cannot be quoted, because they are not recorded.
+            // Quote saves, because they show how much state the server keeps. Calls from a student's service to Raft,
+            // such as a call to take a snapshot, are not recorded. The report therefore cannot quote those calls.
             EventKind::Saved { bytes, snapshot, same, .. }
                 if holds && self.group.holders.len() <= 3 =>
             {
@@ -289,8 +289,9 @@ impl Tagger<'_, '_> {
                 if is_covered && self.is_first(Kind::CoveringSnapshot { server, is_installed }) {
                     self.add(event, Weight::History, &what);
                 } else {
-                    // Keep two snapshots: the latest one, and the last one before the first step that involves the
-                    // failure's index, term or operations. The earlier one shows the server's state at that step.
+                    // Find out whether any step so far involves the failure's index, term or operations. Keep the last
+                    // snapshot before the first such step, to show the server's state at that point. Also keep the
+                    // latest snapshot.
                     let is_after_birth =
                         self.steps.iter().any(|step| step.weight <= Weight::History);
                     self.add_latest(
@@ -339,8 +340,8 @@ impl Tagger<'_, '_> {
             && self.group.run.verdict.is_some()
         {
             let what = format!("is seen to lead T{term}, with {}", log(new));
-            // Use `add`, not `add_caused`, which would also quote the messages that caused this change. No single vote
-            // wins an election, and the report already quotes every vote.
+            // Do not use `add_caused`, which would also quote the messages that caused this change. No single vote wins
+            // an election, and the report already quotes every vote.
             self.add(event, if is_own_term { Weight::Decisive } else { Weight::Holder }, &what);
         }
 
@@ -372,8 +373,8 @@ impl Tagger<'_, '_> {
                     return self.commits(event, old, new);
                 }
                 match (new.role, first) {
-                    // Do not quote the leader's new entry here. The next event, in which the leader accepts the
-                    // command, is quoted and shows the same entry.
+                    // Do not quote the leader's new entry here. The report quotes the next event, in which the leader
+                    // accepts the command. That event shows the same entry.
                     (Role::Leader, _) if self.was_accepted(index, term) => {
                         return self.commits(event, old, new);
                     }
@@ -418,7 +419,8 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags the InstallSnapshot requests that reached a holder, keeping only the last request of each of three kinds:
+    /// Tags InstallSnapshot requests that reached a *holder*, a server involved in the failure. Keeps only the last
+    /// request for each of these outcomes:
     ///
     /// - The holder did not save the snapshot.
     /// - The holder saved the snapshot.
@@ -474,8 +476,10 @@ impl Tagger<'_, '_> {
         }
     }
 
-    /// Tags the requests that replicate or commit the entry at the failure's index, and those that ask for a vote in
-    /// the failure's term.
+    /// Tags two kinds of request:
+    ///
+    /// - Requests that replicate or commit the entry at the failure's index.
+    /// - Vote requests that concern the failure's term.
     fn messages(&mut self) {
         for (number, [request, reply]) in crate::readings(self.group.run) {
             let call = &self.group.run.calls[number];

@@ -50,8 +50,8 @@ impl State {
         }
     }
 
-    /// Returns the term of the entry at `index`, or `None` if `index` is past the end of the log or before the
-    /// snapshot's last entry.
+    /// Returns the term of the entry at `index`. Returns `None` if `index` is greater than the log's last index, or
+    /// less than the snapshot's last index.
     pub fn term_at(&self, index: u64) -> Option<u64> {
         match index.checked_sub(self.base.0)? {
             0 => Some(self.base.1),

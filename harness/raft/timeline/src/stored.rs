@@ -1,8 +1,8 @@
-//! Loads stored runs, including those that the first release wrote.
+//! Loads stored runs, including runs from raftlab's first release.
 //!
-//! Files in format version 1 come from either the first release or a later one. The first release used different names
-//! for three lines of the report (see [`FailureReport`]). It also recorded some facts, such as pauses, only as text.
-//! This module parses that text, so that the analysis finds the same violations as it would in a new recording.
+//! The first release and later releases both write format version 1, but their files differ. The first release used
+//! other names for three lines of the report (see [`FailureReport`]). It also recorded some facts, such as pauses, only
+//! as text. This module parses that text, so that the analysis finds the same violations in old and new recordings.
 
 use std::fmt;
 
@@ -55,9 +55,9 @@ struct Lines {
 fn migrate(run: &mut Run, has_later_wording: bool) {
     run.operations.iter_mut().for_each(recover_effect);
 
-    // The steps below are needed only for runs from the first release. The release is detected from the wording of the
-    // failure report, which a passing run lacks. A passing run from a later release therefore goes through these steps
-    // too, but they leave it unchanged.
+    // Only runs from the first release need the steps below. The wording of the failure report shows which release
+    // wrote a run, but a passing run has no report. So the steps are applied to every passing run, and change nothing
+    // if it is from a later release.
     if has_later_wording {
         return;
     }
@@ -85,7 +85,7 @@ fn recover_subject(report: &mut FailureReport, servers: usize) {
     }
 }
 
-/// Recovers an operation's effect from its text, such as `put x "1"`, unless the effect was recorded.
+/// If an operation's effect was not recorded, infers the effect from the operation's text, such as `put x "1"`.
 fn recover_effect(operation: &mut Operation) {
     if operation.reads || operation.value.is_some() {
         return;

@@ -9,8 +9,8 @@ pub(crate) enum Symptom {
     LeaderReplaced,
     SlowAgreement,
     TimeLimit,
-    /// State that should have been saved is missing from a disk. This needs no crash, because the tester also inspects
-    /// copies of the disks.
+    /// A disk lacks state that the server should have saved. This failure can occur without a crash, because the tester
+    /// also inspects copies of the disks.
     NotSaved,
     Other,
 }

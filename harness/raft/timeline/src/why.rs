@@ -1,5 +1,5 @@
-//! Explains why a run failed. The explanation is one chronological list that combines the events quoted in the failure
-//! report with the protocol violations related to the failure.
+//! Explains why a run failed, as one chronological list. The list contains the events that the failure report quotes,
+//! and any related protocol violations.
 
 pub use labpage::Step;
 use serde::Serialize;
@@ -34,15 +34,15 @@ impl Postmortem {
         postmortem
     }
 
-    /// Returns a `Postmortem` with only the steps that a report quotes, without checking any rules.
+    /// Returns a `Postmortem` whose only steps are the events quoted in the failure report. Does not check any rules.
     pub fn of_quotes(run: &Run) -> Postmortem {
         let subject =
             run.verdict.as_ref().map(|verdict| verdict.subject.clone()).unwrap_or_default();
         Postmortem { findings: Vec::new(), subject, steps: labpage::quoted_steps(run, &Raft) }
     }
 
-    /// Returns a `Postmortem` whose only steps are violations: the first one in the run, and the last few that concern
-    /// the failure's index or term.
+    /// Returns a `Postmortem` whose steps are all violations. It lists the run's first violation, and the last few
+    /// violations at the same log index or term as the failure.
     pub(crate) fn of_violations(run: &Run) -> Postmortem {
         let findings = if run.is_raft() { findings(run) } else { Vec::new() };
         let Some(verdict) = &run.verdict else {

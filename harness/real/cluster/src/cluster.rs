@@ -164,8 +164,8 @@ impl Cluster {
         0..self.options.servers
     }
 
-    /// Returns the path of the server's file whose name ends with `ending`, such as `.log`. An empty `ending` gives the
-    /// server's data folder.
+    /// Returns the path of one of a server's files. `ending` is the file's suffix, such as `.log`. If `ending` is
+    /// empty, returns the path of the server's data folder.
     pub fn path(&self, server: usize, ending: &str) -> PathBuf {
         self.options.folder.join(format!("S{server}{ending}"))
     }
@@ -185,8 +185,8 @@ impl Cluster {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(File::options().create(true).append(true).open(self.path(server, ".log"))?)
-            // Give the server its own process group. A paused server cannot notice that this process has died, but the
-            // OS terminates an orphaned group that has a paused member.
+            // Give the server its own process group. If this process dies while the server is paused, the server cannot
+            // notice and exit. The OS terminates it instead, because its group is orphaned and has a paused member.
             .process_group(0)
             .spawn()
             .with_context(|| self.options.program.display().to_string())?;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
 
-/// Fails if the folder was not created by a cluster, but contains a file that a cluster would overwrite.
+/// Fails if starting a cluster would overwrite a file in `folder`, unless the folder already belongs to a cluster.
 pub(crate) fn ensure_usable(folder: &Path, servers: usize) -> Result<()> {
-    // Every cluster writes `name` before its settings and data, so that file identifies a cluster's folder.
+    // A cluster writes the file `name` before its settings and data. That file therefore marks a cluster's folder.
     if folder.join("name").exists() {
         return Ok(());
     }

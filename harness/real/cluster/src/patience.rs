@@ -1,5 +1,5 @@
-//! Timeouts that only count time during which the machine was responsive, so that a busy machine does not cause false
-//! liveness failures.
+//! Timeouts that advance only while the machine is responsive. This keeps a busy machine from causing false liveness
+//! failures.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -14,10 +14,12 @@ const TICK: Duration = Duration::from_millis(50);
 /// Waits until `is_done` returns `true`. Returns `false` if that takes longer than `limit`, counting only the time
 /// during which the machine was responsive.
 ///
-/// On each tick, this function probes the machine by doing what a server does to answer a request: waking up, starting
-/// a thread, and syncing a file in `folder`. If a tick overruns, the excess is subtracted from the time counted so far.
-/// This gives the cluster extra time, because the same slowdown may have cost it its leader. Time spent in `is_done` is
-/// treated as a slowdown too, since `is_done` shares a lock with the proxies that carry the servers' messages.
+/// On each tick, this function probes the machine: it wakes up, starts a thread and syncs a file in `folder`. A server
+/// does the same to answer a request. If a tick overruns, the excess is subtracted from the time counted so far. The
+/// cluster needs this extra time, because it may have lost its leader during the slowdown.
+///
+/// Time spent in `is_done` also counts as a slowdown, because `is_done` shares a lock with the proxies that carry the
+/// servers' messages.
 ///
 /// Returns an error if the machine stays too busy to reach a verdict.
 pub(crate) fn wait(

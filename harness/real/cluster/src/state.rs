@@ -1,4 +1,4 @@
-//! Tracks a cluster's state from the events that its servers report, and checks the safety rules against them.
+//! Tracks a cluster's state from the events that its servers report, and checks those events against the safety rules.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,9 +14,9 @@ use serde::Serialize;
 
 /// The cluster state, shared between threads.
 ///
-/// This needs an unfair mutex, which rules out `parking_lot`'s. A fair mutex hands the lock directly to a sleeping
-/// thread, which on a busy machine may take milliseconds to wake up. Calls then time out, each retry adds another proxy
-/// thread to the lock's queue, and the cluster never recovers.
+/// This needs an unfair mutex, so it cannot use `parking_lot`. A fair mutex hands the lock directly to a sleeping
+/// thread. On a busy machine, that thread may take milliseconds to wake up, so calls time out. Each retry then adds
+/// another proxy thread to the lock's queue, and the cluster never recovers.
 #[derive(Clone)]
 pub(crate) struct Shared(Arc<Mutex<State>>);
 

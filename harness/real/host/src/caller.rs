@@ -1,7 +1,8 @@
 //! Tracks which client the current thread is serving, so that a clerk stops retrying when that client disconnects.
 //!
-//! The lab's clerk does not support cancellation. Instead, its next RPC unwinds the stack, which drops the clerk. This
-//! does not work for a clerk that makes its RPCs from other tasks, so such a clerk runs its operation to completion.
+//! The lab's clerk does not support cancellation. To stop the clerk, the host unwinds the thread's stack at the clerk's
+//! next RPC, and unwinding drops the clerk. A clerk that makes its RPCs from other tasks cannot be stopped this way, so
+//! it runs its operation to completion.
 
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe};
@@ -27,7 +28,7 @@ thread_local! {
     static CALLER: RefCell<Option<Caller>> = const { RefCell::new(None) };
 }
 
-/// Runs `work` on behalf of a connection's client. Returns `Left` if it was cancelled because the client disconnected.
+/// Runs `work` on behalf of a connection's client. Returns `Left` if the client's disconnection cancelled the work.
 pub(crate) fn on_behalf<T>(backlog: &Arc<Backlog>, work: impl FnOnce() -> T) -> Result<T, Left> {
     CALLER.set(Some(Caller { backlog: Arc::clone(backlog), since: Instant::now() }));
     let result = panic::catch_unwind(AssertUnwindSafe(work));

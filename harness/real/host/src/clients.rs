@@ -20,8 +20,8 @@ use crate::socket::Backlog;
 /// the `LARGE_COMMANDS` slots is free. Buffered replies are also flushed once they exceed this size.
 const SMALL: usize = 64 << 10;
 
-/// The number of slots for large commands, which limits how many a server holds in memory at a time. A command keeps
-/// its slot while it is being executed.
+/// The number of slots for large commands. A server can hold only this many large commands in memory at a time. Each
+/// command keeps its slot while it executes.
 const LARGE_COMMANDS: usize = 8;
 
 /// The time allowed for receiving a large command once it has one of the `LARGE_COMMANDS` slots. The time is limited
@@ -41,8 +41,8 @@ pub(crate) struct Clients {
     idle_limit: Duration,
     large_commands: Budget,
     connections: AtomicUsize,
-    /// The lock that lets shutdown wait for commands in progress. Each command holds a read lock, and shutdown takes
-    /// the write lock.
+    /// Makes shutdown wait until the commands in progress have finished. Each command holds a read lock, and shutdown
+    /// takes the write lock.
     pub(crate) open: RwLock<()>,
 }
 
@@ -123,9 +123,9 @@ struct Session<'a> {
     protocol: Protocol,
     transaction: Option<Transaction>,
     /// Set when the client has sent `WATCH`, which is always rejected. The next transaction must then fail, because a
-    /// pipelining client sends it before seeing the rejection.
+    /// client that pipelines its commands sends the transaction before it sees the rejection.
     wants_watch: bool,
-    /// If the current command is large, the `LARGE_COMMANDS` slot that it holds until its reply is sent.
+    /// The current command's `LARGE_COMMANDS` slot, if the command is large. The slot is held until the reply is sent.
     room: Option<Share<'a>>,
     /// Encoded replies that have not been sent yet.
     output: Vec<u8>,
@@ -170,8 +170,8 @@ impl Session<'_> {
             let has_arrived = |_: &mut &[u8], bytes| {
                 if bytes <= size { Ok(()) } else { Err(ErrorKind::UnexpectedEof.into()) }
             };
-            // Leave an incomplete or malformed command in the buffer. It is read again after the commands before it
-            // have been answered.
+            // Leave an incomplete or malformed command in the buffer. The session will read it again after answering
+            // the earlier commands.
             let Ok(request) = resp::read_command(&mut rest, MAX_COMMAND, has_arrived) else {
                 return Ok(commands);
             };
@@ -254,8 +254,8 @@ impl Session<'_> {
             Command::Id => Reply::Integer(self.id),
             Command::Info => Reply::Bulk(self.clients.metrics.info().into()),
             Command::Multi => {
-                // Some clients cannot handle an error reply to `MULTI`. So reply `OK` even if the transaction must
-                // fail, and report the error in reply to the commands that follow.
+                // Some clients cannot handle an error reply to `MULTI`, so send `OK` even if the transaction must fail.
+                // The commands after `MULTI` get the error instead.
                 let has_failed = std::mem::take(&mut self.wants_watch) || !executor.has_batches();
                 self.transaction = Some(Transaction { has_failed, ..Transaction::default() });
                 Reply::OK

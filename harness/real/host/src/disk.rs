@@ -35,15 +35,15 @@ pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log::TOPIC;
 
-/// The log may exceed the service's size limit by the snapshot's size divided by this number (§7). This ratio applies
-/// to a Raft that uses `save_appended`.
+/// The divisor for the log's *allowance*: the amount by which the log may exceed the service's size limit (§7). The
+/// allowance is the snapshot's size divided by this number. This divisor applies to a Raft that uses `save_appended`.
 ///
 /// A larger snapshot is therefore rewritten less often. Each byte of log costs about this many bytes of snapshot
 /// writes, however much data is stored. A smaller number would reduce that cost, but the log would need more memory.
 const SNAPSHOT_PER_LOG: usize = 8;
 
 /// Like `SNAPSHOT_PER_LOG`, but for a Raft that passes its whole log to every save. Such a Raft gets slower as its log
-/// grows, so its allowance is smaller.
+/// grows, so this larger divisor keeps the log shorter.
 const SNAPSHOT_PER_WHOLE_LOG: usize = 64;
 
 /// A data folder that this process has locked.

@@ -11,8 +11,8 @@ use crate::budget::Budget;
 use crate::extended::{BatchClerk, ExtendedServer};
 use crate::resp::{Reply, to_bytes};
 
-/// The maximum total size of the writes that one server has in flight, in bytes. It is limited because the leader saves
-/// the writes from all servers in one step, and sends no heartbeats while it does so.
+/// The maximum total size of the writes that one server has in flight, in bytes. The leader saves the writes from all
+/// servers in one step, and sends no heartbeats during that step. The limit keeps the step short.
 const IN_FLIGHT: usize = 4 << 20;
 
 /// An operation on a key.
@@ -71,8 +71,8 @@ impl Executor {
 
     /// Reads a key, bypassing the log if possible.
     ///
-    /// `index` caches the read index between calls. Reads that arrived together, with no write between them, may share
-    /// it.
+    /// `index` caches the read index between calls. Several reads may share one read index if they arrived together,
+    /// with no write between them.
     pub(crate) fn get(&self, key: String, index: &mut Option<LogIndex>) -> Reply {
         if let Some(reader) = &self.reader {
             *index = index.or_else(|| reader.read_index().ok());
@@ -81,13 +81,14 @@ impl Executor {
             }
         }
         // Fall back to reading through the log, because this server does not support read indexes, knows no leader or
-        // is lagging. Clear the cached index, since a later read at that index could see older state than this one.
+        // is lagging. Clear the cached index. Otherwise a later read could use that index, and see older state than
+        // this read does.
         *index = None;
         self.execute(vec![Op::Get { key }]).remove(0)
     }
 
-    /// Executes operations in order, and returns a reply for each. If the client disconnects, this abandons the
-    /// operations by unwinding to `caller::on_behalf`.
+    /// Executes operations in order, and returns a reply for each. If the client disconnects, the operations are
+    /// abandoned, and the stack unwinds to `caller::on_behalf`.
     pub(crate) fn execute(&self, ops: Vec<Op>) -> Vec<Reply> {
         let _share = self.in_flight.take(ops.iter().map(Op::size).sum());
         let spare = self.spare.lock().pop();

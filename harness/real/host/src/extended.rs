@@ -76,8 +76,8 @@ pub trait ExtendedServer: Send + Sync {
     fn view(&self) -> Option<RaftView>;
     /// Returns the server's cluster configuration, or `None` if its Raft does not expose it.
     fn extended_view(&self) -> Option<ExtendedView>;
-    /// Returns a read index. Once that index has been applied, the state is recent enough for a read that started at
-    /// the time of this call.
+    /// Returns a read index for a read that starts now. Once that index has been applied, the state is recent enough to
+    /// answer the read.
     fn read_index(&self) -> Result<LogIndex, Refused>;
     /// Starts a leadership transfer to `target`.
     fn transfer_leadership(&self, target: ServerId) -> Result<(), Refused>;
@@ -85,8 +85,8 @@ pub trait ExtendedServer: Send + Sync {
     fn change_membership(&self, change: Change) -> Result<(), Refused>;
 }
 
-/// Forwards the entries that a Lab 6 Raft applies to a Lab 4 service. Entries that are not commands are delivered as
-/// empty commands.
+/// Forwards applied entries from a Lab 6 Raft to a Lab 4 service. Entries that are not commands are delivered as empty
+/// commands.
 #[derive(Default)]
 pub struct Relay {
     /// The last applied configuration, or `None` if a snapshot has been applied since.
@@ -94,8 +94,8 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts a task that forwards applied entries to `service`, and returns the channel on which Raft should send
-    /// them.
+    /// Starts a task that forwards applied entries to `service`. Returns the sender that Raft should use as its apply
+    /// channel.
     pub fn to(self: Arc<Self>, service: Sender<ApplyMsg>) -> Sender<Applied> {
         let (apply, deliveries) = channel::unbounded();
         labrt::thread::spawn(move || {

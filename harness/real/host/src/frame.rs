@@ -9,8 +9,8 @@ use std::io::{self, ErrorKind, Read, Write};
 /// The size of a frame's header in bytes, which is also the size of a frame with an empty body.
 pub const HEADER: usize = 16;
 
-/// The size in bytes up to which the parts of a frame are copied into one buffer. For small parts, that is cheaper than
-/// making several system calls.
+/// The maximum size of a *small* part of a frame, in bytes. If all parts are small, `send` copies them into one buffer,
+/// because copying is then cheaper than making several system calls.
 const SMALL: usize = 64 << 10;
 
 /// Encodes a frame whose body is the concatenation of `parts`. Fails if the body is 4 GiB or larger.

@@ -19,8 +19,8 @@ pub fn request(connection: &mut Connection) -> io::Result<String> {
     Err(invalid("too many headers"))
 }
 
-/// Sends a response with the content type `text/{kind}`. If `body` is `None`, only the headers are sent, without a
-/// `Content-Length`, and the caller may stream a body afterwards.
+/// Sends a response with the content type `text/{kind}`. If `body` is `None`, this sends only the headers and omits
+/// `Content-Length`. The caller may then stream a body.
 pub fn respond(
     connection: &mut Connection,
     status: &str,

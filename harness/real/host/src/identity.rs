@@ -56,8 +56,8 @@ impl Identity {
         let path = folder.join(FILE);
         let saved = if is_unused { None } else { read(&path)? };
         let id = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
-        // A folder that has data but no identity file was written before raftd supported Lab 6. The other servers'
-        // folders are probably just as old, so enable the Lab 6 extensions by default only for an unused folder.
+        // By default, enable the Lab 6 extensions only for an unused folder. If a folder has data but no identity file,
+        // it dates from before raftd supported Lab 6. The other servers' folders are then probably just as old.
         let extended = is_unused && can_extend && start != Start::Plain;
         let joined = is_unused && start == Start::Join;
         let new = Record { version: VERSION, id, extended, joined, met: BTreeMap::new() };

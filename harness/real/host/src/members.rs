@@ -18,7 +18,7 @@ use crate::extended::{ExtendedServer, Relay};
 use crate::log::TOPIC;
 use crate::peers::{POOL, Peers};
 
-/// The time limit for a membership command. It is shorter than the time that the command-line tool waits for a reply.
+/// The time limit for a membership command. The limit is shorter than the command-line tool's reply timeout.
 const PATIENCE: Duration = Duration::from_secs(25);
 
 const POLL: Duration = Duration::from_millis(20);
@@ -76,7 +76,7 @@ impl Request {
     }
 
     /// Sends this request to each server in turn until the command is complete, and returns the list of members.
-    /// Fails if the leader rejects the command, or if it takes longer than `PATIENCE`.
+    /// Fails if the leader rejects the command, or if the command is not complete within `PATIENCE`.
     pub(crate) fn pursue(&self, ends: &[ClientEnd]) -> Result<String, String> {
         let began = Instant::now();
         let mut obstacle = "no leader answers".to_owned();
@@ -218,8 +218,8 @@ impl Members {
         list.trim_end().to_owned()
     }
 
-    /// If this server is the leader, transfers leadership to the voter with the longest log and waits for that to
-    /// finish.
+    /// If this server is the leader, transfers leadership to the voter with the longest log. Blocks until this server
+    /// is no longer the leader, or until there is no successor to choose.
     pub(crate) fn hand_over(&self) {
         while self.server.get_state().1 {
             let Some(target) = self.successor() else { return };

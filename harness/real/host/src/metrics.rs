@@ -12,8 +12,8 @@ use crate::http;
 use crate::net::Connection;
 use crate::server::Running;
 
-/// The Redis version that `INFO` reports. Clients use it to decide which commands to send, so we report the oldest
-/// version that supports RESP3, which makes them expect as few features as possible.
+/// The Redis version that `INFO` reports. Clients use the version to decide which commands to send. We report the
+/// oldest version that supports RESP3, so that clients expect as few features as possible.
 const REDIS_VERSION: &str = "6.0.0";
 
 pub(crate) struct Metrics {

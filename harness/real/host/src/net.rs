@@ -18,7 +18,8 @@ const MAX_CONNECTIONS: usize = 2048;
 /// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
-/// The timeout of the first connection attempt when connecting can be cancelled. Each retry waits this much longer.
+/// The timeout of the first attempt to connect, if the caller can cancel. Each retry increases the timeout by this
+/// amount.
 const ATTEMPT: Duration = Duration::from_millis(50);
 
 /// The size in bytes of the read buffer for an incoming connection. Pipelined write commands that fit in one read are
@@ -113,10 +114,11 @@ pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
     Ok(())
 }
 
-/// Serves each connection in its own thread until the process ends, and returns the address that was bound.
+/// Starts listening, and returns the address that was bound. The listener runs until the process ends, and calls
+/// `serve` in a separate thread for each connection.
 ///
-/// When running under labrt, pass [`spawn_task`] as `spawn`, so that `serve` can call lab code. Elsewhere, pass
-/// [`spawn_thread`].
+/// The `spawn` argument starts those threads. Under labrt, pass [`spawn_task`], so that `serve` can call lab code.
+/// Elsewhere, pass [`spawn_thread`].
 pub fn listen(
     address: SocketAddr,
     tls: Option<Tls>,

@@ -1,9 +1,9 @@
-//! Tracks the addresses of the other servers, and guesses which of them cannot be the leader, so that clients do not
-//! wait for those servers.
+//! Tracks the addresses of the other servers. Also guesses which servers cannot be the leader, so that clients do not
+//! wait for them.
 //!
 //! A paused or powered-off server does not refuse connections, so a call to it takes the full timeout. However, a
-//! leader calls each follower several times a second. If we are receiving calls from some server, we can therefore
-//! assume that a silent one is not the leader.
+//! leader calls each follower several times a second. So if one peer is calling this server and another is silent, the
+//! silent peer is probably not the leader.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -25,10 +25,11 @@ use crate::{Address, caller};
 /// The exclusive upper bound on server numbers when Lab 6 is enabled. A removed server's number is never reused.
 pub(crate) const POOL: usize = 32;
 
-/// How long a peer must go without calling this server to count as silent. This is longer than a heartbeat interval.
+/// A peer counts as silent if it has not called this server for this long. The value exceeds a heartbeat interval.
 const SILENCE: Duration = Duration::from_millis(300);
 
-/// The delay before failing a call that was never sent, so that a retrying caller does not spin.
+/// The delay that keeps retry loops from spinning. It applies between handshake attempts, and before an unsent call
+/// fails.
 const PAUSE: Duration = Duration::from_millis(5);
 
 pub(crate) struct Peers {

@@ -34,15 +34,15 @@ use crate::tls::{self, Tls};
 /// The default value of [`Member::max_message`], in bytes.
 pub const MAX_MESSAGE: usize = 256 << 20;
 
-/// The transfer rate that timeouts allow for. A call's timeout grows by one second for every this many bytes in its
-/// request, because the server may have to save the data.
+/// The transfer rate that timeouts allow for. A call's timeout grows by `request size / BYTES_PER_SECOND` seconds,
+/// because the server may have to save the data.
 const BYTES_PER_SECOND: usize = 5 << 20;
 
 /// How long a server keeps an idle connection open. Callers stop reusing a connection after half this time.
 const IDLE: Duration = Duration::from_mins(1);
 
-/// How long after its last use a connection is reused without checking that it is still open. No server can restart
-/// this quickly.
+/// A connection that has been idle for less than this time is assumed to be still open, and is reused without a check.
+/// No server can restart this quickly.
 const FRESH: Duration = Duration::from_millis(1);
 
 /// The bounds of the exponential backoff after a failed connection attempt. The maximum is well below an election
@@ -138,8 +138,8 @@ impl Peer {
         hello::greet(&self.member, self.identity.as_deref(), self.to, connect)
     }
 
-    /// Takes an idle connection from the pool, or opens a new one. Also returns the frame number of its last call,
-    /// which is 0 for a new connection.
+    /// Takes an idle connection from the pool, or opens a new one. Also returns the frame number of the connection's
+    /// last call, or 0 for a new connection.
     fn take(&self, give_up: Option<&GiveUp>) -> io::Result<(Connection, u64)> {
         let mut idle = self.idle.lock();
         let expired = idle.iter().take_while(|(_, _, used)| used.elapsed() > IDLE / 2).count();

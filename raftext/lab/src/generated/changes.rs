@@ -25,8 +25,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         let delay = DelayRange::millis(18, 20);
         cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
     }
-    // A leader steps down unless it has recently heard from a majority. Wait for an election timeout, so that neither
-    // the votes that elected it nor the disconnected servers' last replies still count as recent.
+    // A leader steps down unless it has recently heard from a majority. Wait for an election timeout, so that older
+    // messages no longer count as recent: the votes that elected the leader, and replies from disconnected servers.
     cluster.sleep(TIMEOUT);
 
     // Limit the number of learners. The remaining non-voters stay outside the configuration, but keep running.

@@ -109,7 +109,8 @@ fn lead_again(cluster: &ExtCluster, leader: ServerId, other: ServerId) {
 
 fn slow_down(cluster: &ExtCluster, old: ServerId, setting: &Setting) -> Drift {
     // Without a limit on clock drift, `cluster.slow_down` makes the clock very slow. Avoid that if background faults
-    // are on: they pause tasks for a time measured on that clock, so tasks would stay paused long after the faults end.
+    // are on. These faults pause tasks, and the slow clock would time the pauses. Tasks would then stay paused long
+    // after the faults end.
     if setting.is_rough && cluster.clock_ratio().is_none() {
         return cluster.set_clocks(&[(old, 0.6)]);
     }

@@ -1,6 +1,6 @@
-//! A scene in which a voter is removed and then added back as a learner. Messages sent to or by that server while it
-//! was a voter, including those of a leadership transfer, are delayed until it is a learner. They must not make it
-//! start an election (dissertation 3.10, 4.2.1).
+//! A scene in which a voter is removed and then added back as a learner. While the server is a voter, the scene holds
+//! back all messages to and from it, including the messages of a leadership transfer. The messages arrive once the
+//! server is a learner, and must not make it start an election (dissertation 3.10, 4.2.1).
 
 use labrt::rand::Rng;
 use rand::seq::IndexedRandom as _;

@@ -35,8 +35,8 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         if !cluster.is_majority(&others) {
             return;
         }
-        // Usually only the last transfer has a target whose log lags. The earlier targets should be up to date, because
-        // only then does the leader send a TimeoutNow, which can be delayed until a later transfer.
+        // The last transfer's target usually has a lagging log, and the earlier targets usually do not. The leader
+        // sends a TimeoutNow only to an up-to-date target, and that message can then be delayed until a later transfer.
         let lags = rng.random_bool(if left > 0 { 0.35 } else { 0.75 });
         let (links, situation) = begin(cluster, leader, target, lags, rng);
         if left > 0 || rng.random_bool(0.5) {
@@ -45,7 +45,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         drop(links);
         cluster.group().bring_up(target);
         if left > 0 {
-            // Give the target time to catch up, and calls over the broken links time to fail.
+            // Wait so that the target can catch up, and so that calls over the broken links can fail.
             cluster.sleep(HEARTBEAT);
             leader = cluster.leaders().pop().map_or(leader, |(_, newest)| newest);
         }

@@ -1,6 +1,6 @@
-//! A scene in which a leader begins a membership change while it can reach a majority of the old voters or of the new
-//! ones, but not both. The solution must be consistent about whether that is a quorum, across commits, elections,
-//! check-quorum, reads and leases.
+//! A scene in which a partitioned leader begins a membership change. The leader can reach a majority of either the old
+//! voters or the new voters, but not both. Whether the reachable servers are a quorum depends on the solution. The
+//! solution must give the same answer for commits, elections, check-quorum, reads and leases.
 
 use labrt::rand::Rng;
 use raftapi::ServerId;
@@ -18,8 +18,9 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     let (is_leaving, has_old_voters) = (rng.random_bool(0.35), rng.random_bool(0.4));
     let fits = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
         if is_leaving {
-            // Require a change that removes only the leader. The leader's side of the partition must be one vote short
-            // of a majority of the new voters. The change then commits only if the leader wrongly counts itself.
+            // Accept only a change that removes the leader and no other voter. The leader's side of the partition must
+            // be one vote short of a majority of the new voters. The change can then commit only if the leader wrongly
+            // counts itself towards that majority.
             let votes = side.iter().filter(|server| new.is_voter(**server)).count();
             return (&old.voters ^ &new.voters) == [leader].into() && votes == new.voters.len() / 2;
         }
@@ -32,9 +33,9 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         cluster.expect_recovery();
     }
 
-    // Make three servers voters, and the rest learners. A partition can then give each side a majority. The two
-    // followers are a majority of the old voters, and can replace the leader. The leader and the learners can be a
-    // majority of the new voters.
+    // Use three voters, and turn the other servers into learners. A partition can then give each side a majority. On
+    // one side, the two other voters are a majority of the old voters, so they can elect a new leader. On the other
+    // side, the leader and the learners can be a majority of the new voters.
     let servers = cluster.all_but(&[]);
     let mut leader = cluster.expect_members(&servers[..3], &servers[3..]);
     let is_outvoted = |old: &Configuration, new: &Configuration, side: &[ServerId]| {
@@ -62,7 +63,7 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
 }
 
 /// Restarts `leader`, and lets it win another term while the unfinished membership change is still in its log. Then
-/// splits off `side`, which includes `leader`, again. A command is submitted to the leader on each side.
+/// repeats the partition, with `leader` in `side`, and submits a command to each side's leader.
 fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
     cluster.sleep(IN_TRANSIT);
     cluster.reboot(leader);
@@ -82,8 +83,8 @@ fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
 
 /// Partitions the cluster, and asks `leader` to change the voters. Returns the servers on the leader's side.
 ///
-/// The new voters and the leader's side are picked at random, such that `fits(old, new, side)` holds for the old and
-/// new configurations. Returns `None` if no such combination is found.
+/// This tries random choices of the new voters and the leader's side until `fits` returns `true`. `fits` receives the
+/// old configuration, the new configuration and the side. Returns `None` if none of the tried choices fits.
 fn begin_change(
     cluster: &ExtCluster,
     leader: ServerId,

@@ -39,8 +39,8 @@ impl Visitor<'_> {
         }
     }
 
-    /// Requests a different voter set in which `majority` is still a majority. If it finds none,
-    /// adds or removes a learner instead.
+    /// Requests a new voter set in which the servers in `majority` still form a majority. If no such set is found, adds
+    /// or removes a learner instead.
     fn change_around(&self, leader: ServerId, majority: &[ServerId], rng: &mut Rng) {
         let (cluster, current) = (self.cluster, self.cluster.configuration());
         let members = current.members();

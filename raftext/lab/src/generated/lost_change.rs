@@ -14,8 +14,8 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         return;
     }
     cluster.split_off(&[old]);
-    // Submit a random number of commands first, to vary the log index of the membership change. If a snapshot later
-    // repairs this log, it may then end either before or after that index.
+    // Submit a random number of commands first, to vary the log index of the membership change. A snapshot may later
+    // repair the old leader's log, and that snapshot can then end either before or after the change's index.
     for _ in 0..rng.random_range(0..12) {
         cluster.propose(old);
     }

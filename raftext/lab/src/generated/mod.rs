@@ -1,12 +1,12 @@
-//! The generated graded tests. Each consists of many short runs, for which the seed chooses the
-//! cluster's settings and a few *scenes*: short sequences of faults and requests.
+//! The generated graded tests. Each test consists of many short runs. For each run, the seed chooses the cluster's
+//! settings and a few *scenes*. A scene is a short sequence of faults and requests.
 //!
 //! A run has three phases:
 //!
 //! 1. The seed chooses a `Setting`: the number of servers and voters, and whether to use leases and snapshots.
-//! 2. The scenes are played, in some runs under Lab 3's random faults.
-//! 3. The faults end, and the cluster must make progress. It must then handle transfers, reads and membership changes,
-//!    if the part under test includes them.
+//! 2. The scenes are played. In some runs, Lab 3's random faults are injected at the same time.
+//! 3. The faults end, and the cluster must make progress. The cluster must then handle transfers, reads and membership
+//!    changes, if the part under test includes them.
 //!
 //! | scene | situation |
 //! | --- | --- |
@@ -104,7 +104,8 @@ pub fn play(cluster: &ExtCluster, part: Part) {
     ending::play(cluster, &setting, &mut cluster.rng("generated/ending"));
 }
 
-/// Makes random requests while all background faults are active.
+/// Makes random requests at the leaders. Meanwhile, the background faults include partitions, pauses and crashes at
+/// random times.
 fn random_faults(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     let end = sim::elapsed() + Duration::from_millis(rng.random_range(2500..5000));
     let longest_pause = Duration::from_millis(rng.random_range(40..400));

@@ -17,7 +17,7 @@ use crate::{ExtCluster, TIMEOUT, configuration};
 /// Enough time for a few round trips on a reliable network.
 const MOMENT: Duration = Duration::from_millis(3);
 
-/// What the scene does to one leader: how it partitions the network, and which membership change it requests.
+/// The partition and the membership change that the scene applies to one leader.
 #[derive(Default)]
 struct Reign {
     /// The servers on the leader's side of the partition, starting with the leader.
@@ -48,8 +48,8 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     }
 }
 
-/// Partitions `leader` and a few other servers from the rest, and then sends the leader requests. Those other servers
-/// are preferably ones that were not on the previous leader's side (`last.side`).
+/// Partitions `leader` and a few companions from the other servers, and then sends requests to `leader`. When picking
+/// companions, prefers servers that were not on the previous leader's side (`last.side`).
 fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: &mut Rng) -> Reign {
     // Vary the delay before the partition, so that some leaders have already committed an entry in their term, while
     // others have sent nothing yet.
@@ -75,8 +75,8 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
         if part != Part::Rivals {
             requests::make_any(cluster, leader, part, rng);
         }
-        // Vary the wait. Sometimes the leader's side has time for only part of the membership change, and sometimes it
-        // gets as far as the partition allows.
+        // Vary the wait. Sometimes the leader's side has time for only part of the membership change. At other times,
+        // the change proceeds as far as the partition allows.
         cluster
             .sleep(pick(rng, &[(1, MOMENT), (2, 10 * MOMENT)]).mul_f64(rng.random_range(0.1..1.0)));
     }
@@ -86,11 +86,11 @@ fn reign(cluster: &ExtCluster, leader: ServerId, last: &Reign, part: Part, rng: 
     Reign { side, voters }
 }
 
-/// Picks a membership change for `leader`, and the servers on the leader's side of the partition.
+/// Picks a membership change for `leader`, and picks the servers on the leader's side of the partition.
 ///
-/// This often searches for the smallest change that could cause a split brain. In such a change, the leader's side has
-/// a majority of the new voters. The other side has a majority of `last.voters`, the voter set that the previous leader
-/// was asked to change to.
+/// This function often searches for the smallest change that could cause a split brain. In a split brain, the leader's
+/// side has a majority of the new voters, while the other side has a majority of `last.voters`. `last.voters` is the
+/// target of the previous leader's membership change.
 fn choose_change(cluster: &ExtCluster, leader: ServerId, last: &Reign, rng: &mut Rng) -> Reign {
     let current = cluster.configuration();
     let attempts = pick(rng, &[(1, 0), (2, 20)]);

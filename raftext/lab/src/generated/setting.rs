@@ -47,7 +47,7 @@ pub(crate) enum Scene {
     Interruption,
     /// Several transfers fail because their targets become unreachable.
     FailedTransfers,
-    /// A leader is replaced, possibly without knowing it.
+    /// A new leader takes over, and the old leader may not notice.
     Coup,
     /// A series of short-lived leaders is elected on opposite sides of changing partitions.
     Rivals,
@@ -164,8 +164,9 @@ impl Setting {
 
 /// Chooses the scenes of a run, and whether [Lab 3's faults](Setting::is_rough) run in the background.
 ///
-/// A test performs several runs for each seed, and at least one must meet each of its coverage conditions. The weights
-/// below must let about half of the runs meet each condition. Otherwise, all of a seed's runs could miss one by chance.
+/// A test performs several runs for each seed, and each coverage condition must be met by at least one of those runs.
+/// The weights below must let about half of the runs meet each condition. Otherwise, all of a seed's runs could miss a
+/// condition by chance.
 fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     use Scene::{
         Changes, Coup, Demotion, FailedTransfers, HalfChange, Links, LostChange, RandomFaults,

@@ -1,5 +1,6 @@
-//! A scene that holds back all messages, and lets through those of only one candidate at a time. The remaining messages
-//! arrive after their receivers have changed roles. A leader has been elected by then, and they must not depose it.
+//! A scene that holds back all messages, and then delivers the messages of one candidate at a time. The remaining
+//! messages arrive after their receivers have changed roles and a leader has been elected. These late messages must not
+//! depose that leader.
 
 use labrpc::{MessageKind, Outgoing};
 use labrt::rand::Rng;
@@ -28,7 +29,7 @@ enum Stage {
     Vacancy,
     /// A candidate has won, possibly with votes that arrived after its election timeout.
     Victory,
-    /// A candidate has won. The delayed requests of an earlier candidate have then been delivered.
+    /// One candidate has won, and an earlier candidate's delayed requests were delivered after that victory.
     Rivalry,
 }
 
@@ -119,8 +120,8 @@ fn advance(
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
             let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, rng);
-            // In a *quick* run, the other servers' clocks are advanced, so that they time out before `first` times out
-            // again. `share` is the probability of a quick run.
+            // A *quick* run advances the other servers' clocks, so that those servers time out before the server
+            // `first` times out again. `share` is the probability of a quick run.
             let share = if part == Part::PreVote { 0.8 } else { 0.5 };
             let is_quick = cluster.clock_ratio().is_none() && rng.random_bool(share);
             let hurry_out = |leader| {
@@ -145,7 +146,7 @@ fn advance(
     }
 }
 
-/// One server's attempts to become the leader of a term after `term`.
+/// One server's attempts to win an election in any term later than `term`.
 struct Campaign<'a> {
     cluster: &'a ExtCluster,
     server: ServerId,
@@ -155,8 +156,8 @@ struct Campaign<'a> {
 }
 
 impl<'a> Campaign<'a> {
-    /// Picks a random candidate from `among`, and the servers whose replies will reach it. These are either just enough
-    /// for a majority, or all the others in `among`.
+    /// Picks a random candidate from `among`, and decides whose replies the candidate will receive. It hears either
+    /// from just enough servers for a majority, or from every other server in `among`.
     fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, rng: &mut Rng) -> Self {
         let server = among.choose(rng).copied().unwrap_or(ServerId(0));
         let mut heard: Vec<_> = among.iter().copied().filter(|other| *other != server).collect();
@@ -199,8 +200,8 @@ impl<'a> Campaign<'a> {
         self.cluster.sleep(IN_TRANSIT);
     }
 
-    /// Delivers the oldest held message that is either a request from the candidate or a reply to it from a server in
-    /// `heard`. Returns `false` if there is no such message.
+    /// Delivers the oldest held message of this campaign, or returns `false` if there is none. A campaign's messages
+    /// are the candidate's requests, and the replies to those requests from the servers in `heard`.
     fn deliver_next(&self) -> bool {
         let mut is_found = false;
         self.cluster.release(|message| {
@@ -225,8 +226,8 @@ impl<'a> Campaign<'a> {
     }
 }
 
-/// Waits until one of these servers starts a call, which indicates that it has timed out, and returns that server.
-/// Returns `None` if none does within an election timeout.
+/// Waits until a server in `among` starts a call, and returns that server. The call shows that the server has timed
+/// out. Returns `None` if no such call starts within an election timeout.
 fn wait_for_call(cluster: &ExtCluster, among: &[ServerId]) -> Option<ServerId> {
     // Wait before counting calls. A call that a server is already about to make does not indicate a timeout.
     cluster.sleep(IN_TRANSIT);

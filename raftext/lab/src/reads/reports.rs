@@ -9,7 +9,8 @@ use raftapi::{EntryId, LogIndex, ServerId, Term};
 
 use crate::{ExtCluster, INSTANTLY};
 
-/// The last command that any server had applied when a read began. The read's index must cover it.
+/// The latest command that any server had applied when a read began. The read must return this command's index or a
+/// higher one.
 pub(super) struct Write {
     pub(super) id: EntryId,
     pub(super) by: ServerId,
@@ -25,7 +26,7 @@ pub(super) struct Read {
     pub(super) index: LogIndex,
 }
 
-/// Returns the failure for a read that was answered while leases were disabled, even though its server received no
+/// Returns the failure for an unconfirmed read: leases were disabled, but the server answered without receiving any
 /// message during the call.
 pub(super) fn unconfirmed(read: &Read) -> Failure {
     let Read { server, state, began, index } = *read;
@@ -147,8 +148,8 @@ impl ExtCluster {
             return (accepted, AFTER_TRANSFER.to_owned());
         }
         let bound = format!("; no clock ran more than {ratio} times as fast as another");
-        // The read does not show whether the leader or a voter violated the lease, so there is no general hint. Use the
-        // hint that the scenario set with `suspect`, if any.
+        // Either the leader or a voter violated the lease. The read does not show which, so there is no general hint.
+        // If the scenario has set a hint by calling `suspect`, use that hint.
         (bound, history.suspicion.unwrap_or_default().to_owned())
     }
 }

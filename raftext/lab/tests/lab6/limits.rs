@@ -1,10 +1,10 @@
 use raftext_lab::lab;
 
-/// A server can be stopped as soon as its removal from the configuration has been delivered to a service. The cluster
-/// must keep working, even if the leader crashes at the same time.
+/// A removed server may be stopped as soon as any service has received the new configuration. The cluster must keep
+/// working, even if the leader crashes at the same time.
 ///
-/// A Raft in which configurations take effect only when they are applied cannot guarantee this. Its followers may not
-/// know that the removal is committed, so a candidate would still need votes from three of the four old voters (4.1).
+/// This cannot be guaranteed if configurations take effect only when they are applied. The followers may not know that
+/// the removal is committed, so a candidate would still need votes from three of the four old voters (4.1).
 #[test]
 fn a_removed_server_may_be_stopped_immediately() {
     lab("limits", "a server is stopped right after its removal").servers(4).run(|cluster| {

@@ -26,8 +26,8 @@ use raftext_lab::premises::{
 };
 use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 
-/// The servers elect a leader, and replace it when it becomes unreachable. A server refuses pre-votes while it hears
-/// from a leader, but must stop refusing after an election timeout without contact (9.6).
+/// The servers elect a leader, and replace that leader when it becomes unreachable. A server refuses pre-votes while it
+/// hears from a leader. The server must stop refusing once the leader has been silent for an election timeout (9.6).
 #[test]
 fn a_lost_leader_is_replaced() {
     lab("6A", "a lost leader is replaced").worth(2, &[TWO_LEADERS_COMMIT]).run(|cluster| {
@@ -53,8 +53,8 @@ fn an_isolated_server_keeps_its_term() {
         let term = cluster.term_of(leader);
         let followers = cluster.all_but(&[leader]);
 
-        // Cut off one follower, and later a pair. They time out repeatedly, but cannot get a
-        // majority of pre-votes, so their terms must not rise.
+        // Cut off one follower, and later a pair of followers. The cut-off servers time out repeatedly, but cannot get
+        // a majority of pre-votes. Their terms must therefore not rise.
         for away in [&followers[..1], &followers[2..]] {
             cluster.split_off(away);
             cluster.sleep(5 * TIMEOUT);
@@ -67,8 +67,8 @@ fn an_isolated_server_keeps_its_term() {
     });
 }
 
-/// A follower that stops hearing from a working leader gets no pre-votes, even though its log is up to date. The other
-/// follower refuses its requests, and so does the leader if the requests reach it (4.2.3, 9.6).
+/// A follower that stops hearing from a working leader gets no pre-votes, even though the follower's log is up to date.
+/// The other follower refuses the pre-vote requests. If the requests reach the leader, it refuses too (4.2.3, 9.6).
 #[test]
 fn a_working_leader_is_protected() {
     lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]).run(|cluster| {
@@ -76,8 +76,8 @@ fn a_working_leader_is_protected() {
         let leader = cluster.expect_calm();
         let (term, follower) = (cluster.term_of(leader), cluster.after(leader, 1));
 
-        // The follower times out, and can only ask the third server. That server still hears from
-        // the leader, so it must refuse.
+        // Cut the link between the leader and `follower`. When `follower` times out, it can ask only the third server
+        // for a pre-vote. The third server still hears from the leader, and so must refuse.
         let cut = cluster.cut_between(&[(leader, follower)]);
         cluster.expect_leader_stays(leader, 4 * TIMEOUT, "one of its links is cut");
         cluster.expect_terms_at_most(term, &[follower]);
@@ -163,9 +163,9 @@ fn a_connected_majority_makes_progress() {
             let [first, second, third, fifth] =
                 [1, 2, 3, 4].map(|steps| cluster.after(old_leader, steps));
 
-            // `first`, `second` and `third` stay fully connected. The old leader reaches only `first`, and `fifth`
-            // either is isolated or reaches only `second`. `first` refuses pre-votes as long as it gets heartbeats, so
-            // the three can elect a new leader only if the old leader steps down.
+            // `first`, `second` and `third` stay fully connected. The old leader reaches only `first`. The server
+            // `fifth` is isolated in one round, and reaches only `second` in the other. While `first` gets heartbeats,
+            // it refuses pre-votes. The three connected servers can thus elect a leader only if the old one steps down.
             let mut cut = vec![
                 (old_leader, second),
                 (old_leader, third),
@@ -190,8 +190,9 @@ fn a_connected_majority_makes_progress() {
     });
 }
 
-/// A server that keeps asking for pre-votes but cannot win does not delay an election. Granting a pre-vote does not
-/// reset the election timer, count as hearing from a leader, or prevent granting other pre-votes (9.6).
+/// A server that cannot win does not delay an election by repeatedly asking for pre-votes. Granting a pre-vote does not
+/// reset the voter's election timer, and does not count as hearing from a leader. The voter also remains free to grant
+/// other pre-votes (9.6).
 #[test]
 fn a_server_that_cannot_win_delays_no_election() {
     lab("6A", "pre-votes change nothing").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
@@ -352,15 +353,15 @@ fn pre_votes_do_not_add_up() {
     });
 }
 
-/// Links may be cut in one direction or both. Under any such cuts, a leader keeps its role if it has a majority and
-/// steps down otherwise, and a connected majority makes progress. Late messages do not depose a working leader, and
-/// Raft's properties hold under the faults of Lab 3 (6.2, 9.6).
+/// Links may be cut in one direction or both. Whichever links are cut, a leader keeps its role if it has a majority,
+/// and steps down otherwise. A connected majority makes progress. Late messages do not depose a working leader. Raft's
+/// properties hold under the faults of Lab 3 (6.2, 9.6).
 ///
 /// The seed chooses a cluster of two to seven servers, and some of these situations:
 ///
-/// - Random links are cut, and the outcome must match which servers can still reach each other.
-/// - The tester holds back all messages, and delivers only the messages of one election at a time. The rest arrive
-///   after their receivers have changed roles.
+/// - Random links are cut. The expected outcome depends on which servers can still reach each other.
+/// - The tester holds back all messages, and delivers only the messages of one election at a time. The other messages
+///   arrive after their receivers have changed roles.
 /// - Soon after each leader is elected, it is cut off together with a few other servers.
 /// - A server's term or role changes in the middle of an RPC exchange.
 /// - The faults of Lab 3 strike at random, or in a chain of situations with no recovery in between.

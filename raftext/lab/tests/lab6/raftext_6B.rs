@@ -1,8 +1,10 @@
 //! Part 6B: leadership transfer (3.10).
 //!
-//! `expect_transfer` requests a transfer, and retries if necessary. The target must lead the very next term within the
-//! given time, and a command must then be committed. The top of `raftext_6A.rs` explains `worth`, and the final checks
-//! that run after each test's body.
+//! `expect_transfer` requests a transfer, and retries if necessary. Within the given time, the target must become the
+//! leader of the very next term. A command must then be committed.
+//!
+//! The comment at the top of `raftext_6A.rs` explains `worth`. It also describes the final checks that run after each
+//! test's body.
 
 use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
@@ -65,13 +67,13 @@ fn transfers_succeed_under_load() {
     });
 }
 
-/// The cluster resumes committing commands after a transfer to a server that is down, or that cannot ask for votes
-/// (3.10).
+/// The cluster resumes committing commands after a transfer fails. The transfer fails because its target is down or
+/// cannot ask for votes (3.10).
 #[test]
 fn a_failed_transfer_ends() {
     lab("6B", "a transfer fails").worth(2, &[FUTILE_TRANSFER]).run(|cluster| {
-        // The target has just crashed, which the leader cannot know yet. It should accept the
-        // transfer, but must eventually abandon it and accept commands again.
+        // Crash the target. The leader cannot know about the crash yet, so it should accept the transfer. It must
+        // eventually abandon the transfer and accept commands again.
         let leader = cluster.expect_calm();
         let target = cluster.after(leader, 1);
         cluster.crash(target);
@@ -126,7 +128,7 @@ fn an_old_request_starts_no_election() {
         let first = cluster.expect_calm();
         let [second, third] = [1, 2].map(|steps| cluster.after(first, steps));
 
-        // Transfer the leadership twice, while every request is duplicated 2 to 3 s later.
+        // Transfer the leadership twice. Meanwhile, the network delivers a copy of every request 2 to 3 s later.
         let duplicate_delay = DelayRange::millis(2000, 3000);
         cluster.set_conditions(Conditions {
             duplicate: 1.0,
@@ -180,19 +182,19 @@ fn odd_requests_do_no_harm() {
     });
 }
 
-/// Raft's properties hold if transfers are requested at any time under the faults of Lab 3, and
-/// transfers work once the faults have ended (3.10).
+/// Raft's properties hold even if transfers are requested at arbitrary times during Lab 3's faults. Transfers work once
+/// the faults have ended (3.10).
 ///
-/// The seed chooses the cluster, and some of these situations:
+/// The seed determines the cluster's setup, and selects some of these situations:
 ///
-/// - The targets of several transfers crash, are cut off, or get their messages late. The cluster
-///   must accept commands again without them.
+/// - The targets of several transfers crash, are cut off, or get their messages late. The cluster must accept commands
+///   again without those targets.
 /// - A leader is cut off just after a transfer is requested, and may not learn of its successor.
-/// - Transfers are requested in the situations of part 6A's `generated_runs`: delayed elections,
-///   short-lived leaders, interrupted exchanges and the faults of Lab 3.
+/// - Transfers are requested in the situations of part 6A's `generated_runs`: delayed elections, short-lived leaders,
+///   interrupted exchanges and the faults of Lab 3.
 ///
-/// The faults then end, and the cluster must commit a command. Most runs finish with several
-/// transfers in a row, the last of which may have only a bare majority.
+/// The faults then end, and the cluster must commit a command. Most runs finish with several transfers in a row. During
+/// the last transfer, only a bare majority of the servers may be connected.
 #[test]
 fn generated_runs() {
     let lab = lab("6B", "generated runs").worth(5, &[PROMPT_TAKEOVER]);

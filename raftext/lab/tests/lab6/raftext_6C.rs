@@ -49,8 +49,8 @@ fn a_new_leader_knows_the_last_write() {
         for round in 0..4 {
             let old_leader = cluster.expect_calm();
 
-            // In every other round, one follower falls behind. It can then acknowledge the next
-            // leader before it has stored that leader's entries.
+            // In every other round, one follower falls behind. That follower can then acknowledge the next leader
+            // while it still lacks some of the leader's entries.
             let lagging = cluster.after(old_leader, 1);
             if round % 2 == 0 {
                 cluster.disconnect(lagging);
@@ -93,8 +93,8 @@ fn a_replaced_leader_answers_no_read() {
             let side: Vec<_> =
                 (0..=companions).map(|steps| cluster.after(old_leader, steps)).collect();
 
-            // Slow the leader's clock, so that check-quorum does not depose it in time. Then cut it
-            // off, either alone or with one follower.
+            // Slow the leader's clock, so that check-quorum deposes it too late. Then cut the leader off, either alone
+            // or with one follower.
             let _slow = cluster.slow_down(old_leader);
             cluster.split_off(&side);
 
@@ -108,7 +108,7 @@ fn a_replaced_leader_answers_no_read() {
     });
 }
 
-/// A read is not confirmed by replies to requests that were sent before the read arrived (6.4, step 3).
+/// If the leader sent a request before a read arrived, the reply to that request cannot confirm the read (6.4, step 3).
 #[test]
 fn old_replies_confirm_no_new_read() {
     const HELD: DelayRange = DelayRange::millis(2500, 2500);
@@ -129,8 +129,8 @@ fn old_replies_confirm_no_new_read() {
                 cluster.sleep(Duration::from_millis(2));
             }
 
-            // Replace the leader, commit a command, and read at the old leader. The delayed replies then reach the old
-            // leader. They show only that it was the leader before this read began.
+            // Replace the leader, commit a command, and start a read at the old leader. The delayed replies then reach
+            // the old leader. They prove that it led before the read began, but not that it still leads.
             cluster.split_off(&[old_leader]);
             drop(held);
             cluster.write_behind(old_leader);
@@ -180,8 +180,8 @@ fn followers_answer_fresh_reads() {
     });
 }
 
-/// A read that cannot be confirmed is eventually refused, and reads do not prevent a leader from abandoning a failed
-/// transfer (6.4, 3.10).
+/// If a leader cannot confirm a read, it eventually refuses the read (6.4). A leader also abandons a failed transfer
+/// even while reads keep arriving (3.10).
 #[test]
 fn reads_block_nothing() {
     let lab = lab("6C", "reads that cannot succeed");
@@ -205,8 +205,8 @@ fn reads_block_nothing() {
     });
 }
 
-/// No read is stale, and a service that reads with `read_index` is linearizable (6.4). The runs include the faults of
-/// Lab 3 and leadership transfers, and most of them allow leases.
+/// No read is stale, and a service that reads with `read_index` is linearizable (6.4). The runs include leadership
+/// transfers and Lab 3's faults. Most runs allow leases.
 ///
 /// The seed chooses the cluster, whether leases are allowed, and some of these situations:
 ///
@@ -216,9 +216,10 @@ fn reads_block_nothing() {
 /// - Reads and transfers are requested under the faults of Lab 3, or in the middle of interrupted
 ///   RPC exchanges.
 ///
-/// In some runs, clients use a key/value service throughout, and their history is checked. The
-/// faults then end, and the cluster must commit a command. Most runs finish with reads at the
-/// leader, which may have only a bare majority. These must succeed, and should add no log entries.
+/// In some runs, clients use a key/value service throughout, and their history is checked.
+///
+/// After the faults end, the cluster must commit a command. Most runs finish with reads at the leader, which may have
+/// only a bare majority. Those reads must succeed, and should add no log entries.
 #[test]
 fn generated_runs() {
     let lab = lab("6C", "generated runs");

@@ -1,7 +1,7 @@
 //! Part 6D: membership changes (4).
 //!
-//! Each test has a pool of `servers`, of which the first `voters` form the initial configuration
-//! (by default, all of them). Two steps appear in most tests:
+//! Each test has a pool of servers. `.servers(n)` sets the size of the pool, and `.voters(k)` makes the first `k`
+//! servers the initial voters. By default, all servers are voters. Two steps appear in most tests:
 //!
 //! - `expect_change_to(voters, learners)` requests one change after another, retrying as an
 //!   operator would, until a server delivers that configuration. New servers are added as learners
@@ -9,9 +9,9 @@
 //! - `expect_members` does the same. It then checks that a removed leader steps down and that all
 //!   connected members apply a new command, and returns the leader.
 //!
-//! The scripted tests have the ending described at the top of `raftext_6A.rs`, with a different
-//! last step: the tester changes the voters once more, and bare majorities of the new voters must
-//! commit without any other server. This is what meets `NEW_VOTERS_DECIDE`.
+//! The scripted tests end with the final checks described at the top of `raftext_6A.rs`, but the last step differs.
+//! The tester changes the voters once more, and bare majorities of the new voters must commit without any other server.
+//! That step meets the coverage condition `NEW_VOTERS_DECIDE`.
 
 use labrpc::{Conditions, DelayRange};
 use labrt::time::Duration;
@@ -132,7 +132,7 @@ fn removed_servers_do_not_disturb() {
         cluster.expect_members(&cluster.all_but(&[unaware, aware]), &[]);
         let leader = cluster.expect_calm();
 
-        // `unaware` returns but gets no heartbeats, so it keeps timing out. The leader must stay.
+        // Reconnect `unaware`. It gets no heartbeats, so it keeps timing out. The leader must not be deposed.
         cluster.connect(unaware);
         cluster.expect_leader_stays(leader, 6 * TIMEOUT, "removed servers keep running");
 
@@ -141,8 +141,8 @@ fn removed_servers_do_not_disturb() {
     });
 }
 
-/// A server whose configuration is out of date will still vote for, and follow, a leader that this configuration does
-/// not list (4.1).
+/// A server with an outdated configuration still votes for a candidate that is missing from that configuration, and
+/// then follows the new leader (4.1).
 #[test]
 fn a_server_follows_a_stranger() {
     let lab = lab("6D", "a server has missed changes").worth(1, &[NEW_VOTERS_DECIDE]);
@@ -153,8 +153,8 @@ fn a_server_follows_a_stranger() {
         cluster.crash(S[0]);
         let leader = cluster.expect_members(&[S[0], S[3], S[4]], &[]);
 
-        // Leave only S0 and one new voter running. S0's log is too short to win, so it must vote
-        // for a server outside the configuration that it knows, and accept that server's entries.
+        // Leave only S0 and one new voter running. S0's log is too short for S0 to win an election. S0 must therefore
+        // vote for the new voter and accept its entries, although S0's configuration does not list that voter.
         for server in [S[1], S[2], leader] {
             cluster.crash(server);
         }
@@ -180,8 +180,8 @@ fn snapshots_keep_the_configuration() {
         cluster.expect_members(&[S[0], S[1], S[3]], &[S[4]]);
         outrun_absent_servers(cluster);
 
-        // S0 can only learn the configuration from a snapshot. To check that it has, the tester
-        // makes it the leader and requests a small change, which must alter nothing else.
+        // S0 can learn the configuration only from a snapshot. To check S0's configuration, the tester makes S0 the
+        // leader and requests a small change. The rest of the configuration must stay the same.
         cluster.connect(S[0]);
         cluster.expect_members_to_follow();
         cluster.expect_to_know_the_members(S[0]);
@@ -198,8 +198,9 @@ fn snapshots_keep_the_configuration() {
 
 /// Commits enough entries that a disconnected server will need a snapshot.
 ///
-/// A solution may keep some entries that its snapshot covers: a few on disk, or many in memory. Committing 20 commands
-/// pushes the needed entries off the disk, and restarting the connected servers clears their memory.
+/// A solution may keep some entries that its snapshot covers: a few on disk, or many in memory. The disconnected server
+/// must not be able to catch up from those entries. This function therefore commits 20 commands to push the entries off
+/// the disks, and restarts the connected servers to clear their memory.
 fn outrun_absent_servers(cluster: &ExtCluster) {
     for _ in 0..20 {
         cluster.expect_agreement_on(&cluster.command_of(200), 1, AGREEMENT);
@@ -230,8 +231,8 @@ fn a_change_survives_its_leader() {
             voters.rotate_left(1);
             voters[1..].swap_with_slice(&mut learners);
 
-            // Request the change, and crash the leader partway through it. Each round waits 5 ms longer before the
-            // crash, which is the time that one message takes.
+            // Request the change, and crash the leader partway through the change. Each round waits 5 ms (one message
+            // delay) longer before the crash.
             cluster.change_voters(leader, &voters);
             cluster.sleep(Duration::from_millis(2 + 5 * trips));
             cluster.crash(leader);
@@ -298,8 +299,8 @@ fn a_snapshot_may_end_in_the_middle_of_a_change() {
         cluster.disconnect(heir);
         cluster.wait_for(HEARTBEAT, || (cluster.configuration() != before).then_some(()));
 
-        // Connect the leader only to `heir`. `heir` then gets a snapshot that includes the first step of the change,
-        // and the two servers are too few to commit anything more. Then crash the leader, and restart `heir`.
+        // Connect the leader only to `heir`, so that `heir` gets a snapshot with the first step of the change. These
+        // two servers are too few to commit anything more. Then crash the leader, and restart `heir`.
         let first_step = cluster.highest_applied();
         cluster.link_only(&[leader, heir]);
         cluster.connect(heir);
@@ -355,9 +356,8 @@ fn odd_requests_do_no_harm() {
 /// The seed chooses the pool of servers, the initial voters, and some of these situations:
 ///
 /// - One leader makes dozens of changes, often with a bare majority, and must stay the leader.
-/// - A leader begins a change while it reaches a majority of only the old voters, or only the new
-///   ones.
-/// - An isolated leader begins a change that is later overwritten, and must forget it.
+/// - A leader begins a change while it can reach a majority of the old voters but not of the new voters, or vice versa.
+/// - An isolated leader begins a change, and the change is later overwritten. That leader must forget the change.
 /// - A voter is removed and returns as a learner. Delayed messages from its time as a voter must not make it campaign.
 /// - Changes are requested in situations from the earlier parts: delayed elections, short-lived or
 ///   replaced leaders, interrupted exchanges and the faults of Lab 3.

@@ -188,8 +188,8 @@ pub(crate) fn answered_in_outage(journal: &Journal, client: &str, shard: Shard) 
         .about(client).about(&shard.to_string())
 }
 
-/// Reports that `group` still has `key` after the key's shard has moved to another group. If only some of the group's
-/// servers have the key, the `some` argument lists them. It is `None` if all of them have it.
+/// Reports that a group still has a key after the key's shard has moved to another group. The `some` argument lists the
+/// servers that still have the key, or is `None` if all of the group's servers have it.
 pub(crate) fn not_deleted(
     journal: &Journal,
     group: GroupId,

@@ -1,4 +1,4 @@
-//! Failure reports for the configurations that `query` returns.
+//! Failure reports for when `query` returns the wrong configuration.
 
 use labrt::sim;
 use labworld::Failure;

@@ -18,8 +18,8 @@ pub(super) enum Change {
     Updated,
     Merged,
     Removed,
-    /// The new handout no longer has this file. It was not removed, because the user's work is in the file or in its
-    /// crate.
+    /// The new handout no longer has this file. The update kept the file, because the user has edited it or has work
+    /// elsewhere in its crate.
     Kept,
     /// The user has deleted this file.
     LeftOut,
@@ -57,8 +57,8 @@ impl Changes {
         }
     }
 
-    /// Forgets the files that have a conflict or that the user has deleted. Called after completing an interrupted
-    /// update, because the update that follows finds these files again if they still need attention.
+    /// Forgets conflicting files and user-deleted files. Call this after completing an interrupted update. The next
+    /// update finds these files again if they still need attention.
     pub(super) fn forget_open_ones(&mut self) {
         self.files.retain(|_, change| !matches!(change, Change::LeftOut | Change::Beside(_)));
     }

@@ -10,8 +10,8 @@ use labworkspace::files::{Files, tarball, workspace};
 /// The temporary file that each write goes to before it is renamed into place.
 pub(super) const DRAFT: &str = ".handout-draft";
 
-/// The suffixes for saving the new handout's version of a file beside the user's version, when the two conflict. The
-/// numbered suffixes are fallbacks, for when the user has edited an existing `.upstream` file.
+/// If a file in the new handout conflicts with the user's version, the new file is saved with one of these suffixes.
+/// The numbered suffixes are used if the user has edited an existing `.upstream` file.
 const ENDINGS: [&str; 4] = [".upstream", ".upstream2", ".upstream3", ".upstream4"];
 
 pub(super) struct Folder(pub(super) PathBuf);
@@ -59,8 +59,8 @@ impl Folder {
         })
     }
 
-    /// Returns the paths at which the new handout's version of `path` can be saved in a conflict, such as
-    /// `FILE.upstream`. Each comes with whatever is at that path now.
+    /// Returns alternative paths, such as `FILE.upstream`, for a new handout file that conflicts with the user's
+    /// `path`. Each alternative is paired with whatever is there now.
     ///
     /// If a component of `path` has the wrong file type, that component gets the suffix. For example, if `src` is a
     /// symbolic link, `src/lib.rs` becomes `src.upstream/lib.rs`.

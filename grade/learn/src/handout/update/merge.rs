@@ -147,8 +147,8 @@ fn merge_tables(
     Some(())
 }
 
-/// Merges lists of strings as if they were sets. Whatever `ours` added to or removed from `base` is also added to or
-/// removed from `theirs`.
+/// Merges lists of strings as if they were sets. Finds the additions and removals that turn `base` into `ours`, and
+/// applies them to `theirs`.
 fn merge_names(base: &Array, theirs: &mut Array, ours: &Array) -> Option<()> {
     fn names(list: &Array) -> Option<Vec<&str>> {
         list.iter().map(|name| name.as_str()).collect()

@@ -256,7 +256,7 @@ fn a_deleted_file_gets_no_mod() {
 }
 
 /// When an update moves a file, the old path must count as pristine (unchanged by the learner). Otherwise,
-/// `grade learn` would assume that the learner had deleted the file, and would leave the deletion uncommitted.
+/// `grade learn` would treat the missing file as the learner's own deletion, and would not commit that deletion.
 #[test]
 fn a_module_that_has_moved_into_its_folder_is_pristine() {
     let trial = Trial::new([("labs.rs", "1")]);

@@ -1,5 +1,5 @@
-//! Tests for matching students across grading runs. Digits at the end of a name represent an id that changes with each
-//! assignment, as on Moodle.
+//! Tests how students are matched across grading runs. In these tests, the digits at the end of a name stand for an id.
+//! As on Moodle, a student gets a different id for each assignment.
 
 use super::{COURSE, refusal, results};
 

@@ -15,8 +15,8 @@ use super::{Standing, Test};
 /// The maximum number of lines to show from a compile error or a report.
 const MAX_LINES: usize = 8;
 
-/// Returns the first compile error, or else advice on the first failing part of each lab. A lab is skipped until the
-/// labs it builds on pass.
+/// Returns the first compile error. If there is none, returns advice on the first failing part of each lab. A lab gets
+/// no advice while one of its prerequisite labs is failing.
 pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
     let mut compiled = Vec::new();
     for Standing { lab, tests } in standings {

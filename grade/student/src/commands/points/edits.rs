@@ -1,5 +1,5 @@
-//! Detects edits outside the student's `src` folders. Grading ignores these, so they can make the local score
-//! misleading.
+//! Detects edits outside the student's `src` folders. Grading ignores such edits, so the local score may differ from
+//! the graded one.
 
 use std::fs;
 use std::path::Path;
@@ -35,10 +35,10 @@ impl<'a> Edits<'a> {
         Ok(Some(Edits { root, labs: labs.as_announced(), pristine }))
     }
 
-    /// Checks whether a lab needs dependencies that the student added, which the grader does not provide.
+    /// Checks whether a lab needs any dependency that the student added. The grader does not provide such dependencies.
     ///
-    /// The scan cannot always tell, so this rebuilds the lab without them. If that fails to compile, the affected tests
-    /// forfeit their points.
+    /// The source scan cannot always tell, so this rebuilds the lab without the added dependencies. If the lab then
+    /// fails to compile, the affected tests forfeit their points.
     pub(super) fn check_dependencies(&self, lab: &Lab, tests: &mut [Test]) -> Result<()> {
         for recipe in self.labs.recipes().iter().filter(|recipe| recipe.lab == lab) {
             let mut marks: Vec<_> = tests.iter_mut().map(|test| &mut test.mark).collect();

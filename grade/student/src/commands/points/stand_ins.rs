@@ -14,7 +14,7 @@ use crate::testing::cargo::CompileError;
 use crate::testing::suite::TestBinary;
 use crate::testing::variant;
 
-/// Returns `true` if the build may have failed only because of crates that the lab does not use.
+/// Returns `true` if all the compile errors may come from crates that the lab does not use.
 pub(super) fn may_help(error: &Error, lab: &Lab, labs: &Labs, root: &Path) -> bool {
     let Some(CompileError(errors)) = error.downcast_ref() else { return false };
     let is_broken = |name: &&str| errors.contains(&format!("--> {name}/"));

@@ -11,8 +11,8 @@ use crate::commands::switch;
 /// If many files are ignored for the same reason, only this many are named in the output.
 const MAX_NAMED: usize = 5;
 
-/// Returns the files that differ from the handout but lie outside the submitted folders. Each path maps to a note on
-/// how grading treats the file.
+/// Finds the files outside the submitted folders that differ from the handout. Maps each file's path to a note that
+/// explains how the grader treats the file.
 pub(crate) fn elsewhere(
     pristine: &Files,
     present: &Files,

@@ -50,8 +50,8 @@ type Built = Result<PinnedBinary, String>;
 struct Ready<'a> {
     /// The recipe that the grader would build.
     graded: Recipe<'a>,
-    /// The recipe that `binary` was built from. It is the same as `graded`, except that any staff crate that only the
-    /// grader has is replaced by the student's version of that crate.
+    /// The recipe that `binary` was built from. Some staff crates exist only on the grader, so this recipe uses the
+    /// student's versions of those crates. Otherwise it is the same as `graded`.
     built: Recipe<'a>,
     binary: PinnedBinary,
 }
@@ -145,7 +145,7 @@ impl Rehearsal<'_> {
         Ok(binary.map(|binary| Ready { graded: built, built: runnable, binary }))
     }
 
-    /// Returns the first fallback for `recipe` that compiles, along with its binary.
+    /// Tries the fallbacks of `recipe` in order. Returns the first one that compiles, along with its binary.
     fn alternative<'a>(&self, recipe: &Recipe<'a>) -> Result<Option<(Recipe<'a>, PinnedBinary)>> {
         for other in recipe.alternatives(|name| self.submission.has(name)) {
             if let Ok(binary) = self.build(&other)? {

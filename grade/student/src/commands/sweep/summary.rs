@@ -46,7 +46,8 @@ fn first_report(sweep: &Sweep) -> Option<String> {
     Some(format!("\n{}", RunRecord::from(record).render(RenderOptions::default()).conclusion))
 }
 
-/// Returns a note that lists the failed tests that the course does not grade, or an empty string if there are none.
+/// Returns a note listing the optional tests that failed, or an empty string if there are none. A test is optional if
+/// the course does not grade it.
 pub(super) fn optional_failures(sweep: &Sweep, suite: &[About], course: &Course) -> String {
     let points = course.labs.iter().flat_map(|host| course.points(host, suite));
     let graded: Vec<String> =

@@ -39,8 +39,8 @@ fn a_cached_switch_keeps_its_points_however_it_is_written() {
     assert!(mutable.contains(&(Kind::Static, "thread_local".to_owned())));
 }
 
-/// Scans a crate that has a static `OnceLock` with a setter in `lib.rs`, and the code `util` in a second file. Returns
-/// `true` if the scan rejects the static, and `false` if it only flags it.
+/// Scans a crate with two files: `lib.rs` has a static `OnceLock` and its setter, and `util.rs` has the given code.
+/// Returns `true` if the scan rejects the static, and `false` if the static is only flagged.
 fn rejects_cell(util: &str) -> bool {
     let lib =
         "mod util; static CELL: std::sync::OnceLock<u8> = new(); fn set(n: u8) { CELL.set(n) }";

@@ -24,7 +24,7 @@ fn text(
     proptest::collection::vec(piece, count).prop_map(|pieces| pieces.concat())
 }
 
-/// Generates operations on few keys with few values, so that they interact.
+/// Generates operations on two keys. There are few distinct values, so that the operations interact.
 pub(crate) fn two_keys() -> Kind {
     let ops = prop_oneof![
         4 => any_key().prop_map(KvOp::get),
@@ -56,8 +56,8 @@ fn one_key(
     (ops.boxed(), answers.prop_map(KvOutput::value).boxed())
 }
 
-/// Generates a mix of histories, ranging from those that rarely write a value twice to those in which all values are
-/// nearly identical.
+/// Generates a mix of histories. At one extreme, a value is rarely written twice. At the other, all values are nearly
+/// identical.
 pub(crate) fn of_all_kinds(turns: usize, wrong: u32) -> impl Strategy<Value = History> {
     prop_oneof![
         histories(turns, wrong, two_keys()),
@@ -98,8 +98,8 @@ pub(crate) fn unique(turns: usize, wrong: u32) -> impl Strategy<Value = History>
 /// A placeholder value, which `play` replaces with a letter that has not been written yet.
 const FRESH: &str = "?";
 
-/// One step of a generated history: a client's number, an operation and an ending. If the client is idle, it calls the
-/// operation. Otherwise, its current operation ends as the `Ending` describes.
+/// One step of a generated history: a client's number, an operation and an `Ending`. An idle client calls the
+/// operation. A busy client instead finishes its current operation, as the `Ending` describes.
 type Turn = (usize, KvOp, Ending);
 
 #[derive(Debug, Clone)]
@@ -114,7 +114,8 @@ enum Ending {
     Late,
     /// The operation never returns and has no effect.
     LostRequest,
-    /// The operation returns the given answer, whatever the store holds. It takes effect only if the flag is `true`.
+    /// The operation returns this answer, regardless of the store's contents. The `bool` says whether the operation
+    /// also takes effect.
     Wrong(KvOutput, bool),
     /// The operation has no effect, and answers from an old state of the store. The number says how old: 0 is the state
     /// before the latest operation, 1 is the state before the last two operations, and so on.

@@ -99,9 +99,9 @@ fn unique_values_are_decided_without_a_search() {
 
 /// Checks the claims in `violation`:
 ///
-/// - Its `operation` is the first that cannot be linearized.
-/// - Its `prefix` is a valid order for the history before that operation returns.
-/// - The operations in `contradicts` do contradict that operation, and each of them is needed for the contradiction.
+/// - `operation` is the culprit: the first operation that cannot be linearized.
+/// - `prefix` is a valid order for the part of the history before the culprit returns.
+/// - The operations in `contradicts` really contradict the culprit, and each of them is needed for the contradiction.
 fn blame_is_true(
     all: &[Constraint],
     violation: &Violation,

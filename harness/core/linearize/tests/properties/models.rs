@@ -89,10 +89,11 @@ fn verdicts_agree_with_brute_force() {
     assert!(yes.get() > 800 && no.get() > 800, "{yes:?} {no:?}");
 }
 
-/// Checks a counterexample by brute force:
+/// Checks a counterexample by brute force. The *earlier* operations are those that returned before `found.operation`
+/// returned. Two things must hold:
 ///
-/// - `found.prefix` linearizes every operation that returned before `found.operation` did, and leads to `found.state`.
-/// - No valid order includes both those operations and `found.operation`.
+/// - `found.prefix` linearizes all the earlier operations, and leads to `found.state`.
+/// - No valid order includes `found.operation` together with all the earlier operations.
 fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) -> TestCaseResult {
     let operation = |id: OpId| &all.iter().find(|(other, _)| *other == id).unwrap().1;
     let end = operation(found.operation).returned().unwrap().0;
@@ -115,8 +116,8 @@ fn counterexample_is_true(all: &[Constraint], found: &Counterexample<String>) ->
     let culprit = operation(found.operation);
     prop_assert_ne!(&apply(&mut store, &culprit.op), culprit.returned().unwrap().1);
 
-    // An operation that was still in progress when `culprit` returned may or may not have taken effect by then. Check
-    // that no valid order exists, whichever of them are included.
+    // Some operations were still in progress when `culprit` returned, and each may or may not have taken effect by
+    // then. Try every subset of these operations, and check that no subset allows a valid order.
     let (required, others): (Vec<Constraint>, Vec<Constraint>) =
         all.iter().cloned().partition(returned_by);
     let overlapping: Vec<&Constraint> =

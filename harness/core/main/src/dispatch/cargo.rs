@@ -13,7 +13,8 @@ use serde::Deserialize;
 
 use crate::exit::io_error;
 
-/// The environment variable that marks a binary started with forwarded filters, so that it does not forward them again.
+/// The environment variable that a test binary sets when it forwards its filters to another binary. The variable tells
+/// the second binary not to forward the filters again.
 pub(crate) const PASSED_ON: &str = "FILTERS_PASSED_ON";
 
 /// The value of [`PASSED_ON`] for a binary that is only asked to list its tests.
@@ -36,8 +37,8 @@ pub(super) fn is_only_listing() -> bool {
     env::var_os(PASSED_ON).is_some_and(|value| value == LISTING)
 }
 
-/// Arranges for `stop` to be set when the test binary that started this one exits, which closes this process's standard
-/// input. Does nothing unless another test binary started this one to forward its test filters.
+/// Spawns a thread that sets `stop` when the parent test binary exits. The parent is the binary that forwarded its test
+/// filters to this one, and its exit closes this process's standard input. Does nothing if there is no such parent.
 pub(crate) fn stop_with_the_first_program(stop: &Arc<AtomicBool>) {
     if env::var_os(PASSED_ON).is_some() {
         let stop = Arc::clone(stop);
@@ -153,7 +154,8 @@ fn build_in(profile: &Path, cargo: &mut Command) {
 /// Forces a rebuild of the student crates if this target directory was last used by another copy of the workspace.
 /// Returns `true` if it forced a rebuild.
 ///
-/// Cargo cannot tell the two copies apart. It would reuse the other copy's build if that is newer than these sources.
+/// Cargo cannot tell the two copies apart. It would reuse the other copy's build whenever that build is newer than this
+/// copy's sources.
 pub(super) fn outdate_builds_of_others(root: &Path, labs: &[Lab]) -> io::Result<bool> {
     let program = env::current_exe()?;
     let Some(profile) = labrun::profile_folder(&program) else { return Ok(false) };

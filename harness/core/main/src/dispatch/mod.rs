@@ -37,16 +37,17 @@ pub(crate) fn run(
     if own.is_empty() && workspace.own_program().is_some() {
         return Err(NO_TESTS.into());
     }
-    // Answer `--list` without checking the filters if there are none, if this binary is one of several, or if it was
-    // started only to list its tests. A tool may request a list that turns out empty, and that must not be an error.
+    // A tool may request a list of tests that turns out to be empty, and that must not be an error. So `--list` skips
+    // the filter checks in three cases: there are no filters, this binary is one of several, or another test binary
+    // started this one only to list its tests.
     let is_unfiltered = arguments.filters.is_empty() && !own.is_empty();
     let is_one_of_many = cfg!(feature = "workspace") || workspace.is_beside_a_lab();
     if arguments.has("list") && (is_unfiltered || is_one_of_many || cargo::is_only_listing()) {
         return Ok(run_own()? != Conclusion::Failed);
     }
     if is_one_of_many {
-        // Cargo is running several test binaries, so a filter might match a test in another one. Only filters that look
-        // like part names can be validated here.
+        // Cargo is running several test binaries, so a filter might match a test in another binary. This binary can
+        // validate a filter only if it looks like the name of a lab part, such as `3A`.
         let mut parts = arguments.filters.iter().filter(|filter| is_like_a_part(filter));
         if let Some(unknown) =
             parts.find(|part| !selects_own && !own.is_empty() && !workspace.has_part(part))
@@ -73,7 +74,7 @@ pub(crate) fn run(
         let is_matched = |filter: &&String| own.iter().any(|test| arguments.matches(filter, test));
         match arguments.filters.iter().find(is_matched) {
             Some(filter) => return Err(filtered_out(filter).into()),
-            // The filter matches tests in another binary of this package, which cargo runs by itself.
+            // The filter matches tests in another binary of this package. Cargo will run that binary anyway.
             None if is_first => return Ok(true),
             None => return Err(workspace.no_match(&arguments.filters[0], &own).into()),
         }
@@ -102,7 +103,7 @@ fn filtered_out(filter: &str) -> String {
 }
 
 impl Workspace {
-    /// Returns an error if a filter names one of this binary's parts but matches none of its tests.
+    /// Returns an error if a filter names a lab part in `program`, such as `3A`, but matches none of `tests`.
     fn check_filters(
         &self,
         program: &Program,
@@ -118,7 +119,8 @@ impl Workspace {
         Ok(())
     }
 
-    /// Runs another binary. If it uses libtest, also performs the source scan and filter check that `labmain` would do.
+    /// Runs another test binary. If that binary uses libtest instead of `labmain`, this function also scans the sources
+    /// and checks the filters for it.
     fn run_other(&self, program: &Program, is_alone: bool, arguments: &Arguments) -> Result<bool> {
         let has_passed = program.run(&self.root)?;
         let labs: Vec<_> = self.labs_of(program).collect();

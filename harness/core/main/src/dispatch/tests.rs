@@ -4,8 +4,8 @@ use labscan::manifest;
 
 use super::*;
 
-/// Routes the command line `line` as if it had been given to a test binary in `folder` whose tests are `own`. Returns
-/// the other binaries that would run, or the error message.
+/// Routes a command line as a test binary would. `folder` is the binary's folder, and `own` lists the binary's tests.
+/// Returns the other binaries that would run, or the error message.
 fn route(folder: &str, own: &[&str], line: &str) -> String {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap().to_owned();
     let workspace =

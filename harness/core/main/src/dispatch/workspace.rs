@@ -1,4 +1,4 @@
-//! Decides which test binary a filter refers to, and suggests a correction if it matches none.
+//! Decides which test binary a filter refers to, and suggests a correction if the filter matches no test.
 
 use std::env;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use crate::functions;
 pub(super) struct Workspace {
     pub(super) root: PathBuf,
     pub(super) labs: Vec<Lab>,
-    /// The directory of this binary's package, which cargo makes the working directory.
+    /// The directory of this binary's package. Cargo starts the binary in this directory.
     pub(super) here: PathBuf,
 }
 
@@ -42,8 +42,8 @@ impl Workspace {
         lab.filter(|_| !self.is_beside_a_lab()).map(Program::of_lab)
     }
 
-    /// Returns `true` if this binary is in a lab's package but is not the lab's main test binary. Such a binary leaves
-    /// it to the main one to check the test filters.
+    /// Returns `true` if this binary is in a lab's package but is not the lab's main test binary. Only the main binary
+    /// checks the test filters.
     pub(super) fn is_beside_a_lab(&self) -> bool {
         let Some(test) = functions::all().pop() else { return false };
         let mut labs = self.labs.iter().filter(|lab| self.is_here(&lab.tests)).peekable();

@@ -47,7 +47,7 @@ fn words(record: &RunRecord) -> &str {
     }
 }
 
-/// If the test reached a `todo!`, returns the commands to run while implementing the missing code.
+/// If the test reached a `todo!`, returns the `cargo test` commands that the student should start with.
 pub(super) fn where_to_begin(first: &RunRecord) -> String {
     let line = |label, filter: &str| command_line(label, &format!("cargo test {filter}")) + "\n";
     match &first.cause {

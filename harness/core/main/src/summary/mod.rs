@@ -33,8 +33,8 @@ pub(crate) fn print(
     arguments: &Arguments,
 ) {
     outcomes.sort_by(|a, b| a.about.as_ref().map(position).cmp(&b.about.as_ref().map(position)));
-    // Print each test's result in the style of MIT's Go labs. Skip this if a test failed and the output is a terminal,
-    // where these lines would separate the verdicts above from the failure report below.
+    // Print each test's result in the style of MIT's Go labs. On a terminal, omit these lines if any test failed,
+    // because they would separate the verdicts above from the failure report below.
     if terminal::columns().is_none()
         || outcomes.iter().all(|outcome| outcome.status != Status::Failed)
     {

@@ -30,8 +30,8 @@ pub(crate) fn blame(warning: &Warning, record: &mut RunRecord) {
     }
 }
 
-/// If a task is blocked outside labrt, extends the hint with the places where the solution uses std's locks and
-/// channels. The grader allows these uses, so the source scan's warning does not list them.
+/// If a task is blocked outside labrt, extends the hint to list where the solution uses std's locks and channels. The
+/// source scan's warning omits these uses, because the grader allows them.
 pub(crate) fn locate_blocking(course: &Course, record: &mut RunRecord) {
     const SHOWN: usize = 3;
     if let Some(lab) = course.labs.iter().find(|lab| lab.parts.contains(&record.part))

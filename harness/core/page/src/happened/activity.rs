@@ -28,8 +28,8 @@ const PLACES: usize = 4;
 const IDLE: [&str; 4] =
     ["its sleep to end", "a message", "a condition variable", "one of several channel operations"];
 
-/// A peer counts as neglected if a server sends it no requests while sending at least this many to other peers. This
-/// must also go on for at least [`SILENCE`].
+/// A peer counts as neglected if it gets no requests from a server while that server sends at least this many requests
+/// to other peers. The gap must also last for at least [`SILENCE`].
 const SKIPPED: usize = 5;
 
 /// How long a peer must go without requests to count as neglected. This is longer than any heartbeat interval.
@@ -113,8 +113,8 @@ impl<'a> Traffic<'a> {
     /// line. The result is empty if it would only repeat what the other servers' lines say.
     fn of_server(&self, group: &Group<'_>, server: usize, listed: &[usize]) -> String {
         let name = group.peer(server);
-        // The summary also names the RPC methods that this server never called, out of those that other servers did
-        // call. This assumes that every server could call the same methods.
+        // The summary also names each RPC method that other servers called but this server did not. This assumes that
+        // every server could call the same methods.
         let of_servers = self.all.iter().filter(|sent| sent.call.from < sent.group.run.servers);
         let possible: BTreeSet<&str> = of_servers.map(Exchange::method).collect();
         let used: BTreeSet<&str> = self.calls_of(&name).map(Exchange::method).collect();
@@ -138,8 +138,8 @@ impl<'a> Traffic<'a> {
         if used.is_empty() { String::new() } else { sent }
     }
 
-    /// Finds the group's most frequent kind of request, such as the leader's heartbeats, and returns a line for each
-    /// running peer that the sender has stopped sending it to.
+    /// Finds the sender and method with the most requests in the group, such as the leader and its heartbeats. Returns
+    /// a line for each running peer to which that sender has stopped sending those requests.
     fn neglected_peers(&self, group: &Group<'_>) -> Vec<String> {
         let servers = group.run.servers;
         let between_servers = group.run.calls.iter().filter(|call| {

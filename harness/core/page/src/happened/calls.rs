@@ -14,8 +14,8 @@ const ATTEMPTS: usize = 10;
 /// Maximum number of recent calls quoted for the servers involved in a failure. Similar calls count as one.
 const LAST_CALLS: usize = 5;
 
-/// The minimum length of a streak of refusals (replies that do not look like a success) for a report to quote it.
-/// Shorter streaks are normal in many protocols.
+/// A report quotes a streak of refusals only if the streak is at least this long. A refusal is a reply that does not
+/// look like a success. Shorter streaks are normal in many protocols.
 const STREAK: usize = 8;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -31,8 +31,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
-    // A track is a labelled row of the timeline. It may be named after something that servers pass around, such as a
-    // file, so quote the calls that contain its name as a JSON value.
+    // A track is a labelled row of the timeline. A track may be named after something that servers pass around, such as
+    // a file. So quote each call that contains the track's name as a JSON value.
     for track in subject.tracks.iter().filter(|_| subject.run.groups.is_empty()) {
         let name = format!("\"{}\"", track.name);
         let is_value = |json: &str| json.split(&name).skip(1).any(|rest| !rest.starts_with(':'));
@@ -45,7 +45,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     } else if let Some(group) = subject.groups.iter().find(|group| group.run.verdict.is_some())
         && let Some(&server) = subject.verdict.subject.servers.last()
     {
-        // A safety check fails right after the step that violates it, so quote the messages that caused that step.
+        // A safety check fails right after a server violates a rule, so quote the messages that led to the violation.
         steps.extend(group.causes(server, subject.end, Weight::History));
     }
     match subject.verdict.subject.resource {
@@ -73,7 +73,7 @@ fn link<'a>(exchange: &Exchange<'a>) -> impl Ord + use<'a> {
     (exchange.call.from, exchange.callee(), exchange.method())
 }
 
-/// Quotes the first of several similar calls, and adds how many there were.
+/// Quotes the first of several similar calls, with a remark that gives the number of calls.
 fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
     let step = alike[0].quote(weight);
     let [_, .., last] = alike else { return step };
@@ -88,7 +88,8 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
     for alike in kinds.iter().rev().take(ATTEMPTS) {
-        // An unanswered call can be given a higher priority, because the client cannot know whether it took effect.
+        // The client cannot know whether an unanswered call took effect. Such a call may therefore get a higher
+        // priority for being quoted.
         let is_in_doubt = matches!(alike[0].outcome(), Outcome::Unanswered | Outcome::ReplyMissing);
         let weight = if steps.is_empty() {
             Weight::Decisive
@@ -136,15 +137,15 @@ fn refusals(recent: &[Exchange<'_>]) -> Vec<Step> {
     ]
 }
 
-/// Groups the calls by caller, callee and method, and picks the group with the highest total `cost`. From that group,
-/// quotes the largest call, and the set of identical calls that cost the most in total.
+/// Groups the calls by caller, callee and method, and picks the group with the highest total `cost`. Quotes that
+/// group's largest call. If the group has sets of identical calls, also quotes the set with the highest total cost.
 fn costliest<'a>(recent: &'a [Exchange<'a>], cost: fn(&Exchange<'a>) -> usize) -> Vec<Step> {
     let total = |calls: &[Exchange<'a>]| calls.iter().map(cost).sum::<usize>();
     let links = grouped(recent, link);
     let Some(calls) = links.iter().max_by_key(|calls| total(calls)) else { return Vec::new() };
 
     let largest = (0..calls.len()).max_by_key(|&position| calls[position].bytes()).unwrap_or(0);
-    // Also quote the two calls before the largest, which show whether the same data is being sent again.
+    // Also quote the two calls that precede the largest call. They show whether the same data is being sent again.
     let sized = calls[largest.saturating_sub(2)..=largest].iter();
     let mut steps: Vec<Step> = sized
         .map(|sent| sent.quote(Weight::History).with(&format!("{} bytes", sent.bytes())))

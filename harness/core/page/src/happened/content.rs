@@ -75,8 +75,8 @@ pub fn short(json: &str) -> String {
 pub(super) struct Gist {
     /// The summary, such as `success:false` or `Err(WrongLeader)`. Empty if the message has no booleans or variants.
     pub(super) text: String,
-    /// Whether the message looks like a success: it contains `true` or `Ok`, and no `Err`. This is only a guess, so it
-    /// affects nothing but the choice of messages that a failure report quotes.
+    /// Whether the message looks like a success: it contains `true`, or `Ok` without `false`, and it contains no `Err`.
+    /// This is only a guess, so it is used only to choose which messages a failure report quotes.
     pub(super) agrees: bool,
 }
 
@@ -101,8 +101,8 @@ pub(super) fn gist(json: &str) -> Gist {
         } else if let Some(flag) = flag {
             format!("{}{flag}", token.trim_matches('"'))
         } else {
-            // Keep `null` (`None`) only if it is the whole message, because it is then the outcome of the call. Inside
-            // a larger message, it is just a field's value.
+            // Keep `null` (`None`) only if it is the whole message. A lone `null` is the outcome of the call, whereas a
+            // `null` inside a larger message is just a field's value.
             let is_tag = !rest.starts_with(':') && (token != "null" || token == json);
             let Some(name) = rust_name(token).filter(|_| is_tag) else { continue };
             clip(name, LONGEST_LIST)
@@ -139,9 +139,10 @@ fn variant<'a>(token: &str, rest: &mut &'a str) -> Option<&'a str> {
     Some(name)
 }
 
-/// Returns the Rust notation for a JSON token that stands for `None`, `()`, an enum variant or a unit struct.
+/// Returns the Rust notation for a JSON token, if the token stands for `None`, `()`, an enum variant or a unit struct.
 ///
-/// All but `None` are recorded as JSON strings. This guesses that a string in `CamelCase` is a variant or a struct.
+/// `None` is recorded as `null`, and the others are recorded as JSON strings. Any string in `CamelCase` is therefore
+/// assumed to be a variant or a struct.
 fn rust_name(token: &str) -> Option<&str> {
     if token == "null" {
         return Some("None");

@@ -1,9 +1,9 @@
 //! Finds the first step at which a service or its clerk contradicts itself. A failure report shows that step on the
 //! line labelled `earlier`.
 //!
-//! This works for any implementation, because it only compares calls with each other and with the results of
-//! operations. The meaning of a reply is inferred from the name of its enum variant or flag, and only if that name is
-//! unambiguous.
+//! The analysis works for any implementation, because it only compares calls with each other and with the results of
+//! operations. It infers a reply's meaning from the name of the reply's enum variant or flag. If the name is ambiguous,
+//! it infers nothing.
 
 use std::cmp::Reverse;
 
@@ -17,8 +17,8 @@ use super::replies::{
 };
 use super::{RECENTLY, Subject, UNAPPLIED};
 
-/// The minimum number of "wrong group" replies from a shard's owner that counts as a contradiction. A change of leader
-/// cannot explain this many.
+/// A shard's owner must reply "wrong group" at least this many times before the replies count as a contradiction. A
+/// leader change cannot explain so many.
 const MANY: usize = 8;
 
 /// A step that is incorrect regardless of what else the solution does.
@@ -42,8 +42,8 @@ pub fn first(run: &Run) -> Option<Contradiction> {
     let attempts = |operation: &Operation| {
         let own = by_caller.iter().find(|calls| calls[0].caller() == operation.client);
         let own = own.map_or(&[][..], Vec::as_slice);
-        // Select the calls that the client sent during the operation. Exclude any sent at the instant that it returned,
-        // because they may belong to the client's next operation.
+        // Select the calls that the client sent during the operation. Exclude calls sent at the very instant when the
+        // operation returned, because they may belong to the client's next operation.
         let [from, to] = [operation.from, operation.to.unwrap_or(Micros::MAX)]
             .map(|at| own.partition_point(|call| call.sent() < at));
         let mut attempts = own[from..to].to_vec();
@@ -75,7 +75,7 @@ pub fn first(run: &Run) -> Option<Contradiction> {
     found.into_iter().min_by_key(|contradiction| contradiction.at)
 }
 
-/// Finds a write that returned although no server had applied it.
+/// Finds a write that was acknowledged before any server had applied it.
 fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
     subject.groups.iter().find_map(|group| {
         let (event, text) = group.logged(UNAPPLIED).find(|(event, _)| event.at <= subject.end)?;

@@ -6,10 +6,11 @@ use labrecord::words::{SUBJECT, clip};
 use super::subject::whole_tracks;
 use super::{EXITED, Group, Step, Subject, UNAPPLIED, Weight};
 
-/// The number of steps at the end of a track that count as recent. Older steps may be demoted to context.
+/// The last `RECENT` steps of a timeline track count as recent. Older steps may get the lowest priority in the report.
 const RECENT: usize = 11;
 
-/// If a failure names no timeline track, the report quotes from every track, provided there are at most this many.
+/// If a failure names no timeline track, the report quotes from all tracks. It does so only if the run has at most this
+/// many tracks.
 const FEW_TRACKS: usize = 4;
 
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
@@ -36,8 +37,8 @@ fn operations(subject: &Subject<'_>) -> Vec<Step> {
     steps
         .extend(writes.filter(|op| Some(*op) != previous).map(|op| quote(run, op, Weight::Holder)));
     if let Some(previous) = previous {
-        // If the client's previous operation was still running, it is a likely cause of the wrong answer. Two
-        // operations that wait in the same place can receive each other's results.
+        // If the client's previous operation was still running, that overlap is a likely cause of the wrong answer. Two
+        // operations that wait in the same place in the solution can receive each other's results.
         steps.push(if previous.to.is_none_or(|to| to > wrong.from) {
             let remark =
                 format!("it had not returned when the one of {} began", seconds(wrong.from));
@@ -64,9 +65,9 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for track in &subject.tracks {
         let mut own = entries(track, Weight::History);
-        // Give older steps the lowest priority, `Context`. If a wrong answer contradicts other operations, "older"
-        // means before the first operation involved, since those steps did no harm. Otherwise it means long before the
-        // track's end, since those steps were probably harmless.
+        // Give old steps the lowest priority, `Context`. There are two cases:
+        // - A wrong answer contradicts other operations. Steps before the earliest operation involved did no harm.
+        // - For any other failure, steps long before the end of the track were probably harmless.
         let older = match subject.operations[..] {
             [_, _, ..] => 0..own.partition_point(|step| step.at < subject.since),
             _ => 1..own.len().saturating_sub(RECENT),

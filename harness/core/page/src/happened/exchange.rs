@@ -8,7 +8,7 @@ use super::{Group, Step, Weight};
 /// The delay above which a message counts as slow. A slow message is quoted with its arrival time.
 pub(super) const SLOW: Micros = 50_000;
 
-/// An RPC call, together with the recording of the server group in which it appears.
+/// An RPC call, together with the server group whose recording contains the call.
 #[derive(Clone, Copy)]
 pub(super) struct Exchange<'a> {
     pub(super) group: &'a Group<'a>,

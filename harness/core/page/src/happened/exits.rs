@@ -20,14 +20,14 @@ const NAMED_EXITS: usize = 3;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Exits {
-    /// The place to stop in a debugger: the server, and the time of the last step of the first task to exit.
+    /// Where to stop in a debugger: on this server, at the last step of whichever task exited first.
     pub stop: Stop,
     /// Which tasks exited and when, as a sentence without its final period.
     pub text: String,
 }
 
-/// Finds the first server that is involved in the failure and stopped doing some of its usual work after one of its
-/// tasks exited. Returns a description of that server's exited tasks.
+/// Describes the exited tasks of the first server that meets two conditions. The server must be involved in the
+/// failure, and it must have stopped some of its usual work after one of its tasks exited.
 pub fn first(run: &Run) -> Option<Exits> {
     let subject = &Subject::of(run, &())?;
     let all = &subject.exchanges();
@@ -52,8 +52,8 @@ pub fn first(run: &Run) -> Option<Exits> {
     })
 }
 
-/// Returns `true` if a server has done all of its usual work since one of its tasks exited. Such a task may have ended
-/// by design, like an election timer that stops when its server becomes leader.
+/// Returns `true` if a server kept doing all of its usual work after one of its tasks exited. In that case, the task
+/// may have ended by design. For example, an election timer may stop when its server becomes leader.
 fn keeps_working(
     subject: &Subject<'_>,
     group: &Group<'_>,
@@ -64,8 +64,8 @@ fn keeps_working(
     let since =
         || all.iter().filter(|later| later.group.name == group.name && later.sent() > exit.at);
 
-    // The server must be acting either like a leader, which calls all its peers and receives no calls from them, or
-    // like a follower, which accepts their calls and makes none.
+    // The server must be acting as a leader or as a follower. A leader calls all its peers and receives no calls from
+    // them. A follower accepts calls from its peers and does not call them.
     let recent = || {
         since()
             .filter(|later| later.call.from < run.servers && later.sent() + RECENTLY > subject.end)

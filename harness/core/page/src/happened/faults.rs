@@ -7,15 +7,15 @@ use labrecord::words::clip;
 use super::exchange::{Exchange, SLOW};
 use super::{Group, Protocol, Step, Subject, Weight};
 
-/// A report shows all of a run's faults if there are at most this many, and otherwise only a selection. The limit
-/// applies separately to message faults and to faults in servers and links.
+/// If a run has at most this many faults, the report shows them all. Otherwise it shows a selection. The limit applies
+/// separately to each of two categories. One is message faults, and the other is faults in servers and links.
 const FEW: usize = 8;
 
 /// The number of late messages that a report shows if the run has more than `FEW` message faults. Only messages for
 /// which `Mishap::has_harmed` is `true` are eligible.
 const HARMFUL: usize = 2;
 
-/// Maximum number of characters in a step that lists the faults injected within one millisecond.
+/// Faults that are injected in the same millisecond share a report line. Their text is clipped to this many characters.
 const LONGEST: usize = 175;
 
 /// Returns report lines for the faults that the test injected into servers, clients and links. Faults in the same
@@ -53,8 +53,8 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
     moments.iter().map(step).collect()
 }
 
-/// Returns `true` if a server involved in the failure crashed, started, paused or resumed, or one of its links went up
-/// or down. Only events from `at` to the end of the same millisecond count.
+/// Returns `true` if a server involved in the failure was affected between `at` and the end of that millisecond. A
+/// server is affected when it crashes, starts, pauses or resumes, or when one of its links goes up or down.
 fn hits_a_holder(group: &Group<'_>, at: Micros) -> bool {
     use EventKind::{Crashed, Link, Paused, Resumed, Started};
     let later = &group.run.events[group.run.events.partition_point(|event| event.at < at)..];
@@ -120,14 +120,14 @@ pub(super) fn of_messages(subject: &Subject<'_>) -> Vec<Step> {
 
 impl Mishap<'_> {
     fn quote(&self) -> Step {
-        // A message that arrived at the wrong time is more informative than one that never arrived, so it gets higher
-        // priority in the report.
+        // A message that arrived at the wrong time gets higher priority in the report than a lost message, because the
+        // mistimed arrival is more informative.
         let weight = if self.at > self.exchange.sent() { Weight::History } else { Weight::Holder };
         self.exchange.quote_arrival(self.at, weight)
     }
 
-    /// Returns `true` if this message was overtaken by a later one, yet changed its receiver's state, which is usually
-    /// a bug. Only receivers that are involved in the failure count.
+    /// Returns `true` if this message changed its receiver's state even though a later message had overtaken it. Such a
+    /// change is usually a bug. Returns `false` if the receiver is not involved in the failure.
     fn has_harmed(&self) -> bool {
         let Exchange { group, call } = self.exchange;
         let is_reply = call.reply.as_ref().is_some_and(|reply| reply.arrived == Some(self.at));
@@ -143,8 +143,8 @@ impl Mishap<'_> {
     }
 }
 
-/// Returns a report line for a call between servers whose handler was slow, and changed its server's state just before
-/// replying. Returns `None` for any other call, or if the handler's server is not involved in the failure.
+/// Returns a report line if the call's handler was slow and changed its server's state just before replying. The call
+/// must be between two servers, and the receiver must be involved in the failure. Otherwise returns `None`.
 fn held_up(exchange: &Exchange<'_>) -> Option<Step> {
     /// The maximum time between a handler's last state change and its reply.
     const END: Micros = 50;

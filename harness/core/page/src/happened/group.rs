@@ -19,7 +19,7 @@ const TOGETHER: Micros = 100;
 /// The maximum number of messages to quote as possible causes of a step. If there are more, none is quoted.
 const MOST_CAUSES: usize = 3;
 
-/// The maximum time from a request's arrival to a step that its handler may have taken, if that handler was delayed.
+/// How long a request's handler may be delayed. A step is not attributed to a request that arrived longer ago.
 const HELD_UP: Micros = 2_000_000;
 
 /// The recording of one group of servers.
@@ -27,11 +27,12 @@ pub struct Group<'a> {
     pub(super) name: &'a str,
     /// The group's recording. Its `verdict` is set only if this group broke a rule.
     pub run: &'a Run,
-    /// The indices of this group's servers that are involved in the failure. These are usually the servers that the
-    /// failed check named, or that received requests from the clients involved.
+    /// The indices of this group's servers that are involved in the failure. Usually, a server is involved if it was
+    /// named by the failed check, or received a request from an involved client.
     pub holders: BTreeSet<usize>,
     pub(super) protocol: &'a dyn Protocol,
-    /// When the wrong answer was returned or, if there was none, when the test failed. Copied from `Subject::end`.
+    /// The time at which an operation returned the wrong answer. If no answer was wrong, this is the time at which the
+    /// test failed. Copied from `Subject::end`.
     pub(super) end: Micros,
     /// Every message arrival in the recording, sorted by time.
     pub(super) arrivals: Vec<Arrival<'a>>,
@@ -108,7 +109,7 @@ impl<'a> Group<'a> {
         let quote = |cause: &Arrival<'_>| {
             let step = self.message(cause.call, cause.at, weight);
             // The report normally lists a call at the time it was sent. On a slow network, other steps happen while the
-            // message is in flight, so also state when it arrived, unless the delay was short.
+            // message is in flight. Unless the delay was short, add the message's arrival time too.
             if step.at + 2 * REACTION > cause.at {
                 return step;
             }
@@ -142,11 +143,11 @@ impl<'a> Group<'a> {
         self.arrivals_at(server, at.saturating_sub(HELD_UP), at).filter(is_handled).collect()
     }
 
-    /// Describes how handling `call` changed `server` right after time `at`. It reports a change in the server's state
-    /// if one was observed, and otherwise a change in the size of its saved state.
+    /// Describes the effect of `call` on `server`, right after time `at`. The description gives a change in the
+    /// server's state if one was observed. Otherwise it gives a change in the size of the saved state.
     ///
-    /// Returns `None` if the server may also have been handling another call, because the recording does not show which
-    /// one caused the change.
+    /// Returns `None` if the server may also have been handling another call. The recording then does not show which
+    /// call caused the change.
     pub(super) fn effect(&self, server: usize, call: &Call, at: Micros) -> Option<String> {
         let events = &self.run.events;
         let (before, after) = events.split_at(events.partition_point(|event| event.at < at));
@@ -185,8 +186,9 @@ fn holders(run: &Run, subject: &Subject<'_>) -> BTreeSet<usize> {
                     && period.contains(&call.request.sent)
                     && call.request.arrived >= Some(subject.since)
             });
-            // Normally take only the last server that the client reached, which is the one that answered. If the test
-            // failed on liveness or a resource budget, there may be no answer, so any server reached may be at fault.
+            // Normally take only the last server that the client reached, because that server answered. After a
+            // liveness or budget failure, there may be no answer. Any server that the client reached may then be at
+            // fault.
             let count = if subject.is_gradual() { usize::MAX } else { 1 };
             holders.extend(reached.take(count).map(|call| call.to));
         }

@@ -39,25 +39,25 @@ pub use self::group::Group;
 pub use self::stop::Stops;
 pub use self::subject::Subject;
 
-/// The name of the timeline track that shows the lines of a report's `happened` block. The timeline page opens zoomed
-/// to the period that this track covers.
+/// The name of the timeline track that shows the lines of a report's `happened` block. When the timeline page opens, it
+/// zooms to this track's time span.
 pub const TRACK: &str = "happened";
 
-/// The entry in a recording's `gaps` list that says that only the end of the run was recorded. Stored recordings are
-/// recognized as partial by this exact text, so it is part of the file format.
+/// The note in a recording's `gaps` list that marks the recording as partial: it covers only the end of the run. The
+/// harness looks for this exact text in stored recordings, so the text is part of the file format.
 pub const PARTIAL: &str = "This run is long, so only its faults and its end were recorded, and no rules were checked. \
     LAB_TRACE=always records all of it.";
 
 /// The log topic for events that report the exit of a background task.
 pub const EXITED: &str = "task exit";
 
-/// The log topic for the event that reports that a write was acknowledged before any server had applied it.
+/// The log topic for a write that the service acknowledged before any server had applied it.
 pub const UNAPPLIED: &str = "not applied";
 
 /// The suffix that a recording appends to the description of a wait that has no timeout.
 pub const NO_TIMEOUT: &str = " without a timeout";
 
-/// A clerk or server counts as still active if it made a call within this time before the failure.
+/// A clerk or server counts as still active if it made a call at most this long before the failure.
 const RECENTLY: Micros = 2_000_000;
 
 /// The maximum number of terminal rows that the steps in a report's `happened` block may take.
@@ -93,15 +93,15 @@ impl Protocol for () {}
 /// The priority of a step when there is no room to quote them all. Variants are ordered from most to least important.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Weight {
-    /// The first step that departs from normal behaviour, or a step in which something went wrong with the failure's
-    /// `Subject` (an entry, term or operation).
+    /// The first step that departs from normal behaviour. This weight also applies to any step that went wrong for the
+    /// entry, term or operation that the failure is about.
     Decisive,
     /// A fault in a run that has few faults, such as a shrunk run.
     Fault,
     /// An ordinary step in the history of the entry, term or operation that the failure is about.
     History,
     /// A step taken by a *holder*: a server that is involved in the failure. The step is demoted to `Context` if it
-    /// comes before the history of the failure's `Subject` begins.
+    /// is earlier than the whole history of the entry, term or operation that the failure is about.
     Holder,
     /// Background information, which is quoted only if there are rows to spare. Later steps are preferred.
     Context,
@@ -154,8 +154,8 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
 
     let injected = faults::injected(&subject, protocol);
-    // A restart has the same timestamp as the step that shows the restarted server's first state. Put restarts at the
-    // front of the list, so that the stable sort by time keeps each restart before that step.
+    // A restart must come before the step that shows the restarted server's first state, but the two have the same
+    // timestamp. The sort by time is stable, so put restarts at the front of the list.
     let (restarts, others): (Vec<Step>, Vec<Step>) =
         injected.iter().cloned().partition(|fault| faults::starts_a_server(&subject, fault));
     steps.splice(..0, restarts);
@@ -191,7 +191,7 @@ fn cut(steps: &[Step]) -> Vec<Step> {
     positions.sort_by_key(|&position| (steps[position].weight, steps[position].at));
 
     let mut kept: Vec<usize> = Vec::new();
-    // Reserve one row for the note that faults were left out.
+    // Reserve one row for the note about omitted faults.
     let mut free_rows = ROWS - 1;
     for equals in positions.chunk_by(|&a, &b| steps[a].weight == steps[b].weight) {
         let is_context = steps[equals[0]].weight == Weight::Context;

@@ -9,8 +9,8 @@ use super::exchange::Exchange;
 pub(super) const WRONG_GROUP: [&str; 6] =
     ["wronggroup", "wrongshard", "frozen", "notmine", "notown", "notserv"];
 
-/// Lowercase substrings of reply names that mean "this server has no result". Replies that mean "this group does not
-/// serve the shard" are listed separately, in `WRONG_GROUP`.
+/// If a reply's lowercased name contains one of these words, the reply means "this server has no result".
+/// `WRONG_GROUP` lists the words for "this group does not serve the shard".
 pub(super) const ERRORS: [&str; 9] = [
     "wrongleader",
     "notleader",
@@ -47,7 +47,8 @@ pub(super) fn meaning(exchange: &Exchange<'_>) -> Meaning {
     }
 }
 
-/// Returns `true` if `answer` has an enum variant, or a flag set to `true`, whose name contains one of `words`.
+/// Returns `true` if a name in `answer` contains one of `words`. The names are those of enum variants and of flags that
+/// are set to `true`.
 pub(super) fn has_name(answer: &str, words: &[&str]) -> bool {
     let answer = answer.to_lowercase().replace('_', "");
     let mut names = answer.split([' ', '(', ')']).filter(|name| !name.ends_with(":false"));

@@ -7,11 +7,10 @@ use labrecord::{Stop, Verdict};
 
 use super::Subject;
 
-/// The maximum delay between a server's decision and the moment at which the tester observes that decision, a few
-/// scheduling steps later.
+/// The maximum time that the tester takes to observe a server's decision. The delay is a few scheduling steps.
 const REACTION: Micros = 100;
 
-/// The facts from a recording that are needed to choose where to stop.
+/// The data needed to choose where a debugger should stop. It is collected from a run's recording.
 pub struct Stops {
     at_failure: Option<Stop>,
     verdict: Verdict,
@@ -34,8 +33,8 @@ impl Stops {
     }
 
     /// Returns the best place to stop in a debugger: the arrival of the first message that may have caused
-    /// `violation`. If `violation` is `None`, looks for the message that may have caused the test's failure instead.
-    /// If the run panicked, returns the panic itself.
+    /// `violation`. If `violation` is `None`, the test's failure takes its place. If the run panicked, the best place
+    /// is the panic itself.
     pub fn best(self, violation: Option<Stop>) -> Option<Stop> {
         if self.verdict == Verdict::Panic {
             return self.at_failure;
@@ -48,8 +47,8 @@ impl Stops {
     }
 }
 
-/// Returns a point at which a debugger can stop, at the time of the failure. Its node is the client that the failure is
-/// about, if there is one, and otherwise the last server that the failure names.
+/// Returns a debugger stop at the time of the failure. If the failure concerns a client, the stop is on that client.
+/// Otherwise, it is on the last server that the failure names.
 fn at_failure(subject: &Subject<'_>) -> Option<Stop> {
     let server = || {
         let group = subject.groups.iter().find(|group| !group.holders.is_empty())?;

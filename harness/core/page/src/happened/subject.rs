@@ -13,7 +13,7 @@ use super::{Group, PARTIAL, Protocol};
 /// How long the test is assumed to have waited before it failed, if the recording does not show when the wait began.
 const WAIT: Micros = 2_000_000;
 
-/// The maximum time between a check detecting a problem and the end of the run.
+/// A run ends at most this long after a check detects a problem.
 const NOTICED: Micros = 1_000;
 
 /// The things that a failure is about, such as a log index, a term or a client operation.
@@ -21,10 +21,11 @@ pub struct Subject<'a> {
     pub(super) run: &'a Run,
     /// The failure report, which names the index, term or budget.
     pub verdict: &'a FailureReport,
-    /// The start of the relevant period: when the first of `operations` began, or when the test began to wait.
+    /// The start of the period that is relevant to the failure. This is when the earliest of `operations` began, or
+    /// when the test began to wait.
     pub since: Micros,
-    /// The end of the relevant period: when the operation with the wrong answer returned, or otherwise when the test
-    /// failed. The test may notice a wrong answer long after it was returned.
+    /// The end of the period that is relevant to the failure. If an operation returned a wrong answer, the period ends
+    /// there, because the test may notice the answer much later. Otherwise the period ends when the test failed.
     pub end: Micros,
     pub(super) groups: Vec<Group<'a>>,
     /// The client operation that went wrong, followed by the operations that it contradicts. Empty if the failure is
@@ -76,7 +77,7 @@ impl<'a> Subject<'a> {
     }
 
     /// Returns the periods in which `client`'s calls are relevant to the failure. There is one period for each of the
-    /// client's operations in `self.operations`. If it has none there, the whole run is relevant.
+    /// client's operations in `self.operations`. If there is no such operation, the whole run is relevant.
     pub(super) fn periods_of(&self, client: &str) -> Vec<Range<Micros>> {
         let own = self.operations.iter().filter(|op| op.client == client);
         let mut periods: Vec<_> = own.map(|op| op.from..op.to.unwrap_or(Micros::MAX)).collect();
@@ -120,8 +121,8 @@ pub(super) fn whole_tracks(run: &Run) -> impl Iterator<Item = &Track> {
     run.tracks.iter().filter(|track| track.server.is_none() && track.name != super::TRACK)
 }
 
-/// Returns the names that the failed check passed to `Failure::about`. Names logged well before the verdict are
-/// ignored, because they belong to failures that were constructed but never raised.
+/// Returns the names that the failed check passed to `Failure::about`. Ignores names that were logged long before the
+/// verdict. Those names belong to failures that were constructed but never raised.
 fn names<'a>(run: &'a Run, verdict: &FailureReport) -> Vec<&'a str> {
     let name = |event: &'a Event| match &event.what {
         EventKind::Log { topic, text } if topic == SUBJECT => Some(&**text),
@@ -132,9 +133,9 @@ fn names<'a>(run: &'a Run, verdict: &FailureReport) -> Vec<&'a str> {
 
 /// Returns the operation that went wrong, followed by those that it contradicts.
 fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<&'a Operation> {
-    // The client history may contain a contradiction even if the check that failed was about the servers. So blame only
-    // the operations of clients that the failure names. If it names no index, term or client, any operation may be
-    // blamed.
+    // The failed check may be about the servers, even though the client history also contains a contradiction. So blame
+    // an operation only if the failure names its client. If the failure names no index, term or client, any operation
+    // may be blamed.
     let may_be_any = verdict.subject.index.is_none()
         && verdict.subject.term.is_none()
         && !names.iter().any(|name| is_client(name));
@@ -149,7 +150,7 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
         return [culprit].into_iter().chain(contradicted).chain(revived).collect();
     }
 
-    // If a check timed out while waiting for an operation, it may have marked that operation as the culprit.
+    // A check may have timed out while waiting for an operation, and marked that operation as the culprit.
     if let Some(pending) = marked(Mark::Culprit).filter(|op| op.to.is_none() && may_be_any) {
         return vec![pending];
     }
@@ -168,7 +169,7 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
     let named = names.iter().find_map(|name| run.operations.iter().rfind(|op| op.client == *name));
     let Some(wrong) = named.or(unnamed) else { return Vec::new() };
 
-    // An incorrect read should have returned the last write, so quote that too.
+    // If a read went wrong, also list the last write before it. The read should have returned that write's value.
     let is_before = |op: &&Operation| op.to.is_some_and(|to| to <= wrong.from);
     let writes = run.operations.iter().filter(|op| op.key == wrong.key && !op.reads);
     let last_write = writes.filter(is_before).max_by_key(|op| op.to);
@@ -176,8 +177,8 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
     [wrong].into_iter().chain(last_write.filter(|_| is_wrong_read)).collect()
 }
 
-/// Finds an overwritten write that came back: it appears in the log more than once, and `get` returned its value even
-/// though a later put had replaced it.
+/// Finds a write whose value came back after a later put had replaced it. Such a write appears in the log more than
+/// once, and its value appears in the answer to `get`.
 fn revived<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_ref()?;
     let writes = || run.operations.iter().filter(|op| !op.reads && op.key == get.key);

@@ -297,7 +297,8 @@ fn a_reply_is_shown_by_its_rust_names() {
     assert!(!content::gist(r#"{"Ok":{"Err":"WrongGroup"}}"#).agrees);
 }
 
-/// Returns a run whose failure is about an operation by client C1, which receives `replies` one second apart.
+/// Returns a run whose failure is about an operation by client C1. The client receives the given replies, one second
+/// apart.
 fn answered(operation: serde_json::Value, replies: &[&str]) -> Run {
     let mut run = failed(&["C1"]);
     run.operations.push(serde_json::from_value(operation).unwrap());

@@ -1,7 +1,7 @@
-//! General advice for reports that have no hint. None of it is inferred from the run.
+//! General advice for reports that have no hint. The advice is not inferred from the run.
 //!
-//! `tests.tsv` describes the tests that each check a single rule. `symptoms.tsv` lists the usual causes of each
-//! failure, and is generated from the book. To change it, edit "Bugs by symptom" and run
+//! Some tests check a single rule, and `tests.tsv` describes those tests. `symptoms.tsv` lists the usual causes of each
+//! failure. To change `symptoms.tsv`, edit the book's "Bugs by symptom", and then regenerate the file with
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
 
 use crate::report::Verdict;
@@ -48,7 +48,7 @@ fn purpose(part: &str, test: &str, verdict: Verdict) -> Option<String> {
         // Every 4A and 4B test ends by retrying an operation, and 4B tests also end with a restart. A safety failure
         // may come from those final steps, so advice about the test's purpose could mislead.
         "4A" | "4B" => verdict != Verdict::Safety,
-        // `tests.tsv` does not cover other parts. If one of their tests matches a row, it only shares the name.
+        // `tests.tsv` does not cover other parts, so the matching row describes a different test with the same name.
         _ => false,
     };
     applies.then(|| format!("this test checks that {text}\n{section}"))

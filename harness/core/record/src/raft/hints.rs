@@ -1,5 +1,5 @@
-//! Hints that both the tester and the timeline analysis can add to a report. Sharing the text keeps a report from
-//! giving the same advice twice. Each hint is printed after the word "check".
+//! Hints that both the tester and the timeline analysis can add to a report. Both use the same text, so that a report
+//! does not give the same advice twice. Each hint is printed after the word "check".
 
 /// The hint for a server that starts an election although it has a leader.
 pub const HEEDS_LEADER: &str = "what resets the election timer (5.2): any request from the current leader, even a \

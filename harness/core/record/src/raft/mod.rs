@@ -94,10 +94,10 @@ pub struct Restart {
     pub at: Micros,
     /// The server that restarted.
     pub server: usize,
-    /// The term that the server restored, as reported by a copy of the server that was started from the same disk.
+    /// The term that the server restored. It is read from a copy of the server, started from the same disk.
     pub term: u64,
     /// The RPC method of `request`.
     pub method: String,
-    /// The contents of the first request sent by a copy of the server that was started from the same disk.
+    /// The contents of the first request from a copy of the server. The copy was started from the same disk.
     pub request: String,
 }

@@ -1,5 +1,5 @@
-//! The titles of failures that get a specialized explanation. The tester raises these failures with the same constants
-//! that the analysis uses to recognize them.
+//! The titles of failures that get a specialized explanation. The tester uses these constants to raise the failures,
+//! and the failure analysis uses them to recognize the failures.
 
 /// A leader was replaced although nothing was wrong with it.
 pub const NEEDLESS_ELECTION: &str = "a needless election";

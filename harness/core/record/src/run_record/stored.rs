@@ -12,7 +12,7 @@ use crate::record::Record;
 
 const VERSION: u32 = 2;
 
-/// The prefix of the warning in which version 1 stores [`RunRecord::happened`].
+/// Version 1 stores [`RunRecord::happened`] as a warning that starts with this prefix.
 pub(crate) const HAPPENED: &str = "what happened:\n";
 const STOP: &str = "a debugger can stop at ";
 const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
@@ -100,8 +100,8 @@ impl From<RunRecord> for Record {
     }
 }
 
-/// Converts a record from version 1. That version stores some fields as warnings, so this moves them back into fields.
-/// It does not store `cause`, which is inferred from the failure's title.
+/// Converts a record from version 1. Version 1 stores some fields as warnings, so the conversion turns those warnings
+/// back into fields. Version 1 has no `cause`, so the conversion infers the cause from the failure's title.
 impl From<Record> for RunRecord {
     fn from(mut old: Record) -> RunRecord {
         let warnings = &mut old.warnings;
@@ -120,8 +120,8 @@ impl From<Record> for RunRecord {
     }
 }
 
-/// Finds the first warning that starts with `prefix` and whose remaining text `parse` accepts. Removes that warning and
-/// returns the parsed value.
+/// Removes the first matching warning, and returns its parsed value. A warning matches if it starts with `prefix`, and
+/// `parse` succeeds on the rest of its text.
 fn take<T>(warnings: &mut Vec<String>, prefix: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
     let mut numbered = warnings.iter().enumerate();
     let (n, field) =

@@ -1,9 +1,10 @@
-//! Explains a failure in a child process when the test runs under libtest.
+//! Uses a child process to explain a failure when the test runs under libtest.
 //!
-//! Explaining a failure reruns it dozens of times. libtest captures everything that those reruns print, and a test
-//! cannot turn that off, so they bury the output of the failing run. A child process hides the reruns, but it has to
-//! run the test function again, including setup that may have side effects. The user must therefore opt in with
-//! `LAB_ISOLATE=yes`.
+//! Explaining a failure takes dozens of reruns. libtest captures everything that the reruns print, and a test cannot
+//! turn the capture off. The reruns' output therefore buries the output of the failing run.
+//!
+//! A child process hides the reruns. However, the child has to run the test function again, including setup that may
+//! have side effects. The user must therefore opt in with `LAB_ISOLATE=yes`.
 
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -20,7 +21,8 @@ use crate::output::artefacts;
 use crate::run::name;
 use crate::settings::variables::Values;
 
-/// The time limit for the child's setup and teardown, which may block on something that this process holds.
+/// The time limit for the test's setup and teardown in the child. A limit is needed because the child may block on a
+/// resource held by this process.
 const SETUP: Duration = Duration::from_secs(10);
 
 /// Explains a failure in a child process, and returns the run's record with the explanation added. Returns `None` if

@@ -26,8 +26,9 @@ pub(super) const LONGEST_OBSERVED: usize = 50_000;
 const RERUNS: u64 = 6;
 
 impl TestCase {
-    /// Builds the record for a run, and reports its failure, or prints its warnings if it passed. `which` is the
-    /// environment variable setting that reproduces the run, such as `LAB_SEED=0x5eed`.
+    /// Builds the record for a run. Reports the failure if the run failed, and otherwise prints the run's warnings.
+    ///
+    /// `which` is the environment setting that reproduces the run, such as `LAB_SEED=0x5eed`.
     pub(crate) fn describe(
         &self,
         seed: Seed,
@@ -75,8 +76,8 @@ impl TestCase {
             let warning = is_explicable.then(|| self.warning_of_chance(seed, &record));
             tell(&record, warning.clone().map(Pending::Explanation));
 
-            // Add the call stack now, because only one failure gets a full explanation later, and it may not be this
-            // one. The JSON and JUnit formats still include a report for every failed test.
+            // Add the call stack now, because this failure may not be explained later. Only one failure is explained in
+            // full, but the JSON and JUnit formats include a report for every failed test.
             let muted = worker::mute();
             let stack = self.call_stack(seed, options, run);
             drop(muted);
@@ -121,11 +122,11 @@ impl TestCase {
             return;
         }
         let muted = worker::mute();
-        // Decide whether to check that the failure is reproducible. Under `grade` (`supervised`) there is no need,
-        // because `run_on` has already rerun the test's first failure.
+        // `is_open` is `true` if the failure's reproducibility still has to be checked. `grade` sets `supervised` and
+        // needs no check here, because `run_on` has already rerun the test's first failure.
         let is_open = !options.settings.supervised && !run.does_not_repeat;
-        // Rerun a short run several times, because a nondeterministic one may take the same steps twice by chance. For
-        // a long run, `tries` is 0. Such a run is repeated later to record it, and the two runs are compared then.
+        // Rerun a short run several times, because a nondeterministic run may take the same steps twice by chance. A
+        // long run gets 0 tries here. It is rerun later to make the recording, and is compared with that rerun instead.
         let tries = RERUNS.min(LONGEST_RECORDED / run.report.switches.max(1));
         if is_open && self.fails_by_chance(seed, options, run, tries) {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
@@ -177,8 +178,8 @@ impl TestCase {
             environment: measures.environment.lock().clone(),
             coverage: run.situations.clone(),
             budgets: measures.budgets.lock().clone(),
-            // Omit the CPU time for an exploration or a hunt, where the harness spends more time on choosing faults
-            // than the servers spend running.
+            // Omit the CPU time for a systematic exploration or a hunt. In those modes, choosing faults takes more time
+            // than running the servers.
             cpu: self.cpu(run).filter(|_| self.test.method == Method::Seeds),
             ..record.base
         };
@@ -189,8 +190,8 @@ impl TestCase {
 
     /// Returns the run's CPU time and the reference solution's estimated CPU time, in microseconds.
     fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
-        // Check `run.cpu` first, because computing the estimate needs threads. A stuck run may have used them all up,
-        // but such a run has no CPU time, so it returns here.
+        // Check `run.cpu` first. Computing the estimate needs threads, and a stuck run may have left none available.
+        // `run.cpu` is `None` for a stuck run, so the estimate is skipped.
         let spent = run.cpu?;
         let estimate = self.test.estimate?(run.report.virtual_time, &run.measures)?;
         Some((micros(spent), micros(estimate)))

@@ -72,9 +72,9 @@ pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
 }
 
 fn out_of_time(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failure {
-    /// A lock is blamed for a timeout only if it blocked a task at most this long before the test's time limit. The
-    /// lock need not be blocking a task at the limit itself: one slow call under the lock may have just returned, and
-    /// the next may not have blocked anything yet.
+    /// A lock is blamed for a timeout only if it blocked a task during this final period of the test. The lock need not
+    /// be blocking a task when time runs out. A slow call under the lock may have just returned, and the next call may
+    /// not have blocked any task yet.
     const RECENTLY: Duration = Duration::from_secs(5);
     let limit = format!("the test ends within {} of virtual time", span(test.time_limit));
     let running = format!("the test was still running {}", at(end.at));
@@ -136,8 +136,8 @@ fn of(task: Option<&TaskInfo>) -> String {
 /// of which node was running.
 fn is_testers(task: Option<&TaskInfo>, place: Option<&str>, solution: &[&str]) -> bool {
     let is_on_its_node = task.is_some_and(|task| task.node == "main");
-    // A test that names no solution crates may define its servers in the test file. The location then cannot tell the
-    // test from the servers, so decide by the node.
+    // A test without solution crates may define its servers in the test file. The location then does not show whether
+    // the test or a server panicked, so decide by the node.
     if solution.is_empty() {
         return is_on_its_node;
     }
@@ -196,8 +196,8 @@ fn panicked(
     } else {
         (Verdict::Panic, "a server panicked")
     };
-    // The panic message may name the call that led to the panic. If that call is in the solution, point the hint at it.
-    // Only builds with line numbers can identify the call, so it must not affect the verdict.
+    // The panic message may name the call that led to the panic. If that call is in the solution, use its location as
+    // the hint. Only builds with line numbers report this location, so the verdict must not depend on it.
     let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
         Some((what, caller)) if is_in_crates(caller, solution) => {
             (format!("{what}, at {hint}"), caller)

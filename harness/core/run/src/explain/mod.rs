@@ -1,4 +1,5 @@
-//! Explains a failure: reruns and shrinks the run, then records the shrunk run, analyses it and draws its timeline.
+//! Explains a failure. This module reruns and shrinks the failing run. It then records the shrunk run, analyses the
+//! recording and draws the timeline.
 
 mod child;
 mod describe;
@@ -37,7 +38,7 @@ use crate::settings::variables::Values;
 /// analysis time and the size of the timeline.
 const LONGEST_RECORDED: u64 = 150_000;
 
-/// The number of steps that are recorded at the end of a run that is longer than `LONGEST_RECORDED`.
+/// If a run is longer than `LONGEST_RECORDED`, only this many of its final steps are recorded.
 const END: u64 = 30_000;
 
 impl TestCase {
@@ -49,7 +50,7 @@ impl TestCase {
         run: &Run,
         tries: u64,
     ) -> bool {
-        // A run proves nothing if it could not allocate a task or hit a wall-clock timeout. Both outcomes depend on the
+        // A run proves nothing if it hit a wall-clock timeout or could not allocate a task. Both outcomes depend on the
         // machine, not on the seed.
         let is_conclusive =
             |run: &Run| !matches!(run.cause, Some(Cause::TooManyTasks | Cause::StuckTask));
@@ -82,8 +83,8 @@ impl TestCase {
         DoesNotRepeat::new(advice, command)
     }
 
-    /// Adds an explanation to the run's record, in as much detail as the settings request. If the run was shrunk, the
-    /// record describes the shrunk run, and that run's options are returned.
+    /// Adds an explanation to the run's record, in as much detail as the settings request. If the run is shrunk, this
+    /// method makes the record describe the shrunk run, and returns the shrunk run's options.
     pub(crate) fn explain(
         &self,
         seed: Seed,
@@ -214,8 +215,7 @@ impl TestCase {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // Blame the failure on a background task that exited only if there is no other explanation, because a task may
-        // exit by design.
+        // A background task may exit by design. So blame such an exit only if nothing else explains the failure.
         if let Some(exits) = exits.filter(|_| blame.rule.is_none() && record.earlier.is_none()) {
             record.earlier = Some(earlier(exits.stop.at, exits.text));
             record.stop = stops.and(Some(exits.stop));
@@ -233,12 +233,15 @@ impl TestCase {
     }
 }
 
-/// Adds the first contradiction in the service's replies to the report, and returns where it happened. A contradiction
-/// is direct evidence of a bug, so its hint replaces the hint from the failed check, which only saw the symptom.
+/// Finds the first contradiction between the service's replies, adds it to the report, and returns where it happened.
+///
+/// The contradiction's hint replaces the failed check's hint. The check saw only a symptom, whereas a contradiction is
+/// direct evidence of a bug.
 fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
     let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
     let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
-    // Replace the hint only for safety and liveness failures. Otherwise it is a source location, which must be kept.
+    // Replace the hint only for safety and liveness failures. For other failures, the hint is a source location and
+    // must be kept.
     if !matches!(verdict.kind, Verdict::Safety | Verdict::Liveness) {
         return None;
     }
@@ -268,13 +271,13 @@ fn is_recorded(options: &RunOptions, run: &Run) -> bool {
         Timelines::Always => true,
         Timelines::Never => false,
     };
-    // Recording reruns the seed. Skip it if the rerun would take seconds to fail, as with a stuck task, or might not
-    // fail at the same step.
+    // Recording requires a rerun of the seed. Do not record if the rerun might fail at a different step, or would take
+    // seconds to fail (as it does if a task is stuck).
     let repeats = run.failure.as_ref().is_none_or(budget::repeats);
     is_wanted && repeats && options.settings.engine == Engine::Simulated
 }
 
-/// Returns the run's failure in the form that recordings store.
+/// Converts the run's failure to the form used in recordings.
 fn verdict(run: &Run, record: &RunRecord, replay: Option<String>) -> Option<FailureReport> {
     let failure = run.failure.as_ref()?;
     let Report { title, expected, observed, hint, rerun } = record.report.clone()?;

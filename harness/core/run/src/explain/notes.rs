@@ -9,8 +9,8 @@ use labworld::note::{Flaw, Note};
 
 /// Prints the notes for a passing run, skipping notes that have already been printed.
 ///
-/// `rerun` returns a command that reproduces the run. Under that command, a violation that only a server's `view`
-/// reveals fails the test.
+/// `rerun` returns a command that reproduces the run with strict view checks. The test then fails on a violation even
+/// if only a server's `view` reveals the violation.
 pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String) {
     let line = |text: &str| wrap(&format!("  {test}: {text}"), 4) + "\n";
     for remark in measures.remarks.lock().iter() {
@@ -20,7 +20,7 @@ pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String)
         let text = note.to_string();
         match note {
             Note::ShownByView(flaw) => {
-                // If there is a supervisor, send it the violation, which it prints next to the score.
+                // Send the violation to the supervisor, if there is one. The supervisor prints it next to the score.
                 if let Some((link, _)) = worker::session() {
                     link.send(&Event::Violation(ViewViolation {
                         title: flaw.title,

@@ -2,9 +2,10 @@
 //! and shortens the scenario's waits.
 //!
 //! Each fault and message has a name that stays the same when others are removed ([`labworld::choices`]), so a run can
-//! be replayed with any subset of them. For each kind, the search removes halves, then quarters, and so on down to
-//! single events, as long as the run still fails with the same title (delta debugging: Zeller and Hildebrandt, IEEE TSE
-//! 2002). Candidates run in parallel, but the result is the same as if they ran sequentially.
+//! be replayed with any subset of them. Shrinking handles faults, commands and message faults separately. It tries to
+//! remove halves, then quarters, and so on down to single events. It keeps a removal if the run still fails with the
+//! same title. This is delta debugging (Zeller and Hildebrandt, IEEE TSE 2002). Candidates run in parallel, but the
+//! result is the same as if they ran sequentially.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -172,8 +173,8 @@ impl Search<'_> {
         self.reduce(waits, |kept, still_full| kept.faults = Some(&faults | &(&all - &still_full)));
     }
 
-    /// Removes as many events from `left` as possible while preserving the failure. `keep` stores a candidate set of
-    /// these events in the `Subset` for a trial run.
+    /// Removes as many events as possible while preserving the failure. `left` lists the events that still remain.
+    /// `keep` sets up a trial run: it receives the events to retain, and updates the run's `Subset` to match.
     fn reduce<T: Clone + Ord>(
         &mut self,
         mut left: Vec<T>,

@@ -11,8 +11,8 @@ use parking_lot::Mutex;
 
 use crate::run::{Run, RunOptions, TestCase};
 
-/// An observer that captures the call stack of the panic that fails a run, which it recognizes by source location. Any
-/// other panic in the run was either caught or raised during unwinding, and is ignored.
+/// An observer that captures the call stack of a run's fatal panic. The observer recognizes that panic by its source
+/// location. Any other panic is ignored, because it was either caught or raised during unwinding.
 struct FatalPanic {
     /// The location of the panic to capture, as `file:line`.
     place: String,
@@ -31,8 +31,8 @@ impl TestCase {
     /// Reruns a run that panicked, and returns the call stack to append to the failure's hint. Each line of the result
     /// is preceded by a newline.
     ///
-    /// Returns `None` when the `grade` command runs the test. A sweep has too many failures to rerun each one, and a
-    /// test binary that is being graded cannot read its own debug symbols.
+    /// Returns `None` when the test runs under the `grade` command. `grade sweep` finds too many failures to rerun each
+    /// one. During grading, a test binary cannot read its own debug symbols.
     pub(super) fn call_stack(&self, seed: Seed, options: &RunOptions, run: &Run) -> Option<String> {
         let settings = &options.settings;
         let failure = run.failure.as_ref().filter(|failure| failure.verdict == Verdict::Panic)?;

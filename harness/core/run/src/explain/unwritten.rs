@@ -22,8 +22,8 @@ pub(crate) fn cause(message: &str) -> Option<Cause> {
     Some(Cause::Unwritten { part })
 }
 
-/// Returns the failure for a panic in `task` if a `todo!` caused it. `what` is the panic's message, and
-/// `place` its location.
+/// Builds the failure for a panic in `task`, or returns `None` if the panic did not come from a `todo!`. `what` is the
+/// panic's message, and `place` is the panic's location.
 pub(crate) fn failure(
     task: &str,
     when: Duration,
@@ -80,8 +80,10 @@ fn list(workspace: &Path, solution: &[&str], part: &str) -> Vec<String> {
     places
 }
 
-/// Lists the `todo!`s for a lab part in one file. If there are none but a comment mentions the part, lists the file
-/// itself. Some work, such as adding a struct field, can only be marked with a comment.
+/// Lists one file's `todo!`s for a lab part.
+///
+/// Some work, such as adding a struct field, can only be marked with a comment. So if the file mentions the part in a
+/// comment and has no `todo!` for it, the file itself is listed.
 fn list_file(name: &str, text: &str, part: &str) -> Vec<String> {
     let todos = todos(text).into_iter().filter(|(_, todo, _)| *todo == part);
     let mut places: Vec<_> =

@@ -11,17 +11,18 @@ use labsupervisor::worker;
 use crate::run::repeat::{Allowance, in_parallel, workers};
 use crate::run::{Run, RunOptions, TestCase};
 
-/// How many times the run is forked at each sampled time, to estimate the failure rate from that time on.
+/// The number of forks in one sample. A sample forks the run at one point in time, to estimate the failure rate from
+/// that point on.
 ///
 /// Every sample uses the same `Fork::branch` values, and thus the same random numbers. Two samples therefore differ
-/// only if the run made a random choice between their times.
+/// only if the run made a random choice between their fork points.
 const RUNS: u32 = 30;
 
 /// The `LAB_WHEN` analysis is skipped unless its budget of simulation steps is enough for this many runs.
 const FEWEST: u32 = 4 * RUNS;
 
-/// Returns `true` if the samples pinpoint when the failure became likely. Like [`risk::of`], this ignores any jump in
-/// the failure rate between the sample at time 0 and the next sample.
+/// Returns `true` if the samples pinpoint the moment at which the failure became likely. Like [`risk::of`], this
+/// ignores a jump in the failure rate if the jump starts from the sample at time 0.
 pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     let jumps =
         samples.array_windows().filter_map(|&[from, to]| Some((from.jump_to(to)?, to.at, from.at)));

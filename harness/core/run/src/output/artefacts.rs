@@ -11,9 +11,9 @@ use labworld::report::Attachment;
 
 use crate::settings::{Seeds, Settings, Timelines};
 
-/// Writes a run's attachments, and returns their paths keyed by kind.
+/// Writes a run's attachments. Returns a map from each kind of attachment to its path.
 ///
-/// If a file cannot be written, the error is appended to its path, so that the report can still be printed.
+/// If a file cannot be written, the map holds the path followed by the error, so that the report can still be printed.
 pub(crate) fn write<'a>(
     test: &str,
     seed: Seed,
@@ -30,8 +30,8 @@ pub(crate) fn replay(test: &str, seed: Seed, contents: &str) -> String {
     write_one(test, seed, "replay", contents)
 }
 
-/// Removes a test's stale timeline and history files once it passes. With `LAB_SEED`, only that seed's files are
-/// removed. Replay files are kept, because they are used to verify a fix.
+/// Removes the stale timeline and history files of a test that has now passed. With `LAB_SEED`, only that seed's files
+/// are removed. Replay files are kept, because they are used to verify a fix.
 pub(crate) fn remove_pages(test: &str, settings: &Settings) {
     if settings.timelines == Timelines::Always || settings.supervised {
         return;

@@ -88,9 +88,9 @@ pub fn begin(log: &LogSettings, heading: &str, servers: usize) -> io::Result<Tur
     }
     STATE.servers.store(servers, Ordering::Relaxed);
     put(&format!("{HEADING}{heading}\n"));
-    // Forwarding the `log` crate's records to `tracing` can change a run, and it affects the whole process. If other
-    // tests share the process, leave it on permanently. Otherwise it could be switched off between another test's run
-    // and its rerun of the same seed.
+    // Forwarding `log` records to `tracing` is a process-wide setting, and it can change a run. If other tests share
+    // the process, leave forwarding on permanently. Otherwise, another test could run a seed with forwarding on and
+    // then rerun the seed with forwarding off.
     if !worker::is_exclusive() {
         lines::forward_log();
     }
@@ -208,8 +208,9 @@ impl Listener for Printer {
             return false;
         }
         let (topic, level) = (metadata.target(), Some(*metadata.level()));
-        // Do not filter an event yet if it has no explicit topic: it comes from `labrt::println!`, or its target is
-        // just a module path (the default). Its text, which is not available here, may name a topic (see `old_style`).
+        // An event has no explicit topic if it comes from `labrt::println!`, or if its target is just a module path
+        // (the default). Accept such an event for now. Its text may name a topic (see `old_style`), but the text is not
+        // available here.
         let may_name_another = topic == PRINT || topic.contains("::");
         may_name_another
             || STATE
@@ -263,8 +264,8 @@ fn message(event: &NetEvent<'_>, kit: &dyn Kit) {
     line(RPC, None, node, &[from, to], &text);
 }
 
-/// Returns a message's contents for the log. This is the protocol-specific summary from `kit` if it recognizes the
-/// message, and the start of the raw contents otherwise.
+/// Returns a message's contents for the log. If `kit` recognizes the message, returns the kit's protocol-specific
+/// summary. Otherwise, returns the start of the raw contents.
 fn contents(event: &NetEvent<'_>, kit: &dyn Kit) -> String {
     const SHOWN: usize = 80;
     let text = event.content.unwrap_or_default();

@@ -24,7 +24,8 @@ const STUCK_UNDER_LIBTEST: &str = "The remaining tests are not run, because the 
 pub(crate) enum Reporter {
     /// Results are sent to the `cargo test` supervisor that started this process.
     Session(&'static Link),
-    /// Results are sent to the `grade` command that started this process. It gets each seed's record, but no events.
+    /// Results are sent to the `grade` command that started this process. `grade` receives each seed's record, but no
+    /// events.
     Order(&'static Link),
     /// Results are printed directly, because there is no supervisor. This is the case under libtest and in examples.
     Plain(Box<RefCell<Outcome>>),
@@ -50,15 +51,15 @@ impl Reporter {
         }
     }
 
-    /// Returns `true` if the user may see the output of several seeds in a row, in which case each needs a heading.
+    /// Returns `true` if each seed's output needs a heading, because the user may see several seeds' output in a row.
     pub(crate) fn shows_output_of(&self, seeds: usize) -> bool {
         let is_shown = match self {
             Reporter::Session(link) => {
                 link.job.session.as_ref().is_some_and(|session| !session.is_captured)
             }
             Reporter::Order(_) => false,
-            // libtest shows a failed test's captured output, including that of the seeds that passed. Omit the headings
-            // if there are many seeds, because they would bury the failure report.
+            // When a test fails, libtest shows all its captured output, even from the seeds that passed. With many
+            // seeds, the headings would bury the failure report, so omit them.
             Reporter::Plain(_) => {
                 let is_captured = Arguments::parse(&arguments::words())
                     .is_ok_and(|arguments| arguments.captures());
@@ -68,7 +69,8 @@ impl Reporter {
         is_shown && seeds > 1
     }
 
-    /// Sends a seed's record to `grade`, if it is the supervisor, and appends it to the `LAB_RECORDS` file, if any.
+    /// Sends a seed's record to the supervisor, if the supervisor is `grade`. If `LAB_RECORDS` names a file, appends
+    /// the record to that file.
     pub(crate) fn keep(&self, record: &RunRecord, settings: &Settings) -> Result<(), String> {
         if let Reporter::Order(link) = self {
             let mut answer = Box::new(record.clone());
@@ -120,6 +122,6 @@ fn print(outcome: &mut Outcome) {
         terminal::err(&(report + &terminal::fit(STUCK_UNDER_LIBTEST)));
         process::exit(101);
     }
-    // libtest captures this and shows it in its list of failures.
+    // libtest captures the report, and shows it in the list of failures.
     eprint!("{report}");
 }

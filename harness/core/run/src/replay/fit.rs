@@ -35,9 +35,9 @@ impl Replay {
 
     /// Returns `true` if replaying this file could cause `failure` even with correct servers.
     ///
-    /// This can happen if the original failure violated an invariant, because shrinking then removes commands as well
-    /// as faults. Once the bug is fixed, the replayed scenario gets further than before, and may expect results from
-    /// commands that were never submitted.
+    /// For example, if the original run violated an invariant, shrinking may have removed commands as well as faults.
+    /// Once the bug is fixed, the replayed scenario gets further than before. It may then expect results from the
+    /// removed commands.
     fn causes(&self, failure: &Failure) -> bool {
         if failure.title == FAULT_IS_MISSING {
             return true;

@@ -167,8 +167,8 @@ fn what_is_accepted(key: &str) -> &'static str {
     }
 }
 
-/// Adds `one`, the item parsed from `value`, to `selection`. If `value` is `all`, selects everything instead. Returns
-/// `None` if the value is invalid.
+/// Updates `selection` with one line's `value`. The value `all` selects everything. For any other value, `one` is the
+/// parsed item to add. Returns `None` if the value is invalid.
 fn add<T: Ord>(selection: &mut Option<BTreeSet<T>>, value: &str, one: Option<T>) -> Option<()> {
     if value == "all" {
         *selection = None;
@@ -229,8 +229,9 @@ impl Replay {
 
     /// Formats the replay file with explanatory comments.
     ///
-    /// A header gives the observed failure, and counts the faults, commands and messages in `all`, the events of the
-    /// original run. Each event's line gets a description from `left`, the events that remain after shrinking.
+    /// `all` holds the original run's events, and `left` holds the events that remain after shrinking. The header
+    /// describes the failure, and counts the original faults, commands and messages. Each remaining event gets a
+    /// description on its line.
     pub(crate) fn annotated(&self, observed: &str, all: &Happened, left: &Happened) -> String {
         let mut text = format!("# {}\n", self.fails);
         for line in observed.lines() {

@@ -17,13 +17,13 @@ const FURTHER_RUNS: u64 = 19;
 const FURTHER: &str = "runs-for-a-premise";
 
 impl TestCase {
-    /// Runs the batch of runs that `seed` expands into. Returns one run, along with the seed that it used:
+    /// Expands `seed` into a batch of runs, and executes them. Returns one of the runs, along with that run's seed:
     ///
     /// - If a run fails, the batch stops and that run is returned.
-    /// - If all runs pass, the first run is returned, normally with the statistics of the others added to it.
+    /// - If all runs pass, the first run is returned. Its statistics normally include those of the other runs.
     /// - If all runs pass but a coverage condition was never met, the first run is returned, marked as failed.
     ///
-    /// The first run uses `seed` itself. A batch that is given a failing run's seed therefore begins with that run.
+    /// The first run uses `seed` itself. If you pass the seed of a failing run, the batch begins with that run.
     pub(crate) fn run_batch(&self, seed: Seed, options: &RunOptions) -> (Seed, Run) {
         let mut total = self.run_alone(seed, options);
         if total.failure.is_some() {
@@ -42,8 +42,8 @@ impl TestCase {
         let mut runs = 1;
         while runs < planned || !unmet.is_empty() {
             if runs >= planned + FURTHER_RUNS {
-                // Report the first run as the failure. `total` has had the later runs' statistics added, so it would
-                // not match that run's timeline. Repeat the first run to get an unmodified result.
+                // Report the first run as the failure. `total` now includes the later runs' statistics, so it no longer
+                // matches the first run's timeline. Repeat the first run to get an unmodified result.
                 let first = self.run_alone(seed, options);
                 return (seed, first.into_vacuous(unmet[0].never_happened(runs)));
             }
@@ -58,8 +58,8 @@ impl TestCase {
             }
             unmet.retain(|premise| !run.measures.has_witnessed(*premise));
             runs += 1;
-            // With `LAB_TRACE=always`, `total` must describe only the first run. That run is later replayed to draw its
-            // timeline, and the replay's trace hash must equal the one in `total`, which `add` would change.
+            // With `LAB_TRACE=always`, the first run is later replayed to draw its timeline. The replay must have the
+            // same trace hash as `total`. `add` would change the hash in `total`, so skip the call in that case.
             if options.settings.timelines != Timelines::Always {
                 total.add(run);
             }

@@ -42,8 +42,8 @@ const MEMORY: u64 = 512 << 20;
 /// in the middle of its step.
 const SURGE: u64 = 384 << 20;
 
-/// Counting steps per task starts when a run has this many steps left before its limit. The counts let the failure
-/// report name the busiest tasks.
+/// When a run is this many steps from its limit, the harness starts to count each task's steps. The counts let the
+/// failure report name the busiest tasks.
 const TALLIED: u64 = 20_000;
 
 const TOO_MANY_STEPS: &str = "too many steps";
@@ -52,8 +52,8 @@ const TOO_MUCH_TRAFFIC: &str = "too much traffic";
 /// The adjustments to the standard resource limits for one run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Budget {
-    /// A tighter step limit, used when rerunning a variation of a run whose length is known. If `None`, only the
-    /// standard limit applies.
+    /// A tighter step limit, or `None` if only the standard limit applies. The tighter limit is used when this run is a
+    /// variation of an earlier run, so that its expected length is known.
     pub(crate) steps: Option<u64>,
     /// `true` if the harness stores every step or event of the run. The memory limit is then doubled, so that the
     /// stored data does not count against the servers.
@@ -90,8 +90,8 @@ impl Budget {
     }
 }
 
-/// Returns `true` if a rerun would hit this failure at the same step. That is not guaranteed for the memory limit,
-/// because recording the rerun uses additional memory.
+/// Returns `true` if a rerun would hit this failure at the same step. A rerun may hit the memory limit at a different
+/// step, because its recording uses additional memory.
 pub(crate) fn repeats(failure: &Failure) -> bool {
     failure.repeats() && failure.title != TOO_MUCH_MEMORY
 }

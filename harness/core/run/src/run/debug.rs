@@ -1,7 +1,8 @@
-//! Implements `LAB_STOP`, which stops a run in the debugger started by `cargo debug`.
+//! Implements `LAB_STOP`, which stops a run in the debugger that `cargo debug` starts.
 //!
-//! If no solution code executes at the requested time, the run stops at the last step *before* that time that does
-//! execute some. A debugger cannot go backwards, so the seed runs twice: once to list those steps, and once to stop.
+//! A run can stop only at a step that executes solution code. If there is no such step at the requested time, the run
+//! stops at the last one *before* that time. A debugger cannot go backwards, so the seed runs twice: once to list those
+//! steps, and once to stop.
 
 mod arrival;
 
@@ -20,8 +21,8 @@ use crate::explain::failures::RESERVED_CALL;
 use crate::explain::record::is_under_test;
 use crate::run::{Run, RunOptions, TestCase};
 
-/// A simulation step in which a node executes solution code. `point` identifies the first labrt call that returned to
-/// the solution during the step.
+/// A simulation step in which a node executes solution code. Several labrt calls may return to the solution during one
+/// step, and `point` identifies the first.
 #[derive(Clone, Copy)]
 struct Step {
     at: Micros,
@@ -38,8 +39,8 @@ impl TestCase {
     ) -> Result<Run, String> {
         let (run, mut all) = self.steps(seed, options);
         let stopped = RunOptions { is_stopped: true, ..options.clone() };
-        // A panic's report suggests a `debug` command with the exact time of the panic. If that is the requested time,
-        // stop only at the panic itself.
+        // After a panic, the report suggests a `debug` command that contains the exact time of the panic. If the user
+        // requested that time, stop only at the panic itself.
         let has_panicked = run.failure.is_some_and(|failure| {
             failure.verdict == Verdict::Panic && failure.title != RESERVED_CALL
         });
@@ -74,7 +75,8 @@ impl TestCase {
         Ok(case.run_alone(seed, &stopped))
     }
 
-    /// Runs the seed without stopping. Returns the run, and the steps that executed solution code, keyed by node name.
+    /// Runs the seed without stopping. Returns the run, and a map from each node's name to the steps in which the node
+    /// executed solution code.
     fn steps(&self, seed: Seed, options: &RunOptions) -> (Run, BTreeMap<Arc<str>, Vec<Step>>) {
         let all = Arc::new(Mutex::new(BTreeMap::<_, Vec<Step>>::new()));
         let seen = Arc::clone(&all);
@@ -130,8 +132,8 @@ impl<F: Fn(&Arc<str>, Step) + Send + Sync> Observer for Watcher<F> {
 
 /// Returns the times at which to stop, in order.
 ///
-/// Reports give times to the millisecond, so the first stop is at the first step within a millisecond after the
-/// requested time. If there is no such step, it is at the last step before the requested time.
+/// Reports give times to the millisecond, so look for steps in the millisecond that begins at the requested time. The
+/// first such step is the first stop. If there is none, the first stop is the last step before the requested time.
 fn times_from(stop: &Stop, steps: &[Step]) -> Vec<Micros> {
     let during = stop.at..stop.at.saturating_add(1000);
     // A visit is a step in which another node's task runs this node's code. Most visits are just the tester polling a

@@ -28,8 +28,8 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// The number of busy-polling steps that triggers a warning. Simulating this many takes about a tenth of a second.
 const MANY_TURNS: u64 = 100_000;
 
-/// Each command or client operation raises the busy-polling threshold, `MANY_TURNS`, by this many steps. A task that
-/// has work to do is not expected to pause.
+/// The number of steps added to the busy-polling threshold (`MANY_TURNS`) for each command or client operation. The
+/// threshold grows because a task with work to do is not expected to pause.
 const TURNS_FOR_WORK: u64 = 100;
 
 /// The number of bytes saved to disk that triggers a warning. Just encoding this many bytes of short log entries takes
@@ -61,8 +61,8 @@ impl Habits {
     /// Records one of labrt's periodic reports of resource usage (an *audit*). Returns `true` to ask labrt to count
     /// steps per task until the next audit.
     ///
-    /// `is_tallied` means that steps are already being counted per task, because the run is close to a limit. Those
-    /// counts span many audits and cannot be used here, so the result is then `false`.
+    /// `is_tallied` is `true` if labrt is already counting steps per task because the run is close to a limit. Those
+    /// counts span many audits, so they cannot be used here. In that case, this function returns `false`.
     pub(crate) fn audit(&mut self, usage: Usage, shares: &[Share], is_tallied: bool) -> bool {
         (self.saved, self.saved_at) = (usage.saved, usage.saved_at);
         if let Some(since) = self.sampled_since.take() {
@@ -109,9 +109,9 @@ impl Habits {
         let work = measures.commands.load(Relaxed).max(measures.operations.load(Relaxed));
 
         let polls = self.loops.iter().filter_map(|(spawned_at, Loop { turns, waited_at })| {
-            // When a loop polls by RPC, the handler runs as often as the loop does, but the loop is what needs fixing.
-            // So give full weight to a task that last waited in the solution's code, as such a loop does. Give half
-            // weight to a task that was only spawned there.
+            // When a loop polls by RPC, the RPC handler runs as often as the loop, but the warning should blame the
+            // loop. Such a loop waits in the solution's code, so a task whose last wait was in that code gets full
+            // weight. A task that was merely spawned by the solution gets half weight.
             let (verb, place, weight) = match waited_at.filter(is_own) {
                 Some(waited_at) => ("that wait", waited_at, 100),
                 None => ("spawned", Some(*spawned_at).filter(is_own)?, 50),

@@ -33,8 +33,8 @@ impl TestCase {
         };
         let logged = run_with_log(&format!("seed {seed}"))?;
 
-        // Repeat the run without logging only in a worker process, which can mute its output. In any other process, the
-        // second run would print everything again, or hit the user's breakpoints.
+        // Repeat the run with logging off, but only in a worker process, because a worker can mute its output. In any
+        // other process, the second run would print everything again, or hit the user's breakpoints.
         let can_repeat = worker::session().is_some()
             && options.settings.engine == Engine::Simulated
             && logged.cause != Some(Cause::StuckTask);

@@ -3,8 +3,9 @@
 //! The number of cores does not affect a test's report, or the output that the report quotes. The test consumes the
 //! results in seed order, and reruns a failing seed while no other seed is running.
 //!
-//! The number of cores does not affect the verdict either. Parallel runs would share statics, so `labmain` offers spare
-//! cores only if the tests and the solution have none. Also, a failure counts even if its rerun passes.
+//! The number of cores does not affect the verdict either. Parallel runs would share `static` variables, so `labmain`
+//! offers spare cores only if the tests and the solution have no such variables. Also, a seed that fails on a spare
+//! core fails the test even if its rerun passes.
 
 #![expect(clippy::disallowed_methods, reason = "threads outside the runs")]
 
@@ -84,10 +85,10 @@ impl Lookahead {
                         alone
                     }
                     Ok((seed, run)) if !alone.1.repeats_failure_of(&run) => {
-                        // The report will show the original failure, so it must not quote the rerun's output.
+                        // The report will describe the seed's first run, so keep the rerun's output out of the report.
                         worker::separate_output();
-                        // Flag the failure as not reproducible, unless the rerun got stuck. A busy machine can cause
-                        // that, so it is not evidence of nondeterminism.
+                        // Flag the failure as not reproducible, unless the rerun got stuck. A stuck rerun is not
+                        // evidence of nondeterminism, because the machine may just be busy.
                         let does_not_repeat = alone.1.cause != Some(Cause::StuckTask);
                         (seed, Run { does_not_repeat, ..run })
                     }

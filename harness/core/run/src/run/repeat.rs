@@ -21,8 +21,8 @@ const STEPS_PER_SECOND: u64 = 500_000;
 /// The cost of starting a run, in steps.
 const STEPS_PER_RUN: u64 = 500;
 
-/// The number of message bytes that are charged as one step, because encoding, copying and saving them costs about as
-/// much.
+/// The number of message bytes that are charged as one step. Encoding, copying and saving this many bytes costs about
+/// as much as a step.
 const BYTES_PER_STEP: u64 = 1000;
 
 /// The budget for an analysis, in simulation steps. A time limit would make the result depend on the machine.

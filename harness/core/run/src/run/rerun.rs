@@ -28,9 +28,9 @@ impl TestCase {
     /// Under `LAB_CLOCK=real`, the seed determines only part of a run, so the rerun may pass.
     pub(crate) fn rerun(&self, which: &str, record: &RunRecord, values: &Values) -> String {
         let mut variables = values.to_repeat();
-        // The determinism and specification checks are slow, so enable each only if it detected this failure. Decide
-        // that from the failure's signature, not from the environment: a supervisor or a hunt can enable a check
-        // without setting its variable.
+        // The determinism check and the specification check are slow, so enable one only if it detected this failure.
+        // The failure's signature shows which check did. The environment is not a reliable guide, because a supervisor
+        // or a hunt can enable a check without setting the check's variable.
         let is_compared = record.signature.as_deref() == Some(failures::NONDETERMINISTIC);
         if is_compared {
             variables.push_str("LAB_CHECK=determinism ");
@@ -57,7 +57,7 @@ fn this_program() -> String {
     let program = env::current_exe().unwrap_or_default();
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let release = if is_release() { " --release" } else { "" };
-    // Rustdoc names every doctest binary `rust_out` and deletes it after the test, so it cannot be rerun directly.
+    // Rustdoc names every doctest binary `rust_out`. It deletes the binary after the test, so go through cargo.
     if name == "rust_out" {
         "cargo test --doc".to_owned()
     } else if program.with_file_name("").ends_with("examples") {

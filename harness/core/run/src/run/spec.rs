@@ -14,7 +14,7 @@ impl TestCase {
         if !options.settings.spec || run.failure.is_some() {
             return run;
         }
-        // Rerun the seed to record it. Pass 0 as the original run's trace hash, which only timelines need.
+        // Rerun the seed to record it. Only timelines need the original run's trace hash, so pass 0 instead.
         let Conformance { refusal, unchecked } =
             self.test.kit.check(&self.recording(seed, options, 0, None));
         for what in unchecked {

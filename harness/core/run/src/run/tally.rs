@@ -43,9 +43,9 @@ pub struct FailedSeed {
 
 /// # Scenarios that are expected to fail
 ///
-/// These methods run 100 seeds, unless overridden by [`default_runs`](Self::default_runs), `LAB_RUNS` or `LAB_SEED`.
-/// They do not shrink failures or write timelines or records. They stop early if a task gets stuck, because that task
-/// continues to occupy a core.
+/// These methods run 100 seeds, unless [`default_runs`](Self::default_runs), `LAB_RUNS` or `LAB_SEED` says otherwise.
+/// They do not shrink failures, and they write no timelines or records. They stop early if a task gets stuck, because
+/// that task continues to occupy a core.
 impl Test {
     /// Runs the scenario until a seed fails with the given title, and returns that seed. Use this to verify that a
     /// scenario detects a known bug.
@@ -79,8 +79,8 @@ impl Test {
     ///
     /// # Panics
     ///
-    /// Panics if a `LAB_` variable is invalid or only works with [`run`](Self::run), such as `LAB_REPLAY`. Also panics
-    /// if the test is worth points.
+    /// Panics if a `LAB_` variable is invalid, or if the test is worth points. Also panics if a variable that requires
+    /// [`run`](Self::run) is set, such as `LAB_REPLAY`.
     #[track_caller]
     pub fn count_failures(self, scenario: impl Fn(&World) + Send + Sync + 'static) -> Tally {
         self.tally_until(|_| false, scenario)

@@ -41,8 +41,8 @@ pub struct Settings {
     /// The approximate time budget for shrinking a failing run, enforced by counting simulation steps; `None` disables
     /// shrinking (`LAB_SHRINK`).
     pub shrink: Option<Duration>,
-    /// The time budget for finding the event that triggered a failure, that is, the point at which the failure became
-    /// likely; `None` disables this analysis (`LAB_WHEN`).
+    /// The time budget for finding a failure's trigger: the event after which the failure became likely. `None`
+    /// disables this analysis (`LAB_WHEN`).
     pub when: Option<Duration>,
     /// The maximum number of runs of an exploration or a hunt; `None` for the test's own limit (`LAB_SEARCH`).
     pub search_runs: Option<u64>,
@@ -203,8 +203,8 @@ impl Settings {
                 _ => Guide::Both,
             },
             schedule: match values.get("LAB_SCHEDULE") {
-                // `length` estimates the number of operations in a run. Runs vary widely in length, so what matters is
-                // the ratio: one priority change per 2,000 operations.
+                // `length` estimates the number of lock and channel operations in a run. That number varies widely, so
+                // what matters is the ratio of `changes` to `length`: one priority change per 2,000 operations.
                 Some("pct") => Schedule::Pct { changes: 100, length: 200_000 },
                 Some("pos") => Schedule::Pos,
                 _ => Schedule::Random,
@@ -231,10 +231,11 @@ impl Settings {
         })
     }
 
-    /// Returns `true` if the failure analysis controlled by `variable`, such as `LAB_WHEN`, must be quick.
+    /// Returns `true` if a failure analysis must be quick. `variable` is the environment variable that controls the
+    /// analysis, such as `LAB_WHEN`.
     ///
-    /// This is the case if the user set neither `variable` nor `LAB_SEED`, so that a failing test does not take much
-    /// longer than a passing one. A report's `rerun` command sets `LAB_SEED`, and so gets the full time budget.
+    /// By default, analyses are quick, so that a failing test does not take much longer than a passing one. Setting
+    /// `variable` or `LAB_SEED` gives the analysis its full time budget. A report's `rerun` command sets `LAB_SEED`.
     pub(crate) fn is_hurried(&self, variable: &str) -> bool {
         matches!(self.seeds, Seeds::Derived(_)) && Values::from_env().get(variable).is_none()
     }

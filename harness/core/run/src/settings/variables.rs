@@ -1,5 +1,5 @@
-//! The table of `LAB_` environment variables. It defines the valid names, the error messages, and which variables the
-//! `rerun` command includes.
+//! The table of `LAB_` environment variables. The table defines the valid names and the error messages. It also says
+//! which variables appear in a report's `rerun` command.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -98,8 +98,8 @@ impl Values {
         Values(variables.into_iter().filter(is_set).collect())
     }
 
-    /// Reads the variables from the environment and from command-line arguments such as `LAB_SEED=1`, which take
-    /// precedence. libtest treats such arguments as test filters that match nothing.
+    /// Reads the variables from the environment, and from command-line arguments such as `LAB_SEED=1`. The arguments
+    /// take precedence. To libtest, such an argument is just a test filter that matches nothing.
     pub(crate) fn from_env() -> Values {
         let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
         let mut all: BTreeMap<String, String> =
@@ -108,7 +108,8 @@ impl Values {
         Values::new(all)
     }
 
-    /// Returns an error for the first variable with an unknown name, or with a value that is not in its word list.
+    /// Returns an error for the first invalid variable. A variable is invalid if its name is unknown, or if it takes a
+    /// keyword and its value is not one of the allowed keywords.
     pub(crate) fn check(&self) -> Result<(), String> {
         for (name, value) in &self.0 {
             let variable = Variable::named(name).ok_or_else(|| unknown(name, value))?;

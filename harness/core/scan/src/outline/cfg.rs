@@ -1,8 +1,8 @@
 //! Evaluates `cfg` predicates for a grading build.
 //!
-//! Only a few options, such as `test`, have a known value. The others depend on the grader's machine or on the staff's
-//! manifests, which a scan on a student's machine cannot see. They are assumed to have their usual values: Linux on
-//! x86-64, the `dev` profile and no features.
+//! Only a few options, such as `test`, have a known value. The other options depend on the grader's machine or on the
+//! staff's manifests, and a scan on a student's machine can see neither. The scan assumes the usual values for those
+//! options: Linux on x86-64, the `dev` profile and no features.
 
 use std::ops::Not;
 
@@ -71,8 +71,8 @@ impl Parse for Truth {
         if !input.peek(token::Paren) {
             return Ok(match &*name {
                 "test" | "doc" | "doctest" | "false" => Truth::False,
-                // `_` is the catch-all arm of `cfg_select!`. Compare `word`, because `name` has lost any `r#` prefix,
-                // and `r#true` is an ordinary option rather than the literal `true`.
+                // `_` is the catch-all arm of `cfg_select!`. Test `word` rather than `name`, because only `word` keeps
+                // an `r#` prefix. The prefix matters: `r#true` is an ordinary option, not the literal `true`.
                 _ if word == "true" || word == "_" => Truth::True,
                 _ => Truth::of_option(&name),
             });

@@ -36,8 +36,8 @@ pub(crate) enum Usage {
     ExternCrate,
     Call,
     MacroCall,
-    /// The `name` of a method call `x.name(..)` inside a macro. It is recorded as a path because the macro could remove
-    /// the dot, which would turn the name into one.
+    /// The `name` of a method call `x.name(..)` inside a macro. The macro could remove the dot and so turn `name` into
+    /// a path. The scan therefore records `name` as a path.
     Method,
     Other,
 }
@@ -74,8 +74,9 @@ impl Collector {
         let mut rest = &segments[..segments.len().min(MAX_SEGMENTS)];
         while let Some(position) = rest.iter().position(|name| *name == METAVARIABLE) {
             let span = rest[position].span();
-            // In a call such as `tracing::$level!(..)`, the metavariable can only be the name of a macro. Record only
-            // that any macro may be called. The module does not matter, because macros are forbidden by name alone.
+            // In a call such as `tracing::$level!(..)`, the metavariable can only be the name of a macro. So just
+            // record that the code can call any macro. Ignore the module path, because the scan recognizes a forbidden
+            // macro by its name alone.
             if usage == Usage::MacroCall && position + 1 == rest.len() {
                 return self.add(span, Code::Ability(Ability::CallAnyMacro));
             }

@@ -90,8 +90,8 @@ impl Collector {
         })
     }
 
-    /// Returns the `Gate` for code that a false `cfg` condition should exclude from the grading build. The exclusion is
-    /// unclear if a macro may rewrite the `cfg` attribute.
+    /// Returns the `Gate` for code whose `cfg` condition is false in the grading build. If a macro may rewrite the
+    /// `cfg` attribute, the code might be compiled after all, so the result is `Gate::Unclear`.
     fn removed(&self, context: Context) -> Gate {
         if context.may_be_rewritten {
             Gate::Unclear
@@ -134,7 +134,8 @@ impl Collector {
             Some(':') if input.peek(Token![::]) => self.path_in_tokens(input, context),
             Some('.') if input.peek(Token![..]) => input.parse::<Token![..]>().map(drop),
             Some('.') => self.member_in_tokens(input, previous),
-            // A `!` with no name before it may still be a macro call, whose name comes from a `$(..)*` repetition.
+            // Even with no name before it, a `!` may be part of a macro call. A `$(..)*` repetition could supply the
+            // macro's name.
             Some('!') => {
                 skip(input)?;
                 self.rewritable_group(input, context)
@@ -172,8 +173,8 @@ impl Collector {
         if arguments.is_none() {
             self.previous = Place::Field(name_of(&name));
         }
-        // A macro could remove the dot from `x.name(..)`, which would turn `name` into a path. So record `name` as a
-        // path too, but with `Usage::Method`, so that it does not count as a function call.
+        // A macro could remove the dot from `x.name(..)` and so turn `name` into a path. Therefore, also record `name`
+        // as a path. `Usage::Method` keeps that path from being treated as a function call.
         if arguments.is_some() && input.peek(syn::Ident) && name != METAVARIABLE {
             self.path(&[&name], End::Nothing, Usage::Method);
             skip(input)?;
@@ -197,7 +198,8 @@ impl Collector {
                     let gate = if is_certain { gate } else { Gate::Unclear };
                     return self.gated(gate, input, end, context);
                 }
-                // The extent of the affected code is unknown, so assume that it reaches the closing bracket.
+                // The scan cannot tell how much code the attributes apply to. Assume that they apply to everything up
+                // to the closing bracket.
                 None => self.enter_gate(Gate::Unclear),
             }
         }
@@ -253,8 +255,8 @@ impl Collector {
         skip(input)
     }
 
-    /// Records a definition for the name in a declaration such as `fn name`. `input` must start at the keyword, and
-    /// nothing is consumed.
+    /// Records the name that a declaration such as `fn name` defines. `input` must start at the keyword. This method
+    /// consumes no tokens.
     fn define_next(&mut self, input: ParseStream, item: Item) {
         if let Some((name, _)) = input.cursor().ident().and_then(|(_, rest)| rest.ident()) {
             self.define(&name, item);
@@ -353,8 +355,8 @@ impl Collector {
 /// The statement, item or list element to which attributes apply.
 struct MarkedCode<'a> {
     end: Cursor<'a>,
-    /// `true` if the attributes certainly apply all the way to `end`. A metavariable in the code can make this
-    /// uncertain: its expansion could end the statement early, and the attributes would not cover the rest.
+    /// `true` if the attributes are certain to cover all the code up to `end`. A metavariable in the code can make this
+    /// uncertain, because the metavariable could expand to tokens that end the statement early.
     is_certain: bool,
 }
 

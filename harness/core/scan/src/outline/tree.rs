@@ -202,8 +202,8 @@ impl VisitMut for Collector {
 
     fn visit_macro_mut(&mut self, call: &mut syn::Macro) {
         let Some(name) = call.path.segments.last().map(|last| name_of(&last.ident)) else { return };
-        // A macro called at module level generates items, and may rewrite their attributes. A `#[cfg(test)]` in its
-        // arguments therefore does not prove that the code is excluded from the build.
+        // A macro call at module level generates items, and the macro may rewrite their attributes. A `#[cfg(test)]` in
+        // the macro's arguments therefore does not prove that the code is excluded from the build.
         let may_be_rewritten =
             !self.scope.in_block && !matches!(&*name, "macro_rules" | "thread_local" | CFG_SELECT);
         if !is_harmless_call(&name, call) {

@@ -45,8 +45,8 @@ impl TypeNames {
         }
     }
 
-    /// Lists the types in a generic item. Type parameters are omitted, because their arguments are listed wherever the
-    /// item is used.
+    /// Lists the types in a generic item, except for its type parameters. Each use of the item lists the actual type
+    /// arguments instead.
     fn of_generic<'a>(generics: &'a Generics, mut types: Vec<(&'a Type, Truth)>) -> TypeNames {
         let mut found = TypeNames::default();
         let mut parameters = BTreeSet::new();
@@ -101,7 +101,7 @@ impl TypeNames {
     }
 }
 
-/// Returns the type of each field, and whether grading compiles the field.
+/// Returns the type of each field, and whether the field is compiled during grading.
 fn field_types(fields: &Fields, is_owner_compiled: Truth) -> Vec<(&Type, Truth)> {
     fields
         .iter()

@@ -1,4 +1,5 @@
-//! Checks each fact about the source code against the rules, and reports the suspicious ones as findings.
+//! Checks the source code against the rules, and reports suspicious code as findings. The checks look at one *fact* at
+//! a time: a declaration, an import or a reference.
 
 use std::collections::BTreeSet;
 
@@ -83,8 +84,8 @@ impl Checks<'_> {
         Certainty::of(!self.names.defined.contains(name))
     }
 
-    /// Checks for dangerous built-in macros, such as `include!`. They need no import, so they are matched by name. Some
-    /// of the names could also be variables, so the result depends on how the name is used.
+    /// Checks for dangerous built-in macros, such as `include!`. These macros need no import, so they are matched by
+    /// name. A name such as `env` could also be a variable, so the result depends on how the code uses the name.
     fn built_in_macro(&mut self, path: &Path, usage: Usage) {
         let name = path.last();
         let is_call = usage == Usage::MacroCall;
@@ -102,7 +103,8 @@ impl Checks<'_> {
                 self.report(Kind::Outside, name, Unsure, Some(SETTINGS));
             }
             "include" | "env" if is_call => self.found(Kind::Outside, name, Sure),
-            // `use std::env as name` renames both the module and the macro, and may be meant for the module alone.
+            // `use std::env as name` renames both the `env` module and the `env!` macro. The author may want only the
+            // module.
             "env" if is_renamed && path.names[0] == "std" => {
                 self.found(Kind::Outside, name, Unsure);
             }
@@ -166,8 +168,10 @@ impl Checks<'_> {
         }
     }
 
-    /// Reports the method `name` if a lab's manifest forbids it with a `-.name` entry, or if it is a `Path` method that
-    /// reads the disk and the lab does not allow `Path`.
+    /// Reports the method `name` in two cases:
+    ///
+    /// - A lab's manifest forbids the method with a `-.name` entry.
+    /// - It is a `Path` method that reads the disk, and the lab does not allow `Path`.
     fn forbidden_method(&mut self, name: &str) {
         let reads_disk = self.site.source.names_std_path
             && DISK_METHODS.split(' ').any(|method| method == name)
@@ -182,8 +186,9 @@ impl Checks<'_> {
         let in_macro = self.in_macro();
         let meanings = &self.site.meanings;
         let is_forbidden = |meaning: &Meaning| match meaning {
-            // If the submission has its own `mod core`, paths through it also resolve to the `core` crate. That crate
-            // has no forbidden items, but return `true` anyway, so that the path's other meanings decide the certainty.
+            // If the submission has its own `mod core`, a `core::` path resolves both to that module and to the `core`
+            // crate. The crate has no forbidden items, but return `true` anyway. The `all` below then depends only on
+            // the path's other meanings.
             Meaning::Library(item) if item.starts_with("core::") => true,
             Meaning::Library(item) => matches!(self.rules.find(item).0, Rule::Forbidden { .. }),
             _ => false,
@@ -202,8 +207,8 @@ impl Checks<'_> {
             match rule {
                 Rule::Forbidden { is_module: true, .. } | Rule::Flagged { is_module: true, .. }
                     if is_alone && !may_be_extended => {}
-                // Do not report an ambiguous path if no rule confirms that the library has such an item. The path may
-                // mean something else, such as one of the submission's own items.
+                // The path has several possible meanings, and no rule confirms that this library item exists. Do not
+                // report the path, because it may refer to something else, such as one of the submission's own items.
                 Rule::Forbidden { .. } | Rule::Unknown
                     if meanings.len() > 1 && !self.rules.has(what) && certainty == Unsure => {}
                 Rule::Forbidden { .. } if usage.is_import() && !self.used.contains(what) => {
@@ -211,8 +216,8 @@ impl Checks<'_> {
                 }
                 Rule::Forbidden { advice, .. } => self.foreign(what, certainty, advice),
                 Rule::Flagged { advice, .. } => self.foreign(what, Unsure, advice),
-                // `what` is the bare name of a library that only another lab uses. In this lab, a student may use the
-                // same name for something else.
+                // Here `what` is just a library's name, and only other labs use that library. In this lab, a student
+                // may give the same name to something else.
                 Rule::Unknown if !what.contains("::") => {}
                 Rule::Unknown => {
                     let advice = "The scan does not recognize this item. You can keep it if it is pure \

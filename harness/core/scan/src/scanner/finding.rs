@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A `Finding` of the source scan, together with its certainty and advice. Only the `Finding` is stored with a grade.
+/// A `Finding` of the source scan, plus a level of certainty and some advice. A grade stores only the `Finding`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Objection {
     pub certainty: Certainty,
@@ -31,7 +31,7 @@ pub struct Finding {
     pub what: String,
 }
 
-/// The category of a finding, which says why the code is suspicious.
+/// The category of a finding. Each category is a reason why code is suspicious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -43,7 +43,7 @@ pub enum Kind {
     Linking,
     /// A `static` that can change, or a `thread_local!`. All servers in a cluster would share its state.
     Static,
-    /// An item of std or of the harness that escapes the simulation.
+    /// A std item or harness item that would let code escape the simulation.
     Foreign,
     /// Code that cannot be scanned, because it is not valid Rust or exceeds the scan's limits.
     Unreadable,

@@ -68,8 +68,8 @@ impl HashOrder {
     }
 }
 
-/// Returns the type's name if `item` is a std type with a randomly keyed hasher, or a function that creates one. `item`
-/// is the resolved path, and `path` is the path as written in the source.
+/// If `item` is a std type with a randomly keyed hasher, returns the type's name. A function that creates such a type
+/// counts too. `item` is the resolved path, and `path` is the path as written in the source.
 fn random_type(item: &str, path: &Path) -> Option<&'static str> {
     let item = item.strip_prefix("std::collections::").or(item.strip_prefix("std::hash::"))?;
     let mut names = item.split("::").skip_while(|name| name.starts_with("hash_"));

@@ -80,8 +80,8 @@ fn used_by_path(
         let is_use = match usage {
             Usage::Import | Usage::ExternCrate => works_unnamed(path, what),
             _ if !is_word => true,
-            // A macro or method only shares the item's name. For example, neither `write!` nor `.write()` calls
-            // `std::fs::write`.
+            // A macro or method is unrelated to a forbidden item of the same name. For example, neither `write!` nor
+            // `.write()` calls `std::fs::write`.
             Usage::MacroCall | Usage::Method => false,
             // The identifier is the forbidden module's own name, such as `fs`. That counts as a use only inside a
             // macro, which could extend it to a path such as `fs::write`.
@@ -89,8 +89,8 @@ fn used_by_path(
             // Inside a macro, a bare identifier could be a field or a variable rather than the forbidden function. The
             // scan cannot tell which, so it does not count this as a use.
             Usage::Other if !scope.macros.is_empty() => false,
-            // The identifier may be a function from a glob import of the forbidden module. That counts as a use, unless
-            // one of the submission's own functions shadows it.
+            // The identifier may name a function from a glob import of the forbidden module. Count it as a use, unless
+            // the submission defines a function that shadows the imported one.
             _ if is_module && item == what => !meanings.iter().any(Meaning::is_value),
             Usage::Call | Usage::Other => true,
         };
@@ -99,8 +99,8 @@ fn used_by_path(
     used
 }
 
-/// Returns `true` if `import` may bring names or trait methods into scope that the scan does not know about. Code could
-/// then use the import without being noticed. `what` is the forbidden path that it imports from.
+/// Returns `true` if the scan could miss a use of `import`. This can happen if the import brings unknown names or trait
+/// methods into scope. `what` is the forbidden path from which it imports.
 fn works_unnamed(import: &Path, what: &str) -> bool {
     let may_have_traits = what.ends_with("::harness") || !is_built_in(what);
     match import.end {

@@ -1,5 +1,5 @@
-//! Lists the library items that solutions may use, but that some of the scan's checks must recognize. Those checks look
-//! for statics, timed waits and reliance on hash table order.
+//! Lists the library items that the scan must recognize when it checks for statics, timed waits and reliance on hash
+//! table order. Solutions are allowed to use these items.
 //!
 //! Items are matched by the last segment of their path, because libraries re-export them under several paths. The last
 //! segment is enough, since the scan has already established that the path leads into a library.
@@ -22,8 +22,8 @@ const PLAIN: &str = "bool char str f32 f64 i8 i16 i32 i64 i128 isize u8 u16 u32 
     BTreeMap BTreeSet Box Cow Duration NonZero NonZeroU32 NonZeroU64 NonZeroUsize Option Range RangeInclusive Result
     String Vec VecDeque EntryId Level LevelFilter LogIndex ServerId Term Version";
 
-/// The names that the scan looks for in addition to those in `MUTABLE` and the atomic types. They are used to check
-/// statics, timed waits and reliance on hash table order.
+/// Names that the scan looks for when it checks for statics, timed waits and reliance on hash table order. The scan
+/// also looks for the names in `MUTABLE` and for the atomic types.
 const TRACKED: &str =
     "HashMap HashSet LazyLock OnceLock RandomState atomic bounded channel hash_map hash_set mpsc
     sync_channel unbounded";

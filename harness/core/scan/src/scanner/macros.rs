@@ -1,4 +1,4 @@
-//! Tracks the macros that a submission defines. The scan does not expand them, so it only estimates what they could do.
+//! Tracks the macros that a submission defines. The scan does not expand macros, so it can only estimate their effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,21 +8,21 @@ use super::{Source, facts};
 use crate::outline::{Ability, CFG_SELECT, Code, End, Fact, Gate, Item, Path, Scope, Usage};
 use crate::syntax::METAVARIABLE;
 
-/// The maximum number of modules recorded as expanding any one macro. This bounds the time needed to scan a hostile
-/// submission.
+/// The maximum number of modules that `Macros::expansions` lists for one macro. The limit bounds the time needed to
+/// scan a hostile submission.
 const MAX_EXPANSIONS: usize = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Macros {
     names: BTreeSet<String>,
-    /// The names that imports introduce with `as`.
+    /// The aliases declared with `use .. as`.
     aliases: BTreeSet<String>,
-    /// `true` if the scan cannot know every macro's name. This happens when a macro uses a metavariable to name another
-    /// macro or to rename an import.
+    /// `true` if some macro names may be unknown to the scan. This happens when a metavariable supplies the name in a
+    /// macro definition, or the alias in an import.
     has_unnamed: bool,
     abilities: BTreeSet<Ability>,
-    /// Maps each macro's name to the modules that expand it, directly or through other macros. Only code that grading
-    /// compiles is counted.
+    /// Maps each macro's name to the modules that expand it, directly or through other macros. Code is ignored here if
+    /// the grader does not compile it.
     expansions: BTreeMap<String, BTreeSet<Arc<str>>>,
 }
 
@@ -64,7 +64,7 @@ impl Macros {
                 let is_call = *usage == Usage::MacroCall
                     || self.can(Ability::CallAnyMacro) && self.enclose(scope);
                 let caller = match &path.end {
-                    // Skip library macros: `log::debug!` does not call a `debug!` that the submission defines.
+                    // Skip library macros: `log::debug!` never refers to the submission's own `debug!` macro.
                     _ if path.names.len() > 1 && is_built_in(&path.names[0]) => continue,
                     End::Renamed(alias) => Some(alias.as_str()),
                     _ if is_call => scope.definition.as_deref(),
@@ -84,7 +84,7 @@ impl Macros {
         }
     }
 
-    /// Returns the modules in which compiled code expands a macro.
+    /// Returns the modules that expand the macro `name`. Only code that the grader compiles is considered.
     pub(super) fn expansions(&self, name: &str) -> impl Iterator<Item = &Arc<str>> {
         self.expansions.get(name).into_iter().flatten()
     }
@@ -93,14 +93,14 @@ impl Macros {
         self.abilities.contains(&ability)
     }
 
-    /// Returns `true` if `scope` is inside a macro definition, or inside the arguments of a macro that the submission
-    /// may have defined. The macro can rearrange such tokens in any way.
+    /// Returns `true` if one of the submission's macros could rearrange the tokens in `scope`. This is the case inside
+    /// a macro definition, and inside the arguments of any macro that the submission may have defined.
     pub(super) fn enclose(&self, scope: &Scope) -> bool {
         scope.macros.iter().any(|name| &**name == "macro_rules" || self.may_include(name))
     }
 
-    /// Returns `true` if `scope` is test-only code inside a macro call, and none of the enclosing macros can remove its
-    /// `cfg` attribute.
+    /// Returns `true` if `scope` is inside a macro call and is certain to remain test-only code. This requires that no
+    /// enclosing macro can remove the code's `cfg` attribute.
     pub(super) fn keep_test_mark(&self, scope: &Scope) -> bool {
         let Gate::TestInMacros(count) = scope.gate else { return false };
         // If another library's macro is imported as `cfg_select`, it could compile any arm, whatever the condition.

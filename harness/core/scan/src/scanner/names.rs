@@ -1,7 +1,7 @@
 //! Resolves paths by following modules and imports.
 //!
-//! Unlike the compiler, this ignores blocks, visibility and `#[cfg]`. A path can therefore have several meanings, and
-//! the scan is sure about a path only if all of them are forbidden.
+//! Unlike the compiler, this module ignores blocks, visibility and `#[cfg]`. A path can therefore have several
+//! meanings. The scan is certain that a path is forbidden only if every meaning is forbidden.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,8 +19,8 @@ const EVERYWHERE: &str = "";
 /// The limit on the total work of name resolution, in steps. It bounds the time needed to scan a hostile submission.
 const MAX_STEPS: usize = 5_000_000;
 
-/// The number of bytes of resolved paths that count as one step. All results stay in memory, so charging for their size
-/// makes `MAX_STEPS` limit memory use too.
+/// The number of result bytes per step. Path resolution is charged for the size of its results, because they all stay
+/// in memory. `MAX_STEPS` therefore limits memory use too.
 const BYTES_PER_STEP: usize = 32;
 
 /// The maximum number of segments kept in a resolved library path. No rule has a longer path. Without this limit, a
@@ -39,11 +39,11 @@ pub(super) enum Meaning {
     Associated,
     /// The submission's function, constant or static with this path.
     Value(String),
-    /// The library item with this path, or anything inside it, where the scan already reports the item's import. Uses
-    /// of the item are not reported again.
+    /// The library item with this path, or anything inside that item. The scan already reports the item's import, so it
+    /// does not also report each use.
     Reported(String),
-    /// An item of which only the name is known, because its import could not be resolved. For example, the item may
-    /// come from a crate that the scan has no rules for.
+    /// An item whose import could not be resolved, so only its name is known. For example, the item may come from a
+    /// crate that the scan has no rules for.
     Unresolved(String),
 }
 
@@ -83,7 +83,7 @@ pub(super) type Meanings = BTreeSet<Meaning>;
 #[derive(Default)]
 struct Module {
     names: BTreeMap<String, Meanings>,
-    /// The modules and other items from which this module has glob imports.
+    /// The sources of this module's glob imports, such as `a::b` for `use a::b::*`. A source need not be a module.
     globs: Meanings,
     /// The names that shadow a glob-imported type or module throughout this module.
     hiding: BTreeSet<String>,
@@ -140,7 +140,8 @@ impl<'a> Names<'a> {
     }
 
     fn follow(&mut self, imports: &[Import]) {
-        // An import can depend on any other, so iterate to a fixed point. Meanings are only added, so this terminates.
+        // An import can depend on any other import, so iterate to a fixed point. The loop terminates because it never
+        // removes a meaning.
         let mut has_grown = true;
         while has_grown && !self.is_exhausted() {
             has_grown = false;
@@ -212,15 +213,15 @@ impl<'a> Names<'a> {
             }
             _ => false,
         };
-        // Ignore a one-segment import of an item that the scan reports. In `use std::*; use fs;`, the second import
-        // gets `std::fs` from the glob, and must not then shadow it.
+        // Ignore a one-segment import if the scan reports the imported item. For example, in `use std::*; use fs;`, the
+        // glob provides `std::fs`, and `use fs` must not shadow that item.
         let has_reported = meanings.iter().any(is_reported);
         if has_reported && path.names.len() == 1 && path.end == End::Nothing {
             return false;
         }
-        // An import shadows a glob-imported type only if it imports a type or a module, not a function. An imported
-        // type counts only if it still has its original name. Through a chain of renaming imports, a function could
-        // otherwise pass for a type.
+        // Only an imported type or module can shadow a glob-imported type. An imported function cannot. Treat an import
+        // as a type only if the type still has its original name. Otherwise, a chain of renaming imports could disguise
+        // a function as a type.
         let is_type = |meaning: &Meaning| match meaning {
             Meaning::Library(path) | Meaning::Type(path) => last_name(path) == last,
             Meaning::Module(_) => true,
@@ -259,8 +260,8 @@ impl<'a> Names<'a> {
         };
         for (position, name) in path.names.iter().enumerate() {
             meanings = meanings.iter().flat_map(|owner| self.member(owner, name)).collect();
-            // If `name` was found inside the previous segment, it does not refer to a crate of the same name. For
-            // example, in `crate::raft`, `raft` is a module and not the `raft` crate.
+            // If `name` is a member of the previous segment, then `name` does not refer to a crate. For example,
+            // `crate::raft` is a module and not the `raft` crate.
             let is_member = position > 0 && !in_macro && !meanings.is_empty();
             // A crate name can appear after the first segment too. In a macro's tokens, `return ::std::fs` is read as
             // the path `return::std::fs`.

@@ -10,7 +10,7 @@ pub(super) struct Program<'a> {
     pub(super) sources: &'a [Source<'a>],
     pub(super) macros: &'a Macros,
     pub(super) names: &'a Names<'a>,
-    /// Everything that the files in `sources` declare, import and refer to, file by file.
+    /// Every declaration, import and reference in `sources`, grouped by file.
     pub(super) sites: Vec<Site<'a>>,
 }
 
@@ -18,7 +18,7 @@ pub(super) struct Program<'a> {
 pub(super) struct Site<'a> {
     pub(super) source: &'a Source<'a>,
     pub(super) fact: &'a Fact,
-    /// The items that the fact's path may refer to. Empty if the fact is not a path.
+    /// If `fact` is a Rust path, the items that the path may refer to. Otherwise, empty.
     pub(super) meanings: Meanings,
 }
 

@@ -27,8 +27,8 @@ pub(super) enum Rule {
 #[derive(Default)]
 pub(super) struct Rules {
     by_path: BTreeMap<String, Rule>,
-    /// The partly allowed modules (`Rule::Passage`) for which the scan knows only the names of the allowed items. After
-    /// a glob import from such a module, the scan would be unable to recognize a use of a forbidden item.
+    /// The partly allowed modules (`Rule::Passage`) whose forbidden items are not listed. The scan knows only their
+    /// allowed items. After a glob import from such a module, the scan could not recognize a use of a forbidden item.
     opaque: BTreeSet<String>,
     /// The names and methods that a manifest forbids wherever they appear.
     pub(super) words: BTreeSet<String>,
@@ -36,7 +36,7 @@ pub(super) struct Rules {
 
 impl Rules {
     /// Returns the rules that apply to `file`, or the combined rules of all labs if `file` is `None`. `supplied` lists
-    /// the lab crates that are not scanned, which are treated as allowed libraries.
+    /// the lab crates that are not scanned. Those crates are treated as allowed libraries.
     pub(super) fn new(labs: &[Allowance], file: Option<&str>, supplied: &[&str]) -> Rules {
         let mut rules = Rules::default();
         for (paths, advice) in FORBIDDEN {
@@ -51,8 +51,8 @@ impl Rules {
                 rules.by_path.insert(path.trim_end_matches("::").to_owned(), rule);
             }
         }
-        // `core` only computes, so all of it is allowed. It still needs a rule, because the scan resolves only paths
-        // into crates with rules, and it must recognize `core`'s cells and atomics.
+        // `core` performs no I/O, so all of it is allowed. It still needs a rule, because the scan resolves a path only
+        // if the path's crate has a rule. The scan must resolve paths into `core` to recognize cells and atomics.
         rules.by_path.insert("core".to_owned(), Rule::Allowed);
         for name in supplied {
             rules.add_library(name, "self");
@@ -87,8 +87,8 @@ impl Rules {
     fn add_passage(&mut self, module: &str, is_opaque: bool) {
         match self.by_path.get(module) {
             Some(Rule::Allowed | Rule::Passage) => return,
-            // A lab is allowing an item inside this forbidden or flagged module. Add the module to `opaque`, so that
-            // its other items are forbidden.
+            // This module is forbidden or flagged, but a lab allows one of its items. Add the module to `opaque`, so
+            // that all its other items are forbidden.
             Some(Rule::Forbidden { .. } | Rule::Flagged { .. }) => {
                 _ = self.opaque.insert(module.to_owned());
             }
@@ -106,14 +106,14 @@ impl Rules {
         self.opaque.contains(module)
     }
 
-    /// Returns the rule for `path`, which may be inherited from a parent module. Also returns the prefix of `path` that
-    /// the rule applies to, such as `std::fs` for `std::fs::read`.
+    /// Returns the rule for `path`, and the prefix of `path` that the rule applies to. The rule may be inherited from a
+    /// parent module. For example, `std::fs::read` inherits the rule for the prefix `std::fs`.
     pub(super) fn find<'a>(&self, path: &'a str) -> (Rule, &'a str) {
         let mut item = path;
         for start in ancestors(path) {
             match self.by_path.get(start) {
                 None => item = start,
-                // A manifest's list is exhaustive, so any other item is forbidden.
+                // A lab manifest lists every allowed item in this module. `path` is not listed, so it is forbidden.
                 Some(Rule::Passage)
                     if start != path && (self.is_opaque(start) || !is_built_in(start)) =>
                 {

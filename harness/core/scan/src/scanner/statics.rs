@@ -16,10 +16,10 @@ pub(super) struct Statics<'a> {
     /// different blocks or under different `cfg` conditions.
     types: BTreeMap<String, Vec<(&'a Scope, &'a TypeNames)>>,
     /// `true` if the submission reads environment variables or arguments anywhere. Any `OnceLock` might then be a
-    /// harmless cache for a debug flag. The scan does not track values, so it cannot tell.
+    /// harmless cache for a debug flag. The scan does not track values, so it cannot tell what a `OnceLock` holds.
     ///
-    /// Even a read in code that is probably not compiled counts. Students often remove the last call to a logging macro
-    /// but leave behind the `static` that holds its flag.
+    /// This is `true` even if the reading code is probably not compiled. Students often remove the last call to a
+    /// logging macro, but leave behind the `static` that holds the debug flag.
     pub(super) may_be_settings: bool,
 }
 
@@ -129,8 +129,8 @@ fn reads_environment(site: &Site) -> bool {
     is_macro && path.last() == "option_env" || site.used_items().any(is_reader)
 }
 
-/// Combines the possible classifications of an ambiguous type. If they differ, the result is the least severe one, but
-/// at least `Unknown`. Returns `None` if the set is empty.
+/// Returns the least severe of an ambiguous type's possible classifications. If the classifications differ, returns
+/// `Unknown` in place of `Plain`. Returns `None` if the set is empty.
 fn agreement(possible: &BTreeSet<Contents>) -> Option<Contents> {
     let least = *possible.first()?;
     Some(if possible.len() == 1 { least } else { least.max(Contents::Unknown) })

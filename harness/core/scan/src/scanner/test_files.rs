@@ -32,11 +32,11 @@ pub(super) fn compiled<'a>(
     compiled
 }
 
-/// Follows the `mod` declarations to determine whether each file is compiled. The argument `undeclared` is the status
-/// to assume for a file that no `mod` declares.
+/// Follows the `mod` declarations to determine whether each file is compiled. If no `mod` declares a file, that file
+/// gets the status `undeclared`.
 ///
-/// Returns two things. The map gives each file's status. The set has the statuses of all code that could load an
-/// arbitrary file, such as `include!`.
+/// Returns a map and a set. The map gives each file's status. The set holds the status of every construct that could
+/// load an arbitrary file, such as an `include!` call.
 fn follow_modules<'a>(
     files: &'a Files,
     undeclared: Compiled,

@@ -17,7 +17,8 @@ use super::{Certainty, Kind, Objection, Program, Site};
 use crate::outline::{Code, Origin, Place, Usage};
 
 struct Waits {
-    /// The type or module in `std::sync` that provides `methods`. Code must name it somewhere to be able to call them.
+    /// The type or module in `std::sync` that provides `methods`. A submission cannot call those methods unless it
+    /// mentions this type or module somewhere.
     source: &'static str,
     methods: &'static str,
     advice: &'static str,

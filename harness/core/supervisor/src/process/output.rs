@@ -11,8 +11,9 @@ use parking_lot::Mutex;
 
 use crate::{system, terminal};
 
-/// A handle that a thread holds while it reads a worker's output. It is a sender on the channel on which the supervisor
-/// waits for the worker. The thread never sends anything, but keeps the channel open until all output has been read.
+/// A handle that a thread holds while it reads a worker's output. The supervisor waits for the worker on a channel, and
+/// this handle is one of that channel's senders. The thread sends nothing. It only keeps the channel open until all
+/// output has been read.
 type Reading = SyncSender<Vec<u8>>;
 
 #[derive(Default)]

@@ -73,7 +73,8 @@ pub(crate) fn is_output_merged() -> bool {
     identity(copy(&io::stdout())) == identity(copy(&io::stderr()))
 }
 
-/// Starts a process in a new process group. Ctrl-C does not reach it, but Ctrl-Z suspends it along with this process.
+/// Starts a child process in a new process group. Ctrl-C does not reach the child, but Ctrl-Z suspends both the child
+/// and this process.
 pub(crate) fn spawn(command: &mut Command) -> io::Result<Child> {
     static FORWARDING: Once = Once::new();
     // If this fails, the only effect is that workers keep running while this process is suspended.
@@ -153,8 +154,8 @@ fn signal_group(leader: u32, signal: libc::c_int) {
     unsafe { libc::killpg(leader.cast_signed(), signal) };
 }
 
-/// Returns `true` if gdb or lldb is attached. Other tracers, such as strace, do not count, because they can follow
-/// child processes.
+/// Returns `true` if gdb or lldb is attached, in which case tests should run in this process. Other tracers, such as
+/// strace, are ignored because they can follow child processes.
 #[cfg(not(target_os = "macos"))]
 pub fn is_debugged() -> bool {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
@@ -169,7 +170,7 @@ pub fn is_debugged() -> bool {
 pub fn is_debugged() -> bool {
     const PROC_FLAG_TRACED: u32 = 2;
     let size = size_of::<libc::proc_bsdinfo>().try_into().unwrap_or(0);
-    // SAFETY: all zeros are valid for the struct, and the pointer and the size describe this live local.
+    // SAFETY: an all-zero `proc_bsdinfo` is valid. The pointer points to the live local `info`, and `size` is its size.
     unsafe {
         let mut info: libc::proc_bsdinfo = mem::zeroed();
         libc::proc_pidinfo(libc::getpid(), libc::PROC_PIDTBSDINFO, 0, (&raw mut info).cast(), size);

@@ -1,5 +1,5 @@
-//! Process control on Windows. A worker reads its order from standard input, and sends its answers on its original
-//! standard output. Everything that it prints is redirected to standard error.
+//! Process control on Windows. A worker reads the supervisor's instructions (its *order*) from standard input, and
+//! answers on its original standard output. Everything that the worker prints is redirected to standard error.
 
 #![expect(unsafe_code, reason = "std cannot replace a standard stream")]
 
@@ -18,8 +18,8 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, GetProcessTimes};
 
 pub(crate) const NOWHERE: &str = "NUL";
 
-/// Connects the standard input and output of the worker `command` to this process. Returns the supervisor's ends of the
-/// pipes: one for sending the worker its job, and one for reading the worker's answers.
+/// Connects a worker's standard input and output to this process. `command` is the command that will start the worker.
+/// Returns the supervisor's ends of the pipes: one for sending instructions, and one for reading answers.
 pub(crate) fn connect(
     command: &mut Command,
 ) -> io::Result<(impl Write + use<>, impl Read + use<>)> {
@@ -28,8 +28,8 @@ pub(crate) fn connect(
     Ok((orders, answers))
 }
 
-/// Returns the worker's streams for reading the order and writing the answers. Standard input and standard output are
-/// redirected, so that they no longer give access to those streams.
+/// Returns the worker's ends of the pipes: one for reading the supervisor's instructions, and one for writing answers.
+/// Also redirects standard input and standard output away from those pipes.
 pub(crate) fn accept() -> io::Result<(File, File)> {
     // libtest may have printed a partial line. End it, so that the first answer starts on a new line.
     writeln!(io::stdout())?;

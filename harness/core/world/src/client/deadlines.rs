@@ -44,7 +44,8 @@ pub(super) struct UnderWay {
     pub(super) client: Arc<str>,
     pub(super) what: String,
     pub(super) since: Instant,
-    /// A timeout that applies even during faults. If `None`, the operation has a deadline only in fault-free periods.
+    /// The operation's timeout, enforced even during faults. If `None`, the operation has a deadline only in fault-free
+    /// periods.
     pub(super) promise: Option<Duration>,
     pub(super) is_first: bool,
     /// `true` while the client can reach only some of the servers.
@@ -112,8 +113,9 @@ impl Deadlines {
 
 impl World {
     pub(super) fn miss_deadline(&self, overdue: Overdue) -> ! {
-        // A client that can reach only some servers makes progress only if the leader is one of them, which the
-        // scenario's faults arrange. If shrinking has removed any fault, the missed deadline therefore proves nothing.
+        // A confined client can reach only some servers, so it makes progress only if one of them is the leader. The
+        // scenario uses faults to make one of them the leader. So if shrinking has removed any fault, the missed
+        // deadline proves nothing.
         if overdue.is_confined {
             self.rely_on_all_faults();
         }
@@ -154,10 +156,10 @@ impl World {
         self.shared.clients.deadlines.lock().as_in_go
     }
 
-    /// Starts the watchdog task that detects operations that never return, unless it is already
-    /// running. Operations that do return are checked on completion.
+    /// Starts the watchdog task, unless it is already running. The watchdog detects operations that never return. All
+    /// other operations are checked when they return.
     ///
-    /// Creating the first [`client`](Self::client) calls this automatically. It must not be called
+    /// This method is called automatically when the first [`client`](Self::client) is created. Do not call this method
     /// from a server's node.
     pub fn watch_deadlines(&self) {
         if std::mem::replace(&mut self.shared.clients.deadlines.lock().is_watched, true) {

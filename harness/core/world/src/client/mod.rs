@@ -29,7 +29,7 @@ pub(crate) struct Clients {
     nodes: Mutex<Vec<Node>>,
     disconnected: Mutex<BTreeSet<Arc<str>>>,
     deadlines: Mutex<Deadlines>,
-    /// Checks that run before a client failure is reported, to look for its root cause.
+    /// Callbacks that look for the root cause of a client failure. They run before the failure is reported.
     checks: Mutex<Vec<Arc<dyn Fn() + Send + Sync>>>,
 }
 
@@ -109,8 +109,8 @@ impl World {
         self.shared.clients.checks.lock().push(Arc::new(check));
     }
 
-    /// Fails the run with `failure`, unless a check registered with
-    /// [`before_failing`](Self::before_failing) fails first.
+    /// Runs the checks registered with [`before_failing`](Self::before_failing). If none of them fails the run, fails
+    /// it with `failure`.
     pub fn fail(&self, failure: Failure) -> ! {
         let checks = self.shared.clients.checks.lock().clone();
         for check in checks {
@@ -217,7 +217,7 @@ impl Client {
         }
     }
 
-    /// Cuts the client's links to all servers, including those that start later.
+    /// Cuts the client's links to all servers, including servers that start later.
     pub fn disconnect(&self) {
         if self.world.choices().fault(Verb::Disconnect, || self.name.to_string()) {
             tracing::info!(target: topic::FAULT, "disconnect {}", self.name);
@@ -242,7 +242,7 @@ impl Client {
         }
     }
 
-    /// Runs `action` on the client's node as one operation, which reports describe as `what`.
+    /// Runs `action` on the client's node as one operation. `what` describes the operation in reports.
     ///
     /// The run fails if the operation misses its deadline; see [`World::settle`]. Returns `None` if
     /// shrinking omits the operation.

@@ -42,8 +42,8 @@ pub fn up_to(length: Duration, rng: &mut Rng) -> Duration {
 pub struct Split {
     /// The side that each server is on (0 or 1), indexed by server id.
     pub sides: Vec<usize>,
-    /// The driver's target, if this partition was chosen to cut that server off, alone or with a few others. `None` if
-    /// the sides were chosen at random.
+    /// The driver's target server, if this partition deliberately cuts it off. A few other servers may be on the
+    /// target's side. `None` if the sides were chosen at random.
     pub cut_off: Option<ServerId>,
 }
 
@@ -115,8 +115,8 @@ impl Driver {
         Split { sides, cut_off }
     }
 
-    /// Repeatedly partitions and heals the group. With probability `aim`, a partition is chosen to
-    /// put the target in a minority.
+    /// Repeatedly partitions and heals the group. With probability `aim`, a partition deliberately puts the driver's
+    /// target server in a minority.
     pub fn partitions(&self, every: Every, aim: f64, rng: &mut Rng) {
         let minority = self.group.len() - Quorum::of_all(self.group.len()).needed();
         self.repeat(every, rng, |rng| {

@@ -77,8 +77,8 @@ impl Drop for Change<'_> {
 pub(super) struct Incarnation {
     node: Node,
     running: Arc<dyn Running>,
-    /// The server's RPC handlers. A crash removes them from the network first. This extra reference delays their
-    /// destructors until the server has also been cut off from its disk.
+    /// The server's RPC handlers. A crash removes the handlers from the network before it cuts the server off from its
+    /// disk. This extra reference keeps their destructors from running between those two steps.
     service: Service,
 }
 
@@ -162,8 +162,8 @@ impl Group {
         self.restart_as(server, Verb::Restart);
     }
 
-    /// Like [`restart`](Self::restart). Restarting a server that is up counts as a fault, which shrinking may omit, and
-    /// `verb` sets the kind of that fault.
+    /// Like [`restart`](Self::restart), but `verb` specifies the kind of fault. The restart counts as a fault only if
+    /// the server is up. Shrinking may omit that fault.
     pub(super) fn restart_as(&self, server: ServerId, verb: Verb) {
         let never_crashed = self.shared.skipped_crashes.set(server, false);
         let is_fault = self.shared.running.has(server) && !never_crashed;

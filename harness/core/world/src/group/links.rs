@@ -25,8 +25,8 @@ impl Group {
         self.link(server);
     }
 
-    /// Updates a connected server's links to match the current partition. Links to the connected servers on its side
-    /// come up, and links to those on other sides go down.
+    /// Updates a connected server's links to match the current partition. A link to another connected server is up if
+    /// both servers are on the same side, and down otherwise.
     fn link(&self, server: ServerId) {
         for other in self.reachable() {
             let together = {

@@ -24,8 +24,8 @@ use crate::names::server;
 use crate::task;
 use crate::token::{Hold, Token};
 
-/// A guard that keeps crashing servers at critical moments until it is dropped. See
-/// [`Group::crash_after_replies_to`] and [`Group::crash_at_saves`].
+/// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`] and
+/// [`Group::crash_at_saves`].
 #[must_use = "dropping this stops the crashes"]
 pub struct Nemesis {
     _active: Hold,
@@ -36,8 +36,8 @@ impl Group {
     /// Crashes a server, with the given probability, just after one of its replies is delivered.
     /// The server restarts and reconnects immediately.
     ///
-    /// Only replies for which `strikes` returns `true` can trigger a crash. `what` describes the matching requests, and
-    /// names the random stream that decides when to crash.
+    /// A reply can trigger a crash only if the predicate `strikes` accepts it. The label `what` describes the matching
+    /// requests. The label is also used to name the random stream that decides when to crash.
     pub fn crash_after_replies_to(
         &self,
         what: &str,
@@ -85,8 +85,8 @@ impl Group {
         nemesis
     }
 
-    /// Whenever a reply for which `strikes` returns `true` is delivered, sends the replying server to `victims` with
-    /// the given probability.
+    /// Selects servers to crash. When a reply is delivered and the predicate `strikes` accepts it, the replying
+    /// server's id is sent on the `victims` channel, with the given probability.
     #[doc(hidden)]
     pub fn strike_after_replies(
         &self,
@@ -122,9 +122,8 @@ impl Group {
         victims
     }
 
-    /// Crashes a server immediately, without blocking the caller. Does nothing if the server is down.
-    ///
-    /// `then` runs right after the crash, and receives `false` if another fault killed the server's node first.
+    /// The callback `then` runs right after the crash. Its argument is `false` if another fault killed the server's
+    /// node first.
     #[doc(hidden)]
     pub fn crash_now(&self, server: ServerId, then: impl FnOnce(bool) + Send + 'static) {
         let Some(Some(node)) = sim::observe(|| self.node_if_up(server)) else {
@@ -142,8 +141,9 @@ impl Group {
     }
 }
 
-/// Crashes the calling task's server at the point of the call. `then` runs immediately afterwards. Its argument is
-/// `true` if the server crashed, which it does unless `make dead-faults` has disabled this fault.
+/// Crashes the calling task's server at the point of the call. The callback `then` runs immediately afterwards, and its
+/// argument says whether the server crashed. The server always crashes, unless `make dead-faults` has disabled this
+/// fault.
 pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     let node = Node::current();
     let crashed = node.clone();

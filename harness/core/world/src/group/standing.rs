@@ -35,7 +35,7 @@ impl ServerSet {
     }
 }
 
-/// A server's state as the scenario sees it, assuming that every fault was injected.
+/// A server's state as the scenario sees it. The scenario assumes that shrinking omitted none of its faults.
 #[derive(Clone, Copy)]
 pub(super) struct Belief {
     pub(super) up: bool,
@@ -85,8 +85,7 @@ impl Group {
         self.shared.running.has(server)
     }
 
-    /// Returns whether the server is [paused](Self::pause), in which case calling into it would
-    /// block.
+    /// Returns whether the server is [paused](Self::pause). A call into a paused server would block.
     #[inline]
     pub fn is_paused(&self, server: ServerId) -> bool {
         self.shared.paused.has(server)

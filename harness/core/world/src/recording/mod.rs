@@ -43,7 +43,7 @@ impl Recording {
         }
     }
 
-    /// Returns the scenario's tape.
+    /// Returns the tape (event list) on which the scenario's own events are recorded.
     pub fn main(&self) -> &Tape {
         &self.main
     }
@@ -85,8 +85,10 @@ impl Recording {
     /// Assembles the recording after the run has ended.
     ///
     /// `complete` is called once for the scenario itself and once for each named group, before any other callback adds
-    /// data. It receives the group's name (empty for the scenario) and the corresponding recording. Afterwards, the
-    /// verdict is removed from every named group except the one that was blamed for the failure.
+    /// data. Its arguments are the group's name (empty for the scenario) and the group's recording.
+    ///
+    /// After `complete` returns, a named group's recording keeps the verdict only if that group was blamed for the
+    /// failure.
     pub fn finish(&self, complete: impl Fn(&str, &mut Run)) -> Run {
         let mut whole = self.main.finish(|run| complete("", run));
         let blamed = self.blamed.lock().take();

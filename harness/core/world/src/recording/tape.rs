@@ -76,7 +76,7 @@ impl Tape {
         self.add_of_task(Some(server), None, what);
     }
 
-    /// Records an event, with its server and the name of its task if they are known.
+    /// Records an event. `server` and `task` say where the event happened, if that is known.
     pub fn add_of_task(&self, server: Option<ServerId>, task: Option<String>, what: EventKind) {
         let is_frequent = matches!(
             what,
@@ -94,8 +94,8 @@ impl Tape {
 
     /// Records a network event.
     pub fn add_message(&self, event: &NetEvent<'_>) {
-        // If recording starts partway through the run, the first network event after that point turns on message
-        // contents, and so has none itself. Skip a request that was sent without its contents.
+        // If recording starts partway through the run, the network captures message contents only after the first event
+        // of the recording. That first event therefore has no contents. Skip it if it is the sending of a request.
         let is_blank = self.0.first_step > 0
             && event.kind == NetEventKind::RequestSent
             && event.content.is_none();
@@ -115,8 +115,8 @@ impl Tape {
         group.observe_messages(move |event| tape.add_message(event));
         for server in group.servers() {
             let tape = self.clone();
-            // `persister` takes the group's lock, and a run without recording never makes this call. Make it inside
-            // `observe`, so that recorded and unrecorded runs are scheduled identically.
+            // `group.persister` takes the group's lock, which could change the schedule. Only recorded runs make this
+            // call, so wrap it in `observe` to keep recorded and unrecorded runs identical.
             let persister = sim::observe(|| group.persister(server)).expect("the group is new");
             persister.on_save(move |disk| {
                 let (bytes, snapshot) = (disk.raft_state_size(), disk.snapshot_size());

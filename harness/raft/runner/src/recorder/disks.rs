@@ -69,8 +69,8 @@ impl Tape {
     }
 }
 
-/// The maximum number of restarts to replay. A server that fails to persist its state loses it in most restarts, so a
-/// sample is enough.
+/// The maximum number of restarts to replay. A sample is enough, because a persistence bug loses state in most
+/// restarts.
 const RESTARTS: usize = 200;
 
 impl Saves {
@@ -96,8 +96,8 @@ impl Saves {
     /// Replays each recorded restart on an isolated copy of the server, to find out what state the server recovered.
     /// This is needed for a solution whose `Raft::view` is not implemented or does not show the log.
     pub(super) fn repeat_restarts(&mut self, system: System, run: &mut Run) {
-        // The tester may have found a safety violation by checking copies of the disks, in which case no server had to
-        // restart. To cover that case, add a restart of each server at the time of the failure.
+        // The tester can find a safety violation by checking copies of the disks, without restarting any server. To
+        // cover that case, treat every server as if it had restarted at the time of the failure.
         if let Some(verdict) =
             run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Safety)
         {
@@ -119,8 +119,8 @@ impl Saves {
         let (wanted, servers) = (saves.len(), run.servers);
         let views = Arc::new(Mutex::new(Vec::new()));
         let read = Arc::clone(&views);
-        // Decode the saves in a separate simulation. If it fails, that says nothing about the recorded run, so ignore
-        // the failure and use the saves that were decoded before it.
+        // Decode the saves in a separate simulation. A failure of that simulation says nothing about the recorded run.
+        // So ignore any failure, and use the saves that were already decoded.
         let _ = sim::run(Config::with_seed(0), move || {
             sim::seed_std_hashers();
             for Save { server, state, snapshot, .. } in saves {

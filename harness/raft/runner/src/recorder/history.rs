@@ -14,8 +14,8 @@ use super::service::Commands;
 /// The maximum number of characters to show from a result or a value.
 const SHOWN: usize = 80;
 
-/// The minimum length, in bytes, of a value that is searched for in log commands. A shorter value would match unrelated
-/// commands by chance.
+/// Log commands are searched for a value only if the value has at least this many bytes. A shorter value would match
+/// unrelated commands by chance.
 const RECOGNIZABLE: usize = 2;
 
 pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
@@ -71,8 +71,8 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
 /// The log entries of each operation, as `(index, term)`.
 type Entries = BTreeMap<OpId, Vec<(u64, u64)>>;
 
-/// Returns the operations in the order in which a correct service executes them: sorted by the index of each one's
-/// first applied log entry.
+/// Returns the operations in the order in which a correct service executes them. This is log order. If an operation has
+/// several log entries, the first entry that was applied determines its position.
 fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
     let applied: BTreeSet<(u64, u64)> = run
         .events
@@ -89,16 +89,15 @@ fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
     order.into_iter().map(|(_, id)| id).collect()
 }
 
-/// If `culprit` is a get with an incorrect result, marks the write that is missing from that result or appears in it
-/// twice.
+/// If `culprit` is a get with an incorrect result, marks the write that was lost or duplicated in that result.
 fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTreeMap<OpId, Mark>) {
     let (KvOp::Get(key), Completion::Returned { output: KvOutput::Value(value), .. }) =
         (&history[culprit].op, &history[culprit].outcome)
     else {
         return;
     };
-    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. Such a put does erase
-    // the key's value, so ignore the writes that were called before that put.
+    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. Such a put still
+    // erases the key's value. Ignore the writes that began before that put.
     let is_reset =
         |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
     let before = history
@@ -121,7 +120,8 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     };
 }
 
-/// Returns the last write to the get's key that completed before the get began, if it is missing from `answer`.
+/// Finds the last write to the get's key among the writes that completed before the get began. Returns that write if
+/// its value is missing from `answer`.
 fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
     let get = &history[get];
     let writes = history.operations().filter_map(|(id, op)| match (&op.op, &op.outcome) {

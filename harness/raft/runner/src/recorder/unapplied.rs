@@ -8,8 +8,8 @@ use labrecord::model::{Event, EventKind, Operation, Run};
 
 use super::service::Commands;
 
-/// Finds the first write that the service acknowledged before any server of `group` had applied it. Adds an event that
-/// describes this write to the group's recording in `whole`.
+/// Finds the first write that the service acknowledged before any server of `group` had applied it. Adds an event about
+/// this write to the group's recording, which is part of the recording `whole`.
 ///
 /// Does nothing unless the run failed with a safety violation.
 pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
@@ -26,8 +26,9 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
         return;
     }
     let is_in_a_command = |text: &str| commands.values().any(|command| contains(command, text));
-    // A write counts as applied if its value appears in the bytes of an applied command. A service's encoding could
-    // hide the value and cause a false report, so report a write only if its key can be found in some command.
+    // A write counts as applied if its value appears in the bytes of an applied command. But a service's encoding could
+    // hide the value and cause a false report. So report a write only if its key appears in some command. Finding the
+    // key suggests that the encoding leaves text readable.
     let is_readable = |write: &Operation| is_in_a_command(&write.key);
     let first = writes.iter().find_map(|write| {
         let (from, to) = (write.from, write.to?);
@@ -63,15 +64,16 @@ pub(super) fn add(commands: &Commands, group: &str, whole: &mut Run) {
     }
 }
 
-/// A reply is taken to be the one that completed a clerk's operation if the operation returned at most this many
-/// microseconds after the reply arrived.
+/// If a clerk's operation returns at most this many microseconds after a reply arrives, assume that the reply completed
+/// the operation.
 const AT_ONCE: u64 = 100;
 
 fn has_succeeded(operation: &Operation) -> bool {
     !operation.reads && operation.answer.as_deref().is_none_or(|answer| answer == "Ok")
 }
 
-/// Returns the start of a quoted value, up to the first character that quoting or truncation may have altered.
+/// Returns a prefix of a quoted value. The prefix ends before the first character that quoting or truncation may have
+/// altered.
 fn recognizable(quoted: &str) -> Option<&str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || c == ' ';
     quoted.strip_prefix('"')?.split(|c| !is_plain(c)).next().filter(|start| !start.is_empty())

@@ -7,10 +7,10 @@ use super::setting::{Part, background};
 use crate::torture::environment::Environment;
 use crate::torture::injector::{FaultInjector, Lateness, Traps};
 
-/// Injects the faults of a 3D generated run until [`end`](Self::end) is called.
+/// Injects the same faults as a generated run for part 3D, until [`end`](Self::end) is called.
 ///
-/// The faults are lost, late and duplicated messages, crashes at saves, slow disks and services, and tasks that are
-/// paused before they take a lock. Clocks are not affected.
+/// Messages are lost, delayed and duplicated. Servers crash when they save their state. Disks and services are slow,
+/// and tasks are paused before they take a lock. Clocks are not affected.
 #[must_use = "the faults go on until they are ended"]
 pub struct Background(FaultInjector);
 
@@ -24,8 +24,8 @@ impl Background {
         Background::of(cluster, background(seed(), cluster.len(), has_random_faults))
     }
 
-    /// Like [`begin`](Self::begin), but for running a [`Chain`](super::Chain) of scenes. The sender of a late request
-    /// always waits for the reply, and a server may crash between two back-to-back saves.
+    /// Like [`begin`](Self::begin), but adjusts the faults for a [`Chain`](super::Chain) of scenes. If a request is
+    /// delayed, its sender always waits for the reply. In addition, a server may crash between two back-to-back saves.
     pub fn of_a_chain(cluster: &Cluster) -> Background {
         let usual = background(seed(), cluster.len(), false);
         let lateness = Lateness { is_awaited: 1.0, ..usual.lateness };

@@ -20,7 +20,7 @@ use super::stage::TIMEOUT;
 
 /// The lab-specific client requests, such as new commands, that a [`Chain`] sends to the servers.
 pub trait Requests {
-    /// Submits a command to a leader, or makes another request that extends its log or ends its term.
+    /// Submits a command to `leader`, or makes some other request that extends the leader's log or ends its term.
     fn give(&mut self, leader: ServerId, rng: &mut Rng);
 
     /// Optionally makes a client request that involves `server`, which need not be the leader.
@@ -29,8 +29,8 @@ pub trait Requests {
     /// Tries to make `server` take over from a leader that is still working.
     fn promote(&mut self, server: ServerId);
 
-    /// Waits up to `patience` until one of the servers in `among` is the leader of the newest term that any of them is
-    /// in. Returns that leader, or `None` on timeout.
+    /// Waits up to `patience` for one of the given servers to be the leader. A leader counts only if none of the other
+    /// given servers has a newer term. Returns the leader, or `None` on timeout.
     fn await_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId>;
 }
 
@@ -78,8 +78,8 @@ impl Chain<'_> {
                 (if last == Divergence { 15 } else { 1 }, HalfRepair),
                 (2, SplitVote),
                 (3, SlowMotion),
-                // Prefer `SecondTerm` as the last scene. A leader that is misled by stale replies shows the bug only if
-                // it stays leader, and a later scene could depose it.
+                // Prefer `SecondTerm` as the last scene. That scene can mislead a leader with stale replies. The bug
+                // shows only if the leader stays in office, and a later scene could depose the leader.
                 (if left == 0 { 15 } else { 1 }, SecondTerm),
                 (if last == Stragglers { 0 } else { 2 }, Stragglers),
             ];
@@ -110,7 +110,8 @@ impl Chain<'_> {
         }
     }
 
-    /// Partitions the leader, sometimes with one follower, and sends requests to both sides so that their logs diverge.
+    /// Cuts the leader off from the majority, sometimes together with one follower. Then sends client requests to both
+    /// sides of the partition, so that their logs diverge.
     fn diverge(&mut self) -> Option<()> {
         let old = self.leader()?;
         let mut side = vec![old];
@@ -192,7 +193,7 @@ impl Chain<'_> {
         Some(())
     }
 
-    /// Makes a client request to the leader, and possibly a second one that involves a random server. Then delivers
+    /// Sends a client request to the leader. May also make a second request, involving a random server. Then delivers
     /// only some of the resulting messages.
     fn slow_motion(&mut self) -> Option<()> {
         self.cut = None;
@@ -208,7 +209,8 @@ impl Chain<'_> {
         Some(())
     }
 
-    /// Deposes and re-elects a leader, and only then delivers the requests that it sent a follower in its first term.
+    /// Delays a leader's requests to one follower. Then deposes the leader, re-elects it, and finally delivers the
+    /// delayed requests from its earlier term.
     fn second_term(&mut self) -> Option<()> {
         self.cut = None;
         let leader = self.leader()?;
@@ -262,8 +264,8 @@ impl Chain<'_> {
         })
     }
 
-    /// Makes these servers time out one by one until one is elected. Each server gets up to two attempts, because in
-    /// some solutions a server refuses to vote until its own election timeout has expired.
+    /// Makes these servers time out in turn, until one is elected. In some solutions, a server refuses to vote until
+    /// its own election timeout has expired. So if nobody wins in the first pass, each server gets a second attempt.
     fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         let urge = |server: &ServerId| {
             self.time_out(*server);

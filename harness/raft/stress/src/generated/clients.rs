@@ -16,8 +16,8 @@ use rand::seq::IndexedRandom as _;
 use super::setting::{Payload, Setting, pick};
 use super::stage::{Load, TIMEOUT};
 
-/// The time within which an operation must complete once a majority is up and connected, no matter what blocked it
-/// before.
+/// Once a majority is up and connected, an operation must complete within this time. Whatever blocked the operation
+/// earlier makes no difference.
 const PROGRESS: Duration = Duration::from_secs(20);
 
 /// The maximum number of concurrent clients.
@@ -229,8 +229,8 @@ impl Load for Clients {
     }
 
     fn wait(&mut self, patience: Duration) {
-        // Each client is connected to only one server, and a new clerk needs time to find it. Allow much more time in a
-        // `Payload::Many` run, in which every operation uses a new clerk.
+        // Each client is connected to only one server, and a new clerk needs time to find that server. In a
+        // `Payload::Many` run, every operation uses a new clerk, so allow much more time.
         let search = if matches!(self.payload, Payload::Many(_)) { 30 * TIMEOUT } else { TIMEOUT };
         let deadline = Instant::now() + patience + search;
         while self.last.iter().any(|n| self.workers[*n].is_busy()) && Instant::now() < deadline {

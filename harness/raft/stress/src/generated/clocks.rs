@@ -1,8 +1,8 @@
-//! Expires one server's timeouts early by advancing its clock. This lets a scene choose which server acts next, however
-//! long the solution's timeouts are.
+//! Advances one server's clock so that its timeouts expire early. A scene can then choose which server acts next, no
+//! matter how long the solution's timeouts are.
 //!
-//! Raft's safety does not depend on clocks (Raft 5.6). Its liveness does, so clocks never jump while the test expects
-//! progress. Leases also depend on clocks, so clocks never jump in runs where a solution may use leases.
+//! Raft's safety does not depend on clocks (Raft 5.6). Liveness does depend on them, so clocks never jump while the
+//! test expects progress. Leases also depend on clocks, so clocks never jump in runs where a solution may use leases.
 
 use labrt::sim;
 use labrt::time::{self, Duration};

@@ -64,9 +64,9 @@ impl Load for Commands {
     fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng) {
         let Some(command) = self.next(rng) else { return };
         let cluster = &self.cluster;
-        // Submit only one command. A second one would hide the bug in which a leader replicates only when a new command
-        // arrives. `expect_agreement_on` below resubmits the command only as a fallback, since a leader change may have
-        // lost it.
+        // Submit only one command. A buggy leader may replicate only when a new command arrives, and a second command
+        // would hide that bug. A leader change can lose the command, so `expect_agreement_on` below resubmits it as a
+        // fallback.
         let accepted = cluster.leader_now().and_then(|(_, leader)| cluster.start(leader, &command));
         if let Some(id) = accepted {
             let term = || cluster.checker().ask(|history| history.applied.term_at(id.index));

@@ -20,8 +20,8 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     stage.cluster.connect_all();
 
     let (all, mut servers) = (stage.all(), stage.cluster.shuffled(rng));
-    // The rest of this function tests bare majorities and different leaders. The scenes of these two kinds of run have
-    // already done that, so only check that the cluster recovers.
+    // The rest of this function tests bare majorities and different leaders. `Interrupted` and `Stepped` runs have
+    // already tested both in their scenes, so for those runs, only check that the cluster recovers.
     if matches!(stage.setting.kind, Kind::Interrupted(_) | Kind::Stepped) {
         return expect_recovery(stage, &all, rng);
     }
@@ -39,8 +39,8 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
     if stage.setting.keeps_logs_short() && rng.random_bool(0.1) {
         restart_often(stage, rng);
-        // Do not call `expect_recovery` here, because it suppresses snapshots. Missing a snapshot would double the
-        // length of a server's log, and `expect_small_states` checks the size of the saved state.
+        // Do not call `expect_recovery` here, because it suppresses snapshots. If a server skipped a snapshot, its log
+        // would double in length, and its saved state could be too large for `expect_small_states`.
         stage.cluster.expect_quiet_recovery();
         stage.load.expect_progress(&all, rng);
         stage.cluster.expect_small_states();
@@ -55,11 +55,12 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     }
 }
 
-/// Prepares for `only_a_majority`, which keeps only a majority taken from the front of `servers`. Moves the leader to
-/// the front, and cuts off the other members of that majority until they have missed a command and timed out.
+/// Sets up a majority in which only the leader is up to date. Moves the leader to the front of `servers`, because
+/// `only_a_majority` takes its majority from the front. Then cuts off the majority's other members until they have
+/// missed a command and timed out.
 ///
-/// When the majority is later left on its own, the lagging members' elections depose the leader. But the deposed leader
-/// is the only member that can win an election, because the others lack the command.
+/// When the majority is later left on its own, the lagging members depose the leader by starting elections. They lack
+/// the command, so only the deposed leader can win.
 fn leave_behind(stage: &mut Stage, servers: &mut [ServerId], rng: &mut Rng) {
     let leader = stage.cluster.expect_quiet_recovery();
     servers.sort_by_key(|server| *server != leader);

@@ -15,16 +15,18 @@ pub(super) enum Kind {
     Heavy,
     /// A run that lasts for minutes of virtual time.
     Long,
-    /// A run that does not heal the cluster between scenes. It uses clock jumps.
+    /// A run that does not heal the cluster between scenes. It makes clocks jump ahead to trigger timeouts.
     Chain,
-    /// A run whose scenes interrupt message exchanges between servers. It uses clock jumps.
+    /// A run whose scenes interrupt servers in the middle of a message exchange. It makes clocks jump ahead to trigger
+    /// timeouts.
     Interrupted(OtherFaults),
-    /// A run in which the scene delivers every message itself. It uses clock jumps, and has no background faults.
+    /// A run in which the scene controls the delivery of every message. The run has no background faults, and makes
+    /// clocks jump ahead to trigger timeouts.
     Stepped,
     Ordinary,
 }
 
-/// The extra faults in a `Kind::Interrupted` run, whose scenes already interrupt message exchanges between servers.
+/// The faults that a `Kind::Interrupted` run has in addition to its interrupted message exchanges.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OtherFaults {
     /// No faults besides the interrupted exchanges. The run can therefore require every majority to make progress.
@@ -59,8 +61,8 @@ impl Kind {
         pick(rng, &kinds)
     }
 
-    /// Picks the kind of a service run. It never picks a kind with clock jumps, because they would break a service that
-    /// uses leases.
+    /// Picks the kind of run for a service test. Never picks a kind that makes clocks jump, because a jump would break
+    /// a service that uses leases.
     pub(super) fn of_service(payload: Payload, rng: &mut Rng) -> Kind {
         match payload {
             Payload::Large(_) | Payload::Many(_) => Kind::Heavy,
@@ -69,7 +71,7 @@ impl Kind {
         }
     }
 
-    /// Returns `true` if the run's only faults are the interruptions of message exchanges that its scenes cause.
+    /// Returns `true` if this is an `Interrupted` run with no other faults.
     pub(super) fn is_calm(self) -> bool {
         self == Kind::Interrupted(OtherFaults::None)
     }

@@ -8,8 +8,8 @@ use super::clocks::hurry;
 use super::stage::{Stage, TIMEOUT};
 
 impl Stage {
-    /// Waits up to `patience` until one of the servers in `among` is the leader of the newest term that any of them is
-    /// in. Returns as soon as that leader is elected, which is usually before its first heartbeats have arrived.
+    /// Waits up to `patience` for a server in `among` to be leader. A leader counts only if no server in `among` has a
+    /// newer term. Returns as soon as the leader is elected, usually before its first heartbeats have arrived.
     pub(super) fn wait_for_leader(
         &self,
         among: &[ServerId],
@@ -49,8 +49,8 @@ impl Stage {
 
     /// Returns a leader among these servers, or `None` if none is elected in time.
     ///
-    /// If there is no leader yet and this run allows clock jumps, advances the servers' clocks one at a time, in the
-    /// given order, so that each starts an election until one wins.
+    /// If there is no leader yet and this run allows clock jumps, tries the servers in the given order until one wins.
+    /// Each attempt advances that server's clock, so that the server starts an election.
     pub(super) fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         self.wait_for_leader(among, Duration::ZERO)
             .or_else(|| among.iter().copied().find(|server| self.urge(*server, among)))

@@ -6,13 +6,13 @@
 //!           payload     (mostly safety is checked)                                  a majority, all, chosen leaders
 //! ```
 //!
-//! A *scene* steers the cluster towards a kind of situation, rather than scripting one bug. It simply has no effect if
-//! the servers behave differently. The most common scene is an *interruption*, which changes a server's term or role in
-//! the middle of a message exchange, and may also check for progress. Most scenes start by healing the cluster. Scenes
-//! in a *chain* do not, so each starts from the state that the previous one left.
+//! A *scene* steers the cluster towards a kind of situation, rather than scripting one bug. If the servers do not react
+//! as intended, the scene simply has no effect. The most common scene is an *interruption*, which changes a server's
+//! term or role in the middle of a message exchange. An interruption may also check for progress. Most scenes start by
+//! healing the cluster. Scenes in a *chain* do not, so each starts from the state that the previous one left.
 //!
-//! While the scenes run, the stress tests' fault injector adds background faults when servers save, exchange messages
-//! or use locks. These faults involve only the features that the lab has introduced by this [`Part`].
+//! While the scenes run, the fault injector of the stress tests adds background faults. It acts when servers save,
+//! exchange messages or use locks. Its faults involve only features from this [`Part`] and from earlier parts.
 //!
 //! Some Lab 3 runs come from a fixed list instead of being chosen at random. These are the election races of 3A
 //! (`election`), and the *directed scenarios*, each of which tests one safety rule (`stepped/rules`).

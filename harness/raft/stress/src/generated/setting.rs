@@ -50,17 +50,17 @@ impl Part {
         matches!(self, Part::Service | Part::CompactService)
     }
 
-    /// Returns the probability of pausing a task as it wakes up. This applies while a scene is pausing tasks on that
-    /// task's server.
+    /// Returns the probability that a task is paused when it wakes up. The probability applies only while a scene is
+    /// pausing tasks on the same server.
     ///
-    /// The scene needs the rest of the server to keep working. With snapshots or a service, a server has more tasks
-    /// that it cannot work without, so the probability is lower in those parts.
+    /// The scene needs the rest of the server to keep working. A server with snapshots or a service has more essential
+    /// tasks, so the probability is lower in the parts that use either.
     pub(super) fn trapped_wakeups(self) -> f64 {
         if matches!(self, Part::Log | Part::Persistence) { 0.4 } else { 0.08 }
     }
 
-    /// Returns the function that adapts a cluster's setup to a seed. It must be a function pointer, because `Lab` is
-    /// `Copy` and so cannot own a closure that captures the part.
+    /// Returns the function that adapts a cluster's setup to a seed. The result must be a function pointer: `Lab` is
+    /// `Copy`, so it cannot own a closure that captures `self`.
     pub(super) fn setup_by_seed(self) -> fn(Setup, u64) -> Setup {
         match self {
             Part::Elections => |setup, seed| Part::Elections.setup(&setup, seed),
@@ -93,11 +93,11 @@ pub(super) enum Payload {
     Odd,
     /// One or two commands or values are up to this many bytes long, which exceeds most solutions' batch size limits.
     Large(usize),
-    /// There are many entries: one server misses this many in a row.
+    /// The log grows long. One server misses this number of consecutive entries.
     Many(u64),
 }
 
-/// How a link behaves while a scene has cut it.
+/// What happens to the messages on a link that a scene has cut.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cuts {
     /// Drops all messages, including those already in flight.
@@ -139,8 +139,8 @@ pub fn pick<T: Copy>(rng: &mut impl rand::Rng, weighted: &[(u32, T)]) -> T {
 impl Setting {
     /// Derives the setting from the seed.
     ///
-    /// All the choices share one random stream, so adding or reordering a draw changes the run that every seed
-    /// produces. To avoid that, give a new draw a separate stream.
+    /// All the draws share one random stream, so adding or reordering a draw changes every seed's run. To avoid that,
+    /// use a separate stream for any new draw.
     pub(super) fn draw(seed: u64, part: Part) -> Setting {
         if let Some(scenario) = Scenario::of(seed).filter(|_| part == Part::Elections) {
             return Setting::stepped(part, scenario.servers(), Scene::Election(scenario));
@@ -168,8 +168,8 @@ impl Setting {
         let servers = match kind {
             Kind::Heavy | Kind::Long => pick(rng, &[(1, 2), (5, 3)]),
             Kind::Chain => pick(rng, &[(3, 3), (2, 4), (1, 5)]),
-            // Prefer odd cluster sizes. With an even size, any two majorities have at least two servers in common, and
-            // one of them can mask a bug in the other.
+            // Prefer odd cluster sizes. With an even size, any two majorities share at least two servers. If one shared
+            // server misbehaves, the other can hide the bug.
             Kind::Interrupted(OtherFaults::None) => pick(rng, &[(5, 3), (1, 4), (5, 5)]),
             Kind::Interrupted(_) => pick(rng, &[(4, 3), (1, 4)]),
             _ => pick(rng, &[(3, 2), (9, 3), (10, 4), (4, 5), (1, 6), (1, 7)]),
@@ -182,8 +182,8 @@ impl Setting {
         limit_faults(&mut environment, part, scenes.contains(&Scene::RandomFaults), rng);
         choose_snapshots(&mut environment, part, rng);
         if matches!(payload, Payload::Large(_)) {
-            // Do not duplicate messages. If a server retries immediately, copies of its large requests would exhaust
-            // the run's memory.
+            // Do not duplicate messages. The requests are large, so their duplicates would exhaust the run's memory if
+            // a server retries without waiting.
             environment.conditions.duplicate = 0.0;
         }
         if is_costly || kind.is_calm() {
@@ -226,16 +226,16 @@ impl Setting {
                 .is_some_and(|intervals| intervals.iter().all(|interval| *interval <= 10))
     }
 
-    /// Returns `true` if the run checks the state that a crash between two back-to-back saves would leave on disk.
-    /// Service runs skip this check, because Lab 3 has already tested the underlying Raft.
+    /// Returns `true` if the run checks what would be on disk if a server crashed between two back-to-back saves.
+    /// Runs that test a service skip this check, because Lab 3 has already tested the underlying Raft.
     pub(super) fn tries_half_steps(&self) -> bool {
         self.environment.tried_on_disks > 0.0
             || self.kind == Kind::Stepped && self.part.has_crashes()
     }
 
     fn of_short_reigns(part: Part, rng: &mut Rng) -> Setting {
-        // Prefer odd cluster sizes. With four servers, any two majorities have at least two servers in common, and one
-        // of them can mask a bug in the other.
+        // Prefer odd cluster sizes. With four servers, any two majorities share at least two servers. If one shared
+        // server misbehaves, the other can hide the bug.
         let servers = pick(rng, &[(5, 3), (1, 4), (4, 5)]);
         let mut setting = Setting::stepped(part, servers, Scene::ShortReigns);
         if part.has_crashes() && rng.random_bool(0.5) {
@@ -275,8 +275,8 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
     limit_faults(&mut environment, part, has_random_faults, rng);
     choose_snapshots(&mut environment, part, rng);
     choose_delays(&mut environment, part, rng);
-    // Disable durability probes. They start new servers from copies of the disks, and those servers would lack the
-    // configuration of the lab that uses the `Background`.
+    // Disable durability probes, which start new servers from copies of the disks. A `Background` is used by another
+    // lab, and the new servers would lack that lab's configuration.
     environment.tried_on_disks = 0.0;
     environment
 }
@@ -391,8 +391,8 @@ fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
     let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
     if part.has_crashes() && rng.random_bool(slow_disks) {
         environment.chances.insert(Situation::SlowDisk, rng.random_range(0.1..0.9));
-        // With a slow disk, a buggy server may reply before it has saved its state. Run more durability probes, which
-        // restart a majority from copies of its disks, to catch this.
+        // With a slow disk, a buggy server may reply before it has saved its state. To catch this bug, run more
+        // durability probes. A probe restarts a majority of the servers from copies of their disks.
         environment.tried_on_disks *= 5.0;
     }
     if part.has_commands() && rng.random_bool(0.2) {
@@ -419,8 +419,8 @@ fn suit_interruptions(environment: &mut Environment, kind: Kind, rng: &mut Rng) 
     if matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::StoppedTasks)) {
         environment.conditions = Conditions::reliable();
     }
-    // The scenes either hold back messages or pause tasks of their own choosing. Disable random task pauses in the
-    // first case, and keep them rare in the second.
+    // The scenes either hold back messages or pause specific tasks. If they hold back messages, disable random task
+    // pauses. Otherwise, make random pauses rare.
     let holds_messages = matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::Usual));
     environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
     // Usually take a snapshot after every applied entry. A scene can then control where a server's log begins by

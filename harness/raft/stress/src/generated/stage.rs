@@ -28,7 +28,7 @@ pub trait Load {
     /// Waits up to `patience` for the most recently submitted work to complete.
     fn wait(&mut self, patience: Duration);
 
-    /// Makes a server execute a write whose reply is lost, and keeps the client from retrying until
+    /// Makes a server execute a write, and drops the reply. The client cannot retry the write until
     /// [`release`](Self::release) is called.
     fn lose_reply(&mut self, _server: ServerId, _rng: &mut Rng) {}
 
@@ -44,7 +44,8 @@ pub trait Load {
     /// Stops any faults that the workload itself injects.
     fn end_faults(&mut self) {}
 
-    /// Checks that these servers complete new work. They must be a majority that is no longer subject to faults.
+    /// Checks that `servers` can complete new work. The caller must pass a majority, and must already have ended all
+    /// faults on those servers.
     fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng);
 }
 
@@ -54,10 +55,10 @@ pub(super) struct Stage {
     pub(super) injector: FaultInjector,
     pub(super) setting: Setting,
     pub(super) load: Box<dyn Load>,
-    /// The guard for the links that are currently cut, which lose or delay their messages. Dropping the guard restores
-    /// the links.
+    /// The guard for the links that are currently cut. A cut link loses or delays its messages. Dropping the guard
+    /// restores the links.
     pub(super) cut: Option<LinkConditions>,
-    /// The leader that each `Scene::Reign` so far has elected, oldest first.
+    /// The leaders elected so far, one per `Scene::Reign`, oldest first.
     pub(super) reigns: Vec<ServerId>,
     /// The servers that the last leader in `reigns` was able to reach.
     pub(super) informed: Vec<ServerId>,
@@ -72,7 +73,7 @@ impl Stage {
         self.cluster.quorum().needed()
     }
 
-    /// Returns the longest round trip of a message that is not late.
+    /// Returns the longest possible round-trip time, assuming that neither the request nor the reply is late.
     pub(super) fn round_trip(&self) -> Duration {
         2 * self.setting.environment.conditions.delay.max
     }
@@ -140,8 +141,8 @@ impl Stage {
         }
     }
 
-    /// Crashes and restarts a server with the given probability, unless the lab part does not use crashes. Returns
-    /// whether the server was restarted.
+    /// With the given probability, crashes `server` and restarts it. Does nothing if this part of the lab has no
+    /// crashes. Returns whether the server was restarted.
     pub(super) fn maybe_restart(&self, server: ServerId, probability: f64, rng: &mut Rng) -> bool {
         let restarts = rng.random_bool(probability) && self.setting.part.has_crashes();
         if restarts {
@@ -156,7 +157,7 @@ impl Stage {
         const WINDOW: Duration = Duration::from_secs(10);
         let cluster = &self.cluster;
         let end = sim::elapsed() + length;
-        // Do not check the first window for a flood, because the last commands may still be in flight.
+        // Skip the flood check during the first `WINDOW`, because the most recent commands may still be in flight.
         cluster.sleep(WINDOW.min(length));
         while sim::elapsed() + WINDOW < end {
             let since = sim::elapsed();

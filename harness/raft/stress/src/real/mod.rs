@@ -154,8 +154,8 @@ fn raftd() -> Command {
 
 fn build_raftd() -> io::Result<Pinned> {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
-    // Remove the variables that cargo set for this test. If the nested cargo inherited them, it would rerun the build
-    // scripts that watch them.
+    // Remove the variables that cargo set for this test. Otherwise, the nested cargo would rerun every build script
+    // that watches those variables.
     for (name, _) in env::vars_os() {
         if ["CARGO_PKG_", "CARGO_MANIFEST_"]
             .iter()

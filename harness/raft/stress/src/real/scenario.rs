@@ -1,4 +1,4 @@
-//! Replays the faults and commands from a run on real processes. The replay is simulated, so a failure in it is
+//! Replays a real-process run in the simulator, with the same faults and commands. A failure in the replay is
 //! reproducible and can be shrunk.
 
 use labrpc::{Conditions, DelayRange};
@@ -11,7 +11,7 @@ use raftapi::ServerId;
 
 use super::{CLIENTS, KEYS, Link, Op, Rank, Schedule, Step};
 
-/// Replays `schedule` on a simulated cluster. Like a real run, it then heals the cluster and reads all keys.
+/// Replays `schedule` on a simulated cluster. Then heals the cluster and reads all keys, as a real-process run does.
 pub fn follow(kv: &KvCluster, schedule: &Schedule) {
     let clients = (0..kv.len() * CLIENTS).map(|_| client(kv)).collect();
     let mut run = Run { kv, clients, leader: ServerId(0), paused: Vec::new(), links: Vec::new() };
@@ -114,8 +114,8 @@ impl Run<'_> {
         }
     }
 
-    /// Sets the condition of the link from `from` to `to`. Real clerks run inside the servers' processes, so this also
-    /// changes the corresponding links of those servers' clients.
+    /// Sets the condition of a one-way link between two servers. In a real cluster, clerks run inside the servers'
+    /// processes. The condition therefore also applies between either server's clients and the other server.
     fn set_link(&self, from: ServerId, to: ServerId, link: Link) {
         tracing::info!(target: topic::FAULT, "{from} to {to}: {link:?}");
         let up = Conditions::reliable();

@@ -53,8 +53,8 @@ pub const CLIENTS: usize = 3;
 /// One action in a schedule, such as a fault or a client command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Looks up the current leader, if there is one, and makes it rank 0 for the following steps. A schedule has this
-    /// step only at times when no server is paused.
+    /// Looks up the current leader, if there is one. Later steps refer to that server as rank 0. This step is never
+    /// scheduled while a server is paused.
     FindLeader,
     /// Queues a command for a client, which is identified by its server and its index among that server's clients. Does
     /// nothing if the client already has a command queued.

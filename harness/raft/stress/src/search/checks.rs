@@ -1,7 +1,7 @@
 //! Extra checks on the internal state that servers report through `Raft::view`. They run only during hunts (fuzzing).
 //!
-//! Graded tests can detect the bugs that these checks find only once a bug has a visible effect, which takes additional
-//! faults.
+//! These checks can find a bug before it has a visible effect. Graded tests see only visible effects, so they need
+//! additional faults to detect the same bug.
 
 use labrt::time::Duration;
 use labtester::Quorum;

@@ -42,8 +42,8 @@ pub(super) struct Explorer {
     scope: Scope,
     cluster: WeakCluster,
     run: Arc<Mutex<RunState>>,
-    /// Reports each crashed server to the task that restarts servers, with the choice (`Crash` or `Restart`) that
-    /// crashed it.
+    /// The channel to the task that restarts servers. Each message holds a crashed server and the choice that caused
+    /// the crash (`Crash` or `Restart`).
     crashed: Sender<(ServerId, Choice)>,
 }
 
@@ -152,7 +152,8 @@ impl Explorer {
         if run.over {
             return Decision::Default;
         }
-        // `Choice::Deafen` drops all requests to a server to make it time out. Stop once it starts an election.
+        // `Choice::Deafen` drops all requests to a server, so that the server times out. Stop dropping them once the
+        // server starts an election.
         if kind == MessageKind::Request && purpose == Some(Purpose::Vote) {
             run.servers[from.0].deaf = None;
         }
@@ -245,8 +246,8 @@ impl Explorer {
         }
     }
 
-    /// Called when the running task is between two critical sections. Offers the choice of preempting the task there,
-    /// provided that its server's state could change in the meantime.
+    /// Called when the running task is between two critical sections. Offers a choice that preempts the task at this
+    /// point. The choice is offered only if the server's state could change while the task is preempted.
     fn is_at(&self, gap: Gap) {
         let mut run = self.run.lock();
         if run.over || run.last_change_at + PREEMPTED < sim::elapsed() {
@@ -266,8 +267,8 @@ impl Explorer {
         }
     }
 
-    /// Lists the faults (choices) that are possible at the event `what`, and returns the one that this run forces
-    /// there, if any.
+    /// Lists the faults (choices) that are possible at an event. If this run forces one of them at the event, returns
+    /// that fault.
     ///
     /// If that fault affects the running task or the current message, the caller must inject it. This method injects
     /// all other faults itself.

@@ -58,7 +58,8 @@ impl Load {
         (Load { explorer: explorer.clone(), longest_pause, asked }, explorer)
     }
 
-    /// Returns the workload's remaining time if no further choice is forced, or `None` once it has ended.
+    /// Returns the workload's remaining time, assuming that no further fault is forced. Returns `None` once the
+    /// workload has ended.
     fn left(&self) -> Option<Duration> {
         let end = (self.explorer.disturbed_until() + AFTERMATH).clamp(SHORTEST, LONGEST);
         end.checked_sub(sim::elapsed()).filter(|left| !left.is_zero())
@@ -72,7 +73,7 @@ impl Load {
     }
 }
 
-/// Stops offering choices, and gives restarts that are in progress time to finish.
+/// Stops the hunt from forcing any more faults, then sleeps so that restarts in progress can finish.
 fn end_faults(cluster: &Cluster, explorer: &Explorer) {
     explorer.end();
     cluster.sleep(Duration::from_millis(50));
@@ -91,8 +92,8 @@ pub fn raft(cluster: &Cluster) {
     cluster.expect_agreement_on(&cluster.command(), cluster.len(), PROGRESS);
 }
 
-/// Runs the hunt scenario with a custom workload, such as Lab 6's. It repeatedly calls `request` for every server that
-/// believes it is the leader.
+/// Runs the hunt scenario with a custom workload, such as Lab 6's. The scenario repeatedly calls `request` for every
+/// server that considers itself the leader.
 ///
 /// On return, the faults have ended and all servers are up. The caller makes the final checks.
 pub fn with_requests(cluster: &Cluster, request: impl Fn(ServerId, &mut Rng)) {
@@ -159,8 +160,8 @@ pub fn kv(kv: &KvCluster) {
     kv.client().get(KEY);
 }
 
-/// Tries to provoke a stale read. If several servers believe they are the leader, this writes to the newest and then
-/// reads from the oldest. It creates new clients, because the existing ones stick to the leader that they know.
+/// Tries to provoke a stale read if several servers consider themselves the leader. Writes to the newest leader, and
+/// then reads from the oldest. Uses new clients, because an existing client sticks to the leader that it knows.
 fn visit_rivals(kv: &KvCluster) -> Option<Begun<()>> {
     let mut leaders = leaders(kv);
     leaders.sort_unstable();

@@ -11,21 +11,21 @@
 //!  or how much was covered               ▼ every rule of the checker, as in any run
 //! ```
 //!
-//! Runs are deterministic, so a run is fully described by its seed and its *deviations*: the choices that differ from
-//! the default, such as dropping the message at the 17th point. Each run starts from the beginning, with the student's
-//! code unchanged. `Explorer` offers the choices and applies them. The book's page "Systematic exploration" describes
-//! the choices and the bugs that they have found.
+//! Runs are deterministic, so a run is fully described by its seed and its *forced choices*. A forced choice replaces
+//! the default behaviour at one point, for example by dropping the message at the 17th point. Each run starts from the
+//! beginning, with the student's code unchanged. `Explorer` offers the choices and applies them. The book's page
+//! "Systematic exploration" describes the choices and the bugs that they have found.
 //!
 //! # Choice points
 //!
-//! - A message is a choice point if it is *new*: its bytes differ from those of the last message of its kind on its
-//!   link, or it is the reply to a new request. Retransmissions, and heartbeats that repeat the previous one, are not
-//!   choice points.
+//! - A message is a choice point if it is *new*. A message is new if its bytes differ from the previous message of the
+//!   same kind on the same link. The reply to a new request is also new. A retransmission is not a choice point, and
+//!   neither is a heartbeat that repeats the previous one.
 //! - The *deafen* choice simulates a server whose election timer fires first. The receiver of the request gets no more
-//!   requests until it asks for votes, for at most 3 s. In an asynchronous system the adversary would control the timer
-//!   directly, but the tester cannot set a student's timer.
-//! - With [`Pace::Together`], there is also a choice point whenever a task is between two critical sections while a new
-//!   request to its server is in flight. The task can be preempted there until the request has been handled.
+//!   requests until it asks for votes, or until 3 s have passed. In an asynchronous system the adversary would control
+//!   the timer directly, but the tester cannot set a student's timer.
+//! - [`Pace::Together`] adds a choice point whenever a task is between two critical sections while a new request to its
+//!   server is in flight. The task can be preempted there until the request has been handled.
 //! - A [`hunt`] uses the same choice points. It offers more choices, and does not try all combinations.
 //!
 //! # Limitations
@@ -35,12 +35,19 @@
 //! Messages are not duplicated, although the sender of a late message may retry it. Servers are not paused, clocks are
 //! accurate, and two servers are never down together for more than an instant. There are no snapshots.
 //!
-//! A choice is tried only once in each *state*. The state consists of the terms, roles, votes, logs and indexes in the
-//! servers' views, their disks, the entries they have applied, the new messages in flight, which servers are down or
-//! deaf, the number of commands submitted, and the event at which the choice is offered. When a state recurs, its
-//! continuations have already been explored, starting from a run with no more deviations than this one. This can miss
-//! bugs if the two states differ in their timers, or in server state that the tester cannot see. The tester sees less
-//! if the solution does not implement [`RaftServer::view`](labtester::system::RaftServer::view).
+//! A choice is tried only once in each *state*. The state consists of:
+//!
+//! - the terms, roles, votes, logs and indexes in the servers' views
+//! - the servers' disks, and the entries that the servers have applied
+//! - the new messages in flight
+//! - which servers are down or deaf
+//! - the number of commands submitted
+//! - the event at which the choice is offered
+//!
+//! When a state recurs, an earlier run has already reached it with at most as many forced choices. The state's
+//! continuations have therefore already been explored, and are skipped. Skipping them can miss bugs if the two runs
+//! differ in their timers, or in server state that the tester cannot see. The tester sees less if the solution does not
+//! implement [`RaftServer::view`](labtester::system::RaftServer::view).
 
 mod checks;
 mod explorer;

@@ -7,8 +7,8 @@ use raftapi::ServerId;
 
 use super::scope;
 
-/// The factor by which the gaps between held-back messages shrink. When the outage ends, these messages arrive in
-/// order, this many times closer together than they were sent.
+/// How much faster held-back messages arrive than they were sent. When an outage ends, the messages arrive in order,
+/// and the gaps between them are divided by this factor.
 const CATCH_UP: u32 = 32;
 
 #[derive(Default)]
@@ -28,8 +28,8 @@ enum Kind {
 }
 
 impl Outages {
-    /// Begins or ends an outage, as the forced fault `choice` requests. `what` is the event that triggered the fault.
-    /// Other kinds of fault are ignored.
+    /// Begins or ends an outage for a forced fault. Does nothing if the fault does not concern an outage. `choice` is
+    /// the fault, and `what` is the event that triggered it.
     pub(super) fn choose(&mut self, choice: Choice, what: Trigger, now: Duration) {
         let isolated = Kind::Isolated(what.server());
         let kind = match (choice, what) {

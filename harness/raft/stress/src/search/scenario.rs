@@ -10,7 +10,7 @@ use super::scope::Scope;
 /// How quickly commands are submitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pace {
-    /// Each command waits until the previous one has settled, so it may go to a different leader.
+    /// Each command is submitted after the cluster has settled, so consecutive commands may go to different leaders.
     OneByOne,
     /// Each command is submitted while the previous one's messages are still in flight. Tasks can be preempted.
     Together,

@@ -138,8 +138,8 @@ fn check_election_soon(cluster: &Cluster, leader: ServerId, term: Term) {
 
 /// Returns how long a message is delayed or a service stalls: 4 ms to 4 s, with each power of two equally likely.
 ///
-/// Like every other fault parameter, the duration does not depend on the number of the choice point, because shrinking
-/// renumbers the points.
+/// The duration must not depend on which choice point this is in the run, because shrinking renumbers the points. The
+/// same goes for every other fault parameter.
 pub(super) fn lag(what: Trigger) -> Duration {
     let mut rng = stream("hunt/lag").at(hash_of(&what.unnumbered()));
     let least: u64 = 1 << rng.random_range(2..12);
@@ -162,7 +162,7 @@ pub(super) fn execute(server: ServerId, index: LogIndex) {
 }
 
 /// Returns the number of entries between a server's snapshots. Some intervals are long, because frequent snapshots can
-/// hide replication bugs: a follower that log replication fails to repair would catch up from a snapshot instead.
+/// hide replication bugs. If log replication failed to repair a follower, a snapshot would repair it instead.
 pub(super) fn snapshot_interval(server: ServerId) -> u64 {
     [1, 2, 3, 5, 8, 100][stream("hunt/snapshots").at(server.0 as u64).random_range(0..6)]
 }

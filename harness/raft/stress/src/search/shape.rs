@@ -7,10 +7,10 @@ use raftapi::{EntryId, LogIndex, RaftView};
 
 use super::state::{Server, hash_of};
 
-/// The maximum number of terms from the end of each log that a shape includes.
+/// A shape includes at most this many terms of each log, counting back from the end.
 const TERMS: usize = 3;
 
-/// A summary of one server's log, from which shapes are computed.
+/// A summary of one server's log. A shape, which describes how the logs differ, is computed from these summaries.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct Log {
     /// The last index in the snapshot.

@@ -25,8 +25,8 @@ pub(super) struct RunState {
     /// The time of the last *choice point*: an event at which the search can force a fault. Opportunities to preempt a
     /// task between critical sections do not count.
     pub(super) last_change_at: Duration,
-    /// The gaps between critical sections where the search has already had the option of preempting a task since
-    /// `last_change_at`.
+    /// The gaps between critical sections that have been offered to the search as places to preempt a task. The list is
+    /// cleared whenever `last_change_at` is updated.
     pub(super) gaps: Vec<(ServerId, Gap)>,
     /// The hash of the last message for each sender, receiver, message kind and method.
     pub(super) last: BTreeMap<(ServerId, ServerId, MessageKind, &'static str), u64>,
@@ -35,7 +35,7 @@ pub(super) struct RunState {
     pub(super) unanswered: BTreeSet<(ServerId, ServerId, &'static str)>,
     /// The message that is being sent, unless `record_message` classed it as a repeat.
     pub(super) leaving: Option<Message>,
-    /// The messages in flight, keyed by call number. Omits those that `record_message` classed as repeats.
+    /// The messages in flight, keyed by call number. A message is omitted if `record_message` found it to be a repeat.
     pub(super) flying: BTreeMap<u64, Message>,
     pub(super) down: Option<ServerId>,
     pub(super) outages: Outages,
@@ -88,8 +88,8 @@ pub(super) struct Server {
 }
 
 impl RunState {
-    /// Records a message. Returns `true` if it is new: it differs from the last of its kind on its link, or it is the
-    /// reply to a new request.
+    /// Records a message, and returns `true` if it is new rather than a repeat. A message is new if it differs from the
+    /// previous message with the same sender, receiver, kind and method. The reply to a new request is also new.
     pub(super) fn record_message(&mut self, sent: &Sent) -> bool {
         let Sent { from, to, kind, method, hash } = *sent;
         let differs = self.last.insert((from, to, kind, method), hash) != Some(hash);
@@ -102,8 +102,8 @@ impl RunState {
         differs
     }
 
-    /// Returns the fate of this message if a fault that was forced earlier affects it, and `None` otherwise. Two faults
-    /// can do so: a deaf receiver, which loses all requests, and an outage on the link.
+    /// Returns what happens to this message because of a previously forced fault, or `None` if no such fault applies.
+    /// Two faults can apply: the receiver may be deaf (it loses all requests), or the link may have an outage.
     pub(super) fn blocking_fault(&mut self, sent: &Sent, now: Duration) -> Option<Decision> {
         let deaf = &mut self.servers[sent.to.0].deaf;
         deaf.take_if(|since| *since + DEAF < now);

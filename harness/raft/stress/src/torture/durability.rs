@@ -54,8 +54,10 @@ pub(crate) fn try_disks(
     try_majority(cluster, coverage, &entry, &candidates, rng.random());
 }
 
-/// Checks that a majority that includes `suspect`, restarted from its disks, still has the last applied entry. The rest
-/// of the majority are the servers that have applied the fewest entries, since they are the likeliest to lack it too.
+/// Restarts a majority from copies of its disks, and checks that it still has the last applied entry.
+///
+/// The majority includes `suspect`. Its other members are the servers that have applied the fewest entries, since they
+/// are the likeliest to lack that entry too.
 pub(crate) fn try_disks_again(cluster: &Cluster, coverage: &Coverage, suspect: ServerId) {
     let mut candidates: Vec<ServerId> = cluster.servers().collect();
     let entry = cluster.checker().ask(|history| {
@@ -81,8 +83,8 @@ struct AppliedEntry {
     when: Duration,
 }
 
-/// Checks that a majority, restarted from its disks, does not elect a second leader for a past term. The majority is
-/// taken from the front of `candidates`.
+/// Restarts a majority from copies of its disks, and checks that it does not elect a second leader for a past term. The
+/// first voters in `candidates` form the majority.
 pub(crate) fn try_votes(cluster: &Cluster, coverage: &Coverage, candidates: &[ServerId]) {
     let Some(probe) = Probe::run(cluster, coverage, candidates, 0) else { return };
     let Takeover { leader: rival, term, .. } = probe.takeover;
@@ -151,8 +153,8 @@ struct Probe {
 }
 
 impl Probe {
-    /// Restarts a majority taken from the front of `candidates`, and lets the first of them start the first election.
-    /// Returns `None` if the probe is skipped or inconclusive.
+    /// Restarts a majority, formed from the first voters in `candidates`. The first of those servers starts the first
+    /// election. Returns `None` if the probe is skipped or inconclusive.
     fn run(
         cluster: &Cluster,
         coverage: &Coverage,
@@ -180,7 +182,7 @@ impl Probe {
     }
 }
 
-/// Describes the crash that the probe simulates, as the first half of a sentence.
+/// Describes the simulated crash. The text is the first half of a sentence, which the caller completes.
 impl fmt::Display for Probe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (now, majority) = (at(sim::elapsed()), list(&self.majority));

@@ -1,6 +1,6 @@
-//! Counts only the faults that had an effect, because the others tested nothing.
+//! Counts injected faults for the coverage statistics. A fault that had no effect tested nothing, so it is not counted.
 //!
-//! A partition counts if it blocked a message, and a pause counts if the server left a request unanswered.
+//! A partition had an effect if it blocked a message. A pause had an effect if the server left a request unanswered.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -41,16 +41,17 @@ pub(crate) struct Environment {
     pub(crate) recurring: BTreeMap<Situation, Every>,
     /// The probability of each fault that is triggered by an event, such as a save. A fault with no entry never occurs.
     pub(crate) chances: BTreeMap<Situation, f64>,
-    /// The probability that a crash at a random moment targets the leader.
+    /// The probability that a randomly timed crash targets the leader.
     pub(crate) crash_leader: f64,
     /// The probability that a partition leaves the leader alone or on the smaller side. One-way link faults target the
     /// leader with the same probability.
     pub(crate) isolate_leader: f64,
-    /// The fraction of gaps at which tasks may be paused, where a gap is a place in the solution's code between two
+    /// The fraction of gaps at which tasks may be paused. A *gap* is a place in the solution's code between two
     /// critical sections. Zero disables these pauses.
     pub(crate) stopping_gaps: f64,
     pub(crate) slow_applies: bool,
-    /// The longest delay when a service is occasionally slow to handle an apply message. Zero disables these delays.
+    /// A service is occasionally delayed while it handles an apply message. This is the longest such delay. Zero
+    /// disables these delays.
     pub(crate) longest_apply: Duration,
     /// The rate of each server's clock; 1.0 is accurate.
     pub(crate) clocks: Vec<f64>,
@@ -59,8 +60,8 @@ pub(crate) struct Environment {
     /// For each server, the number of entries by which its snapshots lag behind the last applied entry. Empty if no
     /// server's snapshots lag.
     pub(crate) snapshot_lags: Vec<u64>,
-    /// The probability that a newly applied entry triggers a durability probe, which restarts a majority from copies of
-    /// its disks.
+    /// The probability that a newly applied entry triggers a durability probe. A probe restarts a majority of the
+    /// servers from copies of their disks.
     pub(crate) tried_on_disks: f64,
     /// The fraction of snapshots that are delayed, so that heartbeats can overtake them.
     pub(crate) slow_snapshots: f64,
@@ -133,8 +134,8 @@ impl Environment {
         drawn.command_bytes = [0, 0, 40, 400, 4000][rng.random_range(0..5)];
         let is_kv = campaign == KV;
         if is_kv {
-            // Here the student's key/value service, not the tester, builds the commands and takes the snapshots. The
-            // tester also cannot stall that service.
+            // This test runs the student's key/value service, which builds its own commands and takes its own
+            // snapshots. The tester also cannot stall that service.
             drawn.snapshots = None;
             drawn.command_bytes = 0;
             drawn.recurring.remove(&Situation::Stalls);
@@ -170,7 +171,8 @@ impl Environment {
         drawn
     }
 
-    /// Enables a recurring fault with this probability, and draws its interval and length from ranges in milliseconds.
+    /// Enables a recurring fault with the given probability. The fault's interval and length are drawn from the given
+    /// ranges, which are in milliseconds.
     fn recurs(
         &mut self,
         rng: &mut Rng,

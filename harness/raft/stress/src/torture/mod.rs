@@ -1,13 +1,13 @@
 //! Randomized stress tests that inject all kinds of faults together, in an environment chosen by the seed.
 //!
 //! The first phase injects every fault in the `Environment`. The checker enforces all of its rules at each event, and
-//! the `durability` module occasionally restarts a majority from copies of its disks. In the second phase, the faults
-//! stop for a majority, which must make progress by a deadline, and then for all servers. Finally, `kill()` must stop
-//! every server.
+//! the `durability` module occasionally restarts a majority of the servers from copies of their disks. In the second
+//! phase, the faults stop for a majority, and that majority must make progress by a deadline. The faults then stop for
+//! all servers. Finally, `kill()` must stop every server.
 //!
 //! - `raft` and `kv` are the scenarios of the two stress tests.
-//! - The environment, including the cluster size, depends only on the seed. It is printed in the log and in failure
-//!   reports.
+//! - The environment, including the cluster size, depends only on the seed. The log and failure reports show the
+//!   environment.
 //! - [`Coverage`](labtester::coverage::Coverage) counts the situations that occurred, for the run's record.
 //! - `events.md` lists the events that expose bugs, the checks, and where each is implemented.
 

@@ -22,7 +22,7 @@ const AT_REST: usize = 200;
 /// How long to wait after `kill()` for work in flight to finish.
 const WINDING_UP: Duration = Duration::from_secs(5);
 
-/// The number of blocked tasks that a killed server may leave behind, in addition to two per server in the cluster.
+/// A killed server may leave behind this many blocked tasks, plus twice the cluster size.
 const LEFT_WAITING: usize = 8;
 
 /// Checks that each server has few tasks when idle, and stops when killed. All servers are down afterwards.

@@ -1,5 +1,5 @@
-//! Creating commands and submitting them to servers. Every call to `start` is recorded, so that applied entries can be
-//! checked against it.
+//! Creates commands and submits them to servers. The tester records every call to `start`, and checks applied entries
+//! against those calls.
 
 use std::sync::atomic::Ordering;
 
@@ -39,8 +39,8 @@ impl Cluster {
         self.measures().count_direct_call();
         let answer = node.run(|| raft.start(command.to_vec()));
         let took = began.elapsed();
-        // Once `kill` has been called, a server may refuse a command that it has already appended. Treat such a refusal
-        // like a call that was interrupted by a crash.
+        // After `kill`, a server may return an error from `start` even though it has appended the command. Treat this
+        // case as if a crash had interrupted the call.
         let is_running = self.is_running(server);
         let Some(answer) = answer.ok().filter(|answer| answer.is_ok() || is_running) else {
             self.checker().tell(|history, _| {
@@ -69,16 +69,16 @@ impl Cluster {
         if let Ok(id) = answer {
             tracing::info!(target: topic::START, "{server} accepts {} as {id}", show(command));
             self.shared.recorder.command(server, id, command);
-            // Check the accepted entry against the server's current term, but assume that the server was the leader. It
-            // may have stepped down since `start` returned, even without a change of term.
+            // Check the accepted entry against the server's current term. Assume that the server was the leader,
+            // because it may have stepped down since `start` returned, even without a change of term.
             let shown = self.observe_state(server).map(|(term, _)| (term, true));
             self.checker().tell(|history, now| {
                 history.elections.took((server, id), shown, now)?;
                 if is_running {
                     history.applied.accepted(call, server, id)?;
                 } else {
-                    // The server crashed during the call, so its saves no longer reach its disk. Do not hold it to the
-                    // entry id that it returned.
+                    // The server crashed during the call, so it may not have saved the entry to its disk. Do not rely
+                    // on the entry id that it returned.
                     history.applied.cut_short(call);
                 }
                 let mut majorities = self.checker().majorities.lock();

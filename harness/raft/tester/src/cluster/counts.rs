@@ -38,8 +38,8 @@ impl Cluster {
         self.servers().map(served).sum()
     }
 
-    /// Returns the times, from `from` onwards, at which this server sent requests as leader. Every request other than a
-    /// vote request is assumed to be a leader's.
+    /// Returns the times at which this server sent requests as leader. Times before `from` are left out. This assumes
+    /// that only a leader sends requests other than vote requests.
     pub(crate) fn calls_since(&self, server: ServerId, from: Duration) -> Vec<Duration> {
         let requests = self.shared.requests.lock();
         let first = requests.partition_point(|request| request.at < from);

@@ -1,5 +1,5 @@
-//! Methods that a cluster forwards to its group and its world. `Deref` alone would not allow a path such as
-//! `Cluster::crash` to be passed as a function.
+//! `Cluster` methods that forward to the cluster's `Group` or `World`. With `Deref` alone, a scenario could not pass a
+//! path such as `Cluster::crash` as a function.
 
 use std::sync::Arc;
 

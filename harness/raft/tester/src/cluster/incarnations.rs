@@ -21,7 +21,7 @@ pub type BootRaft = dyn Fn(Env, Sender<ApplyMsg>) -> Arc<dyn RaftServer> + Send 
 /// A function that starts a service, which creates its own Raft server.
 pub type BootService = dyn Fn(Env) -> Arc<dyn KvServer> + Send + Sync;
 
-/// How the servers of a cluster are started. The function runs on the server's node.
+/// The function that starts each server of a cluster. It runs on the node of the server that it starts.
 #[derive(Clone)]
 pub enum Boot {
     /// A Raft server, on top of which the tester runs its own service ([`ServiceKind::Tester`]).
@@ -70,7 +70,8 @@ impl Running for Incarnation {
     }
 }
 
-/// Implements `Program` and `Monitor` for a cluster, so that its group can start servers and report faults to it.
+/// Implements `Program` and `Monitor` for a cluster. The cluster's server group uses these traits to start servers and
+/// to tell the cluster about faults.
 pub(super) struct Owner(pub(super) WeakCluster);
 
 impl Owner {
@@ -135,8 +136,9 @@ impl Monitor for Owner {
         let cluster = self.cluster();
         cluster.checker().tell(|history, now| {
             history.applied.crashed(server);
-            // Tell the election checker, which requires the restarted server to remember any term that it reported well
-            // before the crash. Skip this if the test can pause servers, because a pause may have delayed the save.
+            // Tell the election checker about the crash. If the server reported a term long enough ago to have saved
+            // it, the checker will require that term to survive the restart. Skip this if the test can pause servers,
+            // because a pause may have delayed the save.
             if !cluster.relaxes_deadlines() {
                 history.elections.crashed(server, now);
             }

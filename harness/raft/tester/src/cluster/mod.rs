@@ -77,8 +77,9 @@ pub enum ServiceKind {
 
 /// A cluster of Raft servers, named S0, S1, and so on.
 ///
-/// A scenario uses the cluster to submit commands, inject faults and check the results. It dereferences to a [`Group`],
-/// which provides faults such as crashes and partitions. See the [crate documentation](crate) for an example.
+/// A scenario uses the cluster to submit commands, inject faults and check the results. `Cluster` dereferences to a
+/// [`Group`], which provides faults such as crashes and partitions. See the [crate documentation](crate) for an
+/// example.
 ///
 /// - Raft's safety rules are checked throughout the run, whatever the scenario does.
 /// - An `expect_*` method ends the run with a failure report if its expectation is not met.
@@ -197,8 +198,8 @@ impl Cluster {
         let cluster = Cluster { shared };
 
         match setup.service {
-            // With the tester's own service, calls over a broken link take seconds to fail. Such delays would be unfair
-            // to a student's service, whose clerks may call the servers one at a time.
+            // Make calls over a broken link take seconds to fail, but only with the tester's own service. Such delays
+            // would be unfair to a student's service, whose clerks may call the servers one at a time.
             ServiceKind::Tester { .. } => world.set_long_delays(true),
             ServiceKind::Kv { .. } => {
                 service::observe_student_service(&cluster);
@@ -217,7 +218,7 @@ impl Cluster {
         cluster
     }
 
-    /// Checks and counts every message, and queries a server shortly after any message that may have changed its state.
+    /// Checks and counts every message. If a message may have changed a server's state, queries that server soon after.
     fn watch_messages(&self) {
         let inspect = inspect::observer(self);
         let watched = self.clone();
@@ -391,8 +392,8 @@ impl Cluster {
         if !sim::active() || self.len() == 1 {
             return;
         }
-        // If no leader was ever elected, the servers may have sent no messages at all. Checks are then skipped whatever
-        // the solution's design, so report nothing.
+        // If no leader was ever elected, the servers may have sent no messages at all. In that case, the solution's
+        // design is not the reason that checks were skipped, so report nothing.
         if self.checker().ask(|history| history.elections.leaders().is_empty()) {
             return;
         }

@@ -57,7 +57,7 @@ impl Cluster {
         }
     }
 
-    /// Returns a failure if a server is leader, but its `start()` repeatedly claimed that it was not.
+    /// Returns a failure if the current leader's `start()` has repeatedly refused commands with "not the leader".
     pub(super) fn leader_that_refuses(&self, refused: &[(ServerId, Duration)]) -> Option<Failure> {
         let states = self.states();
         let leaders = states.iter().filter(|(.., leads)| *leads);

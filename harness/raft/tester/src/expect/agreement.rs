@@ -136,12 +136,13 @@ impl Cluster {
         Err(self.no_agreement(command, servers, began, &tried, &deadline))
     }
 
-    /// Checks that a healthy majority makes progress while the other servers are still faulty. Ending the faults for
-    /// all servers instead could hide a majority that is stuck.
+    /// Checks that a healthy majority makes progress while the other servers are still faulty. If the test ended the
+    /// faults for all servers, it could miss a majority that is stuck.
     ///
     /// Picks a random majority, brings it up, and connects it by a reliable network. The other servers stay down,
     /// disconnected or on the lossy network. The majority must elect a leader and agree on a command within
-    /// [`PROGRESS`]. Time for log [`repairs`](Self::repairs) is added, because the leader may be outside the majority.
+    /// [`PROGRESS`] plus the time for log [`repairs`](Self::repairs). The extra time is allowed because a server
+    /// outside the majority may be the leader, and may have to repair the majority's logs.
     ///
     /// Afterwards the previous network conditions are restored, and the majority stays up and connected.
     pub fn expect_progress_of_a_majority(&self, name: &str) {

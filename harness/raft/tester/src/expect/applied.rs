@@ -1,4 +1,4 @@
-//! Expectations about applied commands: how many servers apply an index in time, or that none ever does.
+//! Checks that enough servers apply a log index in time, or that no server ever applies it.
 
 use labgob::Bytes;
 use labrecord::raft::titles;

@@ -37,8 +37,8 @@ impl Cluster {
         self.no_leader().raise()
     }
 
-    /// Waits up to about 6 s for a leader that has lasted long enough for all messages from its election to arrive. In
-    /// a correct implementation, that server then stays leader as long as nothing fails.
+    /// Waits up to about 6 s for a settled leader. A leader is settled once all messages from its election have had
+    /// time to arrive. In a correct implementation, a settled leader keeps its role as long as nothing fails.
     pub fn expect_settled_leader(&self) -> ServerId {
         let _checking = self.recorder().check("a leader that stays");
         for _ in 0..LEADER_ROUNDS {
@@ -63,7 +63,8 @@ impl Cluster {
     }
 
     /// Connects only these three servers, and checks that `first` is elected. `first` must have entries that the other
-    /// two lack, so that no other server can win. Returns as soon as it is leader, before it can send them any entries.
+    /// two lack, so that no other server can win. Returns as soon as `first` is leader, before it can send any entries
+    /// to the others.
     pub fn expect_the_first_to_win(&self, [first, second, third]: [ServerId; 3]) {
         let _checking = self.recorder().check(&format!("{first} is elected"));
         let parts = [first, second, third];

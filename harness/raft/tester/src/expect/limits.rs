@@ -10,8 +10,8 @@ use crate::text::{at, span};
 
 /// The maximum number of heartbeats per second that a leader may send to each follower.
 ///
-/// The lab allows "tens" per second and the Go tests accept 30, although 10 are enough. A server that sends 25 is
-/// safely below the limit, and one that sends 50 is clearly above it.
+/// The lab allows "tens" of heartbeats per second, and the Go tests accept 30. Ten per second are enough for Raft to
+/// work. A rate of 25 is safely below the limit, and a rate of 50 is clearly above it.
 const HEARTBEATS_PER_SECOND: u64 = 30;
 
 /// The size of a command in the snapshot tests, in bytes. It matches the size of an encoded number in the Go tests.
@@ -70,8 +70,8 @@ impl Cluster {
         );
     }
 
-    /// Checks that no server has sent requests at more than fifty times the rate allowed for an idle leader, not
-    /// counting vote requests. A server reaches that rate only if its calls pile up without bound.
+    /// Checks that no server has flooded the others with requests, ignoring vote requests. The limit is fifty times the
+    /// rate allowed for an idle leader. A server reaches the limit only if its calls pile up without bound.
     #[doc(hidden)]
     pub fn expect_no_flood_since(&self, since: Duration) {
         let seconds = sim::elapsed().saturating_sub(since).as_secs();

@@ -41,9 +41,14 @@ impl Cluster {
     /// Waits for the connected servers to converge without any new command, and returns the leader. The connected
     /// servers must form a majority, and their faults must have ended.
     ///
-    /// The servers have converged when one of them is leader, all are in the leader's term, and all have applied every
-    /// entry that the leader has applied or has accepted in this term. Other entries need not be applied, because a
-    /// leader cannot commit them without an entry from its own term (Raft 5.4.2).
+    /// The servers have converged when one of them is leader, all are in the leader's term, and all have applied these
+    /// entries:
+    ///
+    /// - Every entry that the leader has applied.
+    /// - Every entry that the leader has accepted in this term.
+    ///
+    /// Other entries need not be applied, because a leader cannot commit them without an entry from its own term (Raft
+    /// 5.4.2).
     pub fn expect_quiet_recovery(&self) -> ServerId {
         let _checking = self.recorder().check("recovery without a command");
         let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
@@ -67,8 +72,8 @@ impl Cluster {
         self.checker().ask(|history| {
             let applied = &history.applied;
             let index = applied.delivered(leader);
-            // A leader may restart and keep leading the same term. Commands that it accepted earlier may then be in its
-            // snapshot, so it never sends them on its new apply channel. Count those commands as applied.
+            // A leader may restart and remain leader in the same term. Its snapshot may then cover commands accepted
+            // before the restart. Those commands never appear on the new apply channel, so count them as applied.
             let done = applied.known_progress(leader).unwrap_or(applied.highest());
             if let Some(accepted) = applied.last_accepted(term).filter(|last| *last > done) {
                 return Err(Unrest::Uncommitted { leader, term, index: accepted });
@@ -134,8 +139,8 @@ impl Cluster {
         }
     }
 
-    /// Returns a phrase for the report, such as " of 0 bytes", if an unapplied command from `term` is empty or very
-    /// large. The phrase describes the first such command, and is empty if there is none.
+    /// Looks for the first unapplied command from `term` that is empty or very large. Returns a phrase for the report,
+    /// such as " of 0 bytes". Returns an empty string if there is no such command.
     fn if_unusual(&self, term: Term, last: LogIndex) -> String {
         const LARGE: usize = 10_000;
         let is_unusual = |(_, bytes): &(LogIndex, usize)| *bytes == 0 || *bytes > LARGE;

@@ -96,7 +96,7 @@ impl Campaign {
         Campaign { as_in_go: true, ..self }
     }
 
-    /// Runs the campaign with gets, puts and appends.
+    /// Runs the campaign with the default workload, in which clients call `get`, `put` and `append`.
     pub fn run(self, kv: &KvCluster) {
         let reader = kv.expect_prompt_answers();
         if !self.is_calm(kv) {
@@ -143,8 +143,8 @@ impl Campaign {
         self.has_no_faults() && kv.setup().conditions == Conditions::reliable()
     }
 
-    /// Returns the number of keys to use: one per client with `own_keys`, and otherwise one for every three clients, so
-    /// that clients share keys.
+    /// Returns the number of keys to use. If `own_keys` is set, there is one key per client. Otherwise there is one key
+    /// for every three clients, so clients share keys.
     fn keys(self) -> u64 {
         if self.own_keys { self.clients } else { self.clients.div_ceil(3) }
     }
@@ -157,8 +157,8 @@ pub trait Workload {
 
     /// Starts the client with this number for one round. The client must keep working until `stop` is set.
     ///
-    /// This must create a new client rather than reuse an existing one, because the campaign picks the client to pause
-    /// from among the most recently created ones.
+    /// This must create a new client rather than reuse an existing one. When the campaign pauses a client, it picks one
+    /// of the most recently created clients.
     fn start(
         &mut self,
         kv: &KvCluster,

@@ -32,15 +32,15 @@ pub struct Client {
 }
 
 impl KvCluster {
-    /// Creates a client that reaches all servers. Its clerk gets the client ends in random order, since
-    /// clerks must not rely on their order.
+    /// Creates a client that can reach all servers. Its clerk gets the `ClientEnd`s in random order, because clerks
+    /// must not rely on the order.
     pub fn client(&self) -> Client {
         let n = self.world().clients();
         let servers = self.shuffled(&mut self.rng(&format!("ends of client {n}")));
         self.client_with(&servers)
     }
 
-    /// Creates a client whose clerk has client ends to these servers, in this order.
+    /// Creates a client whose clerk gets one `ClientEnd` for each of `servers`, in the given order.
     pub fn client_with(&self, servers: &[ServerId]) -> Client {
         let node = self.world().client();
         Client { kv: self.clone(), node, servers: servers.to_vec(), clerk: None }
@@ -53,8 +53,8 @@ impl KvCluster {
         client
     }
 
-    /// Creates a client that has just been served by `leader`, and can no longer reach any other server. Its next
-    /// request will usually go straight to that leader.
+    /// Creates a client, lets `leader` serve it once, and then cuts the client off from all other servers. The client's
+    /// next request will usually go straight to `leader`.
     pub(super) fn client_at(&self, leader: ServerId) -> Client {
         let mut client = self.client_with(&[vec![leader], self.all_but(&[leader])].concat());
         client.get("");
@@ -174,7 +174,7 @@ impl Client {
         let found = self.get(key);
         if found != value {
             let client = self.name();
-            // `fail` checks linearizability first. If it finds a violation, it reports that instead of this failure.
+            // `fail` first checks the history, and reports any linearizability violation instead of this failure.
             let failure = Failure::safety("a get did not return the value that the test expects")
                 .about(client)
                 .expected(format!("the value of {key:?} is {}", shorten(value, &found)))

@@ -99,8 +99,8 @@ impl KvCluster {
         self.witness_scenario();
     }
 
-    /// Fails the run with `failure`, unless the history is not linearizable, in which case that violation is reported
-    /// instead. It is often the root cause: a client that times out may be waiting for data that was lost.
+    /// Fails the run with `failure`. If the history is not linearizable, reports the linearizability violation instead.
+    /// Such a violation is often the root cause: a client that times out may be waiting for data that was lost.
     pub(crate) fn fail(&self, failure: Failure) -> ! {
         self.world().fail(failure)
     }

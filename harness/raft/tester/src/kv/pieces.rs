@@ -32,7 +32,7 @@ const RETRIES: &str = "duplicate detection on every server, since this write too
 struct Key<'a> {
     /// For each appended piece or put value, the first time that a get returned it.
     first_read: BTreeMap<&'a str, Moment>,
-    /// The appends, keyed by their piece.
+    /// Maps each appended string (a piece) to the operation that appended it.
     appends: BTreeMap<&'a str, &'a Op>,
     puts: Vec<(&'a str, &'a Op)>,
     /// The strings that clients wrote to other keys but never to this key, each with the operation that wrote it.
@@ -49,12 +49,13 @@ struct Get<'a> {
     base: Option<&'a str>,
     /// The appended pieces that follow `base`.
     pieces: Vec<&'a str>,
-    /// The remainder of the result that could not be split into pieces.
+    /// The suffix of `answer` that follows the last recognized piece.
     rest: &'a str,
 }
 
 impl<'a> Key<'a> {
-    /// Collects the operations on one key. Returns `None` if a result could be split in more than one way.
+    /// Collects the operations on one key. Returns `None` if there could be more than one way to split a get's result
+    /// into appended strings.
     fn of(key: &str, ops: &[&'a Op]) -> Option<Key<'a>> {
         let (mut appends, mut puts, mut gets) = (BTreeMap::new(), Vec::new(), Vec::new());
         let (mut foreign, mut here) = (BTreeMap::new(), BTreeSet::new());
@@ -101,8 +102,8 @@ impl<'a> Key<'a> {
         let put = self.puts.iter().find(|(put, _)| !put.is_empty() && answer.starts_with(put));
         let mut rest = put.map_or(answer, |(put, _)| &answer[put.len()..]);
         let mut pieces = Vec::new();
-        // No piece is a prefix of another. If `rest` starts with a piece, that piece is therefore the last one that
-        // sorts at or before `rest`.
+        // No piece is a prefix of another. So only one piece can be a prefix of `rest`: the greatest piece that sorts
+        // at or before `rest`.
         while let Some((piece, _)) = self.appends.range(..=rest).next_back()
             && let Some(after) = rest.strip_prefix(piece)
         {
@@ -112,8 +113,8 @@ impl<'a> Key<'a> {
         Some(Get { op, returned, answer, base: put.map(|(value, _)| *value), pieces, rest })
     }
 
-    /// Explains the first incorrect result. Returns the time at which the get returned, a description of the error, and
-    /// a hint. The hint is empty unless there is only one possible cause.
+    /// Finds the first get with an incorrect result. Returns that get's completion time, a description of the error,
+    /// and a hint. The hint is empty if the error has several possible causes.
     fn first_anomaly(
         &self,
         wanted: &dyn Fn(&Op) -> bool,

@@ -77,7 +77,8 @@ pub const CANDIDATE_ASKED: Premise = Premise::new(
 pub const LEADS_AGAIN: Premise =
     Premise::that("a leader that was replaced leads again, and serves a client");
 
-/// A get has reached a deposed leader that still believed it was the leader, after the new leader had changed the key.
+/// A new leader has changed a key, and a get of that key has then reached the old leader. The old leader still believed
+/// that it was the leader.
 pub const OLD_LEADER_ASKED: Premise = Premise::new(
     "a get reaches an old leader after a new one has completed a write",
     "that a clerk sends each get to a server",
@@ -136,7 +137,7 @@ fn serving_leaders(
     serving.map(|(_, server, _)| *server).collect()
 }
 
-/// Returns `true` if a get called after `moment` returned a value that must have been written before it.
+/// Returns `true` if some get started after `moment`, and returned a value that must have been written before `moment`.
 fn is_read_across(operations: &[&Operation], moment: Duration) -> bool {
     let mut written_before = BTreeSet::new();
     for op in operations {

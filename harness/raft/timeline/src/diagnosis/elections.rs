@@ -40,7 +40,8 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
         .or_else(|| campaigns.split_votes())
 }
 
-/// Finds a follower that started an election because its leader sent requests only to the other followers.
+/// Finds a follower whose leader neglected it. The leader sent requests only to the other followers, so this follower
+/// started an election.
 pub(super) fn neglected_follower(evidence: &Evidence) -> Option<Diagnosis> {
     let campaign = evidence
         .calls
@@ -81,8 +82,8 @@ pub(super) fn ignored_terms(evidence: &Evidence) -> Option<Diagnosis> {
 
 /// Checks whether this server keeps sending requests in an old term after it has received a newer one.
 fn outdated_requests(evidence: &Evidence, server: ServerId) -> Option<Diagnosis> {
-    // A server must adopt a newer term from a reply or from a leader's request. The terms in vote requests do not count
-    // here, because a leader may ignore a vote request.
+    // A server must adopt a newer term if that term arrives in a reply or in a leader's request. Vote requests are left
+    // out, because a leader may ignore them.
     let is_binding =
         |learned: &Learned| learned.call.from == server || learned.call.method.is_of_leader();
     let mut learned: Vec<Learned> = evidence.learned(server).filter(is_binding).collect();

@@ -46,7 +46,8 @@ impl Claim {
     }
 }
 
-/// A term that a server received in a request or a reply. `at` is when that message arrived, and `call` is its RPC.
+/// A term that a server received in a request or a reply. `at` is the message's arrival time, and `call` is the RPC
+/// that the message belongs to.
 #[derive(Clone, Copy)]
 pub(super) struct Learned<'a> {
     pub(super) at: Micros,
@@ -143,7 +144,8 @@ impl<'a> Evidence<'a> {
         since_start.filter_map(delivered).max().or(nothing)
     }
 
-    /// Returns the last index in the newest snapshot that this server has received from its service or delivered to it.
+    /// Returns the last index that this server's newest snapshot covers. This considers both the snapshots that the
+    /// service created and the snapshots that the server delivered to the service.
     pub(super) fn snapshot_of(&self, server: ServerId) -> Option<LogIndex> {
         let indexes = self.events_of(server).filter_map(|event| match event.what {
             EventKind::Snapshot { index } | EventKind::Installed { index, .. } => Some(index),

@@ -1,12 +1,12 @@
 //! Explains a liveness failure by finding a pattern of messages that repeats without making progress.
 //!
 //! A missed deadline only shows that something did not happen. This module searches the preceding messages for
-//! something that a correct Raft would not keep doing, so that the report can name it: for example, a follower that
-//! never gets the entries it lacks, a candidate that had enough votes but did not lead, or a server that does not
-//! campaign.
+//! something that a correct Raft would not keep doing, so that the report can name that behaviour. For example, a
+//! follower never gets its missing entries, a candidate has enough votes but does not lead, or a server never starts an
+//! election.
 //!
-//! It uses only externally visible behaviour (messages, saves and applied entries), so it works for servers without a
-//! view. It runs only after a failure, so it cannot make a correct server fail.
+//! The analysis uses only externally visible behaviour (messages, saves and applied entries), so it also works for
+//! servers that do not implement `view`. It runs only after a failure, so it cannot make a correct server fail.
 
 mod elections;
 mod evidence;
@@ -44,14 +44,14 @@ pub struct Hint {
     pub role: Role,
     /// The step that the server takes incorrectly, or fails to take.
     pub act: Act,
-    /// The rule to check.
+    /// The rule that the student should check, as worded in the report.
     pub text: &'static str,
     pub(crate) cause: Cause,
 }
 
 impl Cause {
-    /// Creates a diagnosis with this cause, which blames the step `act` of a server in `role`. `seen` describes the
-    /// evidence.
+    /// Creates a diagnosis with this cause. `role` is the role of the suspected server, and `act` is the step that the
+    /// server gets wrong. `seen` describes the evidence.
     fn shown_by(self, role: Role, act: Act, seen: String) -> Diagnosis {
         Diagnosis { seen, hint: Hint { role, act, text: self.hint(), cause: self } }
     }
@@ -96,8 +96,8 @@ impl Diagnosis {
             return None;
         }
         if !run.extensions.is_empty() {
-            // Every extension changes when elections are held, so elections cannot be diagnosed. Replication still can,
-            // provided that the only extensions are pre-vote and leadership transfer, which do not affect it.
+            // Every extension changes the timing of elections, so elections cannot be diagnosed. Pre-vote and
+            // leadership transfer do not affect replication, so diagnose replication if they are the only extensions.
             let keeps_replication = |extension: &Extension| {
                 matches!(extension, Extension::PreVote | Extension::Transfer)
             };

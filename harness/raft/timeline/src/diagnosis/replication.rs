@@ -46,7 +46,7 @@ impl<'a> Pair<'a> {
         Some(Pair { evidence, leader: leader.server, term: leader.term, follower, since, calls })
     }
 
-    /// Returns the calls that were sent after the last fault and got a reply, except replies that carry a newer term.
+    /// Returns the answered calls that were sent after the last fault. A call is omitted if its reply has a newer term.
     fn answered(&self) -> impl DoubleEndedIterator<Item = &'a Exchange> {
         let recent = self.calls.iter().copied().filter(|call| call.sent >= self.since);
         recent.filter(|call| call.answered.is_some() && call.reply.term() <= Some(self.term))
@@ -69,8 +69,8 @@ impl<'a> Pair<'a> {
             seconds(first.sent),
             shown.iter().map(|index| index.0.to_string()).collect::<Vec<_>>().join(", ")
         );
-        // A leader never changes its own entries. If it sent two different `prevLogTerm` values for the same index, the
-        // leader is at fault, and the follower is right to reject one of them.
+        // A leader never changes its own entries. So if the leader sent two different `prevLogTerm` values for one
+        // index, it is at fault. The follower is right to reject one of the two requests.
         let accepted = self.calls.iter().filter(|call| call.was_accepted());
         let mut matched = accepted.filter_map(|call| call.request.prev());
         if let Some(other) =
@@ -122,7 +122,7 @@ impl<'a> Pair<'a> {
         ignores_rejection.then(|| Cause::Conflicts.shown_by(Role::Leader, Act::Progress, text))
     }
 
-    /// Finds entries or a snapshot that are still sent long after the follower has accepted them.
+    /// Checks whether the leader keeps resending entries or a snapshot long after the follower accepted them.
     fn repetitions(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
         let is_taken = |call: &&Exchange| {
@@ -150,8 +150,8 @@ impl<'a> Pair<'a> {
         Some(Cause::Advances.shown_by(Role::Leader, Act::Progress, text))
     }
 
-    /// Checks whether the leader or the follower has failed to apply committed entries. An entry counts if the follower
-    /// was told long ago, in a request that it accepted, that the entry is committed.
+    /// Checks whether the leader or the follower has failed to apply a committed entry. An entry is overdue if the
+    /// follower accepted a request more than `LONG` ago, and that request showed the entry to be committed.
     fn not_applied(&self) -> Option<Diagnosis> {
         let Pair { evidence, leader, follower, .. } = *self;
         let told = self.answered().rfind(|call| {

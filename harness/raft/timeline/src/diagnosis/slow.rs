@@ -60,7 +60,8 @@ pub(super) fn diagnose(evidence: &Evidence) -> Option<Diagnosis> {
     ))
 }
 
-/// Returns the phases of a command that `leader` accepted at time `began`, or `None` if it never applied the command.
+/// Splits a command's latency into phases. `began` is the time when the leader accepted the command. Returns `None` if
+/// the leader never applied the command.
 fn phases(evidence: &Evidence, leader: ServerId, began: Micros, entry: EntryId) -> Option<Phases> {
     let events = &evidence.run.events;
     let later = events[events.partition_point(|event| event.at < began)..].iter();

@@ -69,7 +69,8 @@ fn revived_write<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     })
 }
 
-/// Reports a server whose answer to a get shows that it executed two log entries for the same write.
+/// Reports a server that executed the same write twice, once for each of two log entries. The evidence is the server's
+/// answer to a get.
 fn executed_twice(run: &Run) -> Option<Finding> {
     let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
     let get = marked(Mark::Culprit)?;
@@ -123,7 +124,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
     Some(found)
 }
 
-/// Finds a get that a server answered incorrectly without having heard from a majority.
+/// Reports a server that returned a wrong answer to a get, and did not hear from a majority before it answered.
 fn unconfirmed_read(run: &Run) -> Option<Finding> {
     let marked = |mark| run.operations.iter().find(|op| op.mark == Some(mark));
     // If the get's result shows that a write took effect twice, the bug is not a stale read, so report nothing.

@@ -82,8 +82,8 @@ impl Commits {
         if context.run.verdict.is_none() {
             return;
         }
-        // Skip a leader that has been deposed, or has not yet applied up to `prev.index`. Its entry at that index may
-        // differ from the one that other servers applied.
+        // Skip the check if the leader has been deposed, or if it has not yet applied up to `prev.index`. Such a
+        // leader's entry at that index may differ from the entry that other servers applied.
         if Some(context.history().newest_term) > message.request.term()
             || self.last_applied.get(&server) < Some(&prev.index)
         {
@@ -100,7 +100,7 @@ impl Commits {
     }
 }
 
-/// Checks that a server was allowed to advance its commit index, if it has done so since the state `old`.
+/// If a server's commit index has advanced, checks that the advance was allowed. `old` is the server's previous state.
 pub(super) fn check_commit(context: &mut Context, old: &State) {
     let server = context.server;
     let new = context.memory();
@@ -184,8 +184,10 @@ pub(super) fn stores(server: &Server, entry: EntryId) -> bool {
     server.memory.contains(entry) || server.disk.as_ref().is_some_and(|disk| disk.contains(entry))
 }
 
-/// Reports that a leader committed `index` without a majority. If the leader may have counted a late success reply to a
-/// request that it sent in an earlier term, the report mentions that reply.
+/// Reports that a leader committed `index` without a majority.
+///
+/// The leader may have sent a request in an earlier term, and counted a success reply that arrived in its current term.
+/// If there is such a reply, the report mentions it.
 pub(super) fn report_miscount(context: &mut Context, index: LogIndex, text: String) {
     if let Some(request) = context.history().outdated_successes.get(&context.memory().term())
         && request.end_index() >= Some(index)

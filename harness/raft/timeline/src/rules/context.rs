@@ -16,12 +16,12 @@ pub(super) const SOON: Micros = 3_000;
 #[derive(Clone, Copy)]
 pub(super) struct Moment {
     pub(super) at: Micros,
-    /// The index of the last event that had happened by the time `at`.
+    /// The index of the latest event in the recording at this moment.
     pub(super) event: usize,
     pub(super) server: ServerId,
 }
 
-/// The step that is being checked, and what is known when the server takes it.
+/// The server's step that is being checked, together with the history that led up to that step.
 pub(super) struct Context<'a> {
     pub(super) run: &'a Run,
     pub(super) past: &'a History,
@@ -75,15 +75,17 @@ impl<'a> Context<'a> {
         (state.term() == term).then_some((leader, state))
     }
 
-    /// Returns this server's events, from the current event until `SOON` after the current time.
+    /// Returns this server's events, starting at the current event and ending at time `self.at + SOON`.
     fn next_events(&self) -> impl Iterator<Item = &'a Event> {
         let soon =
             self.run.events[self.event..].iter().take_while(|event| event.at <= self.at + SOON);
         soon.filter(|event| event.server == Some(self.server.0))
     }
 
-    /// Returns `true` if a state change that satisfies `is_such` may already have happened, but has not been recorded
-    /// yet. Changes can be recorded late, because the tester cannot see a server's state while its lock is held.
+    /// Returns `true` if a matching state change may have happened already without being recorded yet. `is_such` says
+    /// which changes match.
+    ///
+    /// A change can be recorded late, because the tester cannot see a server's state while the server's lock is held.
     pub(super) fn change_may_be_hidden_by_lock(&self, is_such: impl Fn(&Change) -> bool) -> bool {
         let mut later =
             self.next_events().filter(|event| (self.at..self.at + SOON).contains(&event.at));

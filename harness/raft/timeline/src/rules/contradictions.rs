@@ -24,15 +24,15 @@ use crate::model::{EventKind, Micros, seconds};
 /// entry may have been waiting in a queue for a slow service.
 const PROMPTLY: Micros = 20_000;
 
-/// An apply that comes at most this long before an acknowledgement counts as simultaneous with it. An RPC handler may
-/// wake the applier task just before the handler's reply is sent.
+/// A server may apply an entry up to this long before it sends an acknowledgement, and the two events still count as
+/// simultaneous. An RPC handler may wake the applier task just before the handler's reply is sent.
 const SAME_STEP: Micros = 100;
 
 #[derive(Default)]
 pub(super) struct Contradictions {
     servers: BTreeMap<ServerId, Promises>,
-    /// All entries that leaders have sent. If any other entry appears on the apply channel, its index or term is wrong.
-    /// These rules ignore such an entry, because another check reports it.
+    /// All entries that leaders have sent. An applied entry that is not in this set must have a wrong index or term.
+    /// This module ignores such an entry, because another check reports it.
     replicated: BTreeSet<EntryId>,
 }
 
@@ -140,9 +140,9 @@ impl Promises {
         let term = context.history().newest_term.max(entry.term);
         let applied = Promise { entry, kind: Kind::Applied, at: context.at, term };
         let promise = *self.entries.entry(entry.index).or_insert(applied);
-        // If the server applies a different entry from the one that it acknowledged, blame the apply only if it came
-        // soon after the commit. Otherwise the bug may be older: the entry may have been committed incorrectly, and
-        // then waited in the apply queue while the acknowledged entry replaced it in the log.
+        // The server may have acknowledged a different entry at this index. Report that conflict only if `entry` was
+        // applied soon after its commit. Otherwise the bug may be older. `entry` may have been committed incorrectly,
+        // and then waited in the apply queue while the acknowledged entry replaced it in the log.
         let is_prompt = context.at < self.commit_raised + PROMPTLY;
         if promise.entry != entry && is_prompt && promise.at <= context.at + SAME_STEP {
             self.report(context, promise, &format!("applied {entry} instead"), Cause::Stores);
@@ -187,10 +187,11 @@ impl Promises {
         }
     }
 
-    /// Records that the server has accepted a request, and has thereby promised to keep the entries that it mentions.
+    /// Records that the server has accepted a request. The server thereby promises to keep the entries that the request
+    /// mentions.
     fn on_acceptance(&mut self, context: &Context, message: &Message, term: Term) {
-        // If the reply was sent before the request arrived, this request is a late duplicate. Skip it, because the
-        // recording does not have the reply to the duplicate.
+        // If the reply was sent before this request arrived, the request is a late duplicate. Skip the duplicate,
+        // because its own reply is not in the recording.
         let Some(at) = message.replied.filter(|at| *at >= message.at) else { return };
         // A server may answer a request that begins inside its snapshot without looking at the entries.
         if message.prev_index() < Some(self.snapshot_bound(context)) {
@@ -203,7 +204,8 @@ impl Promises {
 
     /// Returns the highest index that the server's snapshot may include.
     fn snapshot_bound(&self, context: &Context) -> LogIndex {
-        // The snapshots that a student's service takes are not recorded, so any applied entry may be in one.
+        // When a student's service takes a snapshot, the recording does not show it. Any applied entry may therefore be
+        // in a snapshot.
         let taken = if context.past.has_service { self.applied } else { self.snapshot };
         taken.max(self.durable_snapshot)
     }
@@ -227,7 +229,7 @@ impl Promises {
         let Some(last) = message.request.last() else { return };
         let Some((_, &promise)) = self.entries.last_key_value() else { return };
         // A candidate may resend an old vote request after the election is over. Such a request describes the log as it
-        // was then, so do not compare it with entries that the server has promised to keep since.
+        // was during the election, so do not compare the request with later promises.
         if promise.term >= term || promise.at >= message.at {
             return;
         }
@@ -240,8 +242,8 @@ impl Promises {
         }
     }
 
-    /// Reports a broken promise. `denial` describes the step that broke it. `cause` is the default diagnosis, which may
-    /// be overridden if a restart or a snapshot has rebuilt the log since the promise was made.
+    /// Reports a broken promise. `denial` describes the step that broke the promise, and `cause` is the default
+    /// diagnosis. The report may give another cause if a restart or a snapshot rebuilt the log after the promise.
     fn report(&mut self, context: &mut Context, promise: Promise, denial: &str, cause: Cause) {
         let Promise { entry, at, .. } = promise;
         let is_in_snapshot = entry.index <= self.snapshot;

@@ -149,8 +149,8 @@ pub(super) fn check_term_and_vote_are_kept(context: &mut Context, old: &State) {
     }
 }
 
-/// Returns `true` if the server may ignore this vote request without even adopting its newer term. Some implementations
-/// do so while they are the leader or have recently heard from one.
+/// Returns `true` if the server may ignore this vote request without even adopting the candidate's newer term. In some
+/// implementations, a server ignores candidates while it is the leader, or if it has recently heard from a leader.
 fn may_ignore_candidate(context: &Context, message: &Message) -> bool {
     let may_be_led = hears_a_leader(context) || !context.past.is_understood;
     message.method == Method::Vote

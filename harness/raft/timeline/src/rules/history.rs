@@ -21,7 +21,7 @@ pub(super) struct History {
     /// `true` if the servers' views report `voted_for`. If they do not, votes cannot be checked.
     pub(super) shows_votes: bool,
     pub(super) leaders: Leaders,
-    /// For each log index, the first commit of that index by any server.
+    /// The first commit of each log index, whichever server made that commit.
     pub(super) committed: BTreeMap<LogIndex, Commit>,
     pub(super) servers: Vec<ServerHistory>,
 }
@@ -30,7 +30,7 @@ pub(super) struct History {
 pub(super) struct Commit {
     pub(super) entry: EntryId,
     pub(super) by: ServerId,
-    /// The term that the server `by` was in when it committed the entry.
+    /// The committing server's term at the time of the commit.
     pub(super) term: Term,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct ServerHistory {
     pub(super) newest_term: Term,
     /// When the server was first observed in its current term.
     pub(super) entered_term: Option<Micros>,
-    /// When the server first saved a state that the tester has not yet observed in the server's memory. Observations
-    /// can lag behind saves, because the memory cannot be observed while the server holds its lock. The next
-    /// observation resets this to `None`.
+    /// The time of the earliest save whose state has not yet been observed in the server's memory. The tester cannot
+    /// observe the memory while the server holds its lock, so observations can lag behind saves. The next observation
+    /// resets this field to `None`.
     pub(super) unobserved_since: Option<Micros>,
     /// The last request that the server received from a current leader.
     pub(super) heard_leader: Option<Contact>,
@@ -60,8 +60,8 @@ pub(super) struct ServerHistory {
     pub(super) got_snapshot: Option<Micros>,
     /// The requests from leaders that the server has received but not answered yet, as indexes into the run's calls.
     pub(super) unanswered: BTreeSet<usize>,
-    /// Requests that the server sent in one term, but whose success reply arrived in a later term. The key is the term
-    /// in which the reply arrived, and only the last such request per term is kept.
+    /// The server's requests that got a success reply only after the server had moved to a later term. The key is that
+    /// later term. Only the last such request is kept for each term.
     pub(super) outdated_successes: BTreeMap<Term, Rc<Fields>>,
 }
 

@@ -1,5 +1,5 @@
-//! Infers how far a server's log must reach, from the entries that it has acknowledged and sent. This is needed for
-//! servers that do not implement `view`, whose logs cannot be observed.
+//! Infers the minimum length of a server's log from the entries that the server has acknowledged and sent. If a server
+//! does not implement `view`, its log cannot be observed directly.
 
 use std::fmt;
 
@@ -38,12 +38,12 @@ impl InferredLog {
         known.filter(|held| held.at < time).max_by_key(|held| held.entry)
     }
 
-    /// Updates the inferred log when the server sends or acknowledges a request. The server must then have the last
-    /// entry that the request mentions. `term` is the request's term.
+    /// Updates the inferred log when the server sends or acknowledges a request. Either action proves that the server
+    /// has the last entry mentioned in the request. `term` is the request's term.
     pub(super) fn learn(&mut self, message: &Message, term: Term) {
         let Message { at, way, .. } = *message;
         let Some(entry) = message.request.named().last() else { return };
-        // A heartbeat refers to its previous entry but does not carry it, so that entry does not count as sent.
+        // A heartbeat names the entry at `prevLogIndex` but does not carry it. That entry does not count as sent.
         if way == Way::RequestLeaves && message.request.new_entries().next().is_none() {
             return;
         }
@@ -60,8 +60,8 @@ impl InferredLog {
         self.sent.take_if(|held| held.term < term);
     }
 
-    /// Forgets the entries that the server has sent but not acknowledged. They may be lost in a crash, because a leader
-    /// may send entries before it saves them (section 10.2.1 of Ongaro's thesis).
+    /// Forgets the entries that the server has only sent as a leader, and never acknowledged as a follower. A crash may
+    /// lose these entries, because a leader may send entries before saving them (section 10.2.1 of Ongaro's thesis).
     pub(super) fn forget_unacknowledged(&mut self) {
         self.sent = None;
     }

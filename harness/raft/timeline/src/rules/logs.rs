@@ -1,4 +1,4 @@
-//! Rules for followers that append entries, and for leaders, which only append to their logs.
+//! Rules for logs. They cover how followers append entries, and they require a leader's log to be append-only.
 
 use std::collections::BTreeMap;
 
@@ -107,9 +107,9 @@ pub(super) fn check_reply(context: &mut Context, message: &Message) {
         );
         context.report(Rule::OldLeader, Act::Append, text).cause(Cause::CandidateYields);
     }
-    // Check an acceptance only if the server's log is known to be current. The log cannot be observed while the server
-    // holds its lock, so a change may show up late. If the recording includes the server's disk, a save reveals the
-    // change in time. Otherwise, look ahead a few events for a late change.
+    // Check an accepted request only if the recorded log is known to be up to date. The log cannot be observed while
+    // the server holds its lock, so a change may be recorded late. If the recording includes the server's disk, each
+    // save reveals its change without delay. Otherwise, look ahead a few events for a change that was recorded late.
     let is_observed = || {
         context.disk().is_some()
             || !context.change_may_be_hidden_by_lock(|change| change.log.is_some())

@@ -1,9 +1,10 @@
 //! Finds protocol violations in a recorded run. The timeline page lists them by rule.
 //!
-//! The rules are the Raft paper's safety properties and its rules for servers, applied to the servers' observed states
-//! and messages. A server *without a view*, meaning one that does not implement `Raft::view`, is checked using only its
-//! messages, saves and applied entries. Fields that cannot be parsed with certainty are not used. `make truth`
-//! validates the results against the servers' real states.
+//! The rules are the Raft paper's safety properties and its "Rules for Servers". They are checked against the servers'
+//! observed states and messages. A server that does not implement `Raft::view` is called a server *without a view*.
+//! Only its messages, saves and applied entries are checked. A field is ignored if it cannot be parsed with certainty.
+//!
+//! `make truth` validates the results against the servers' real states.
 
 mod clients;
 mod commits;
@@ -63,16 +64,16 @@ pub fn findings(run: &Run) -> Vec<Finding> {
     found
 }
 
-/// Returns the rules that a correct server may break with the extensions of this run.
+/// Returns the rules that do not apply to this run, because its Raft extensions allow a correct server to break them.
 pub(crate) fn unchecked(run: &Run) -> Vec<Rule> {
     use Rule::{Elections, Followers, InOrder, Majority, NewerTerm, Progress, Speech, Stored};
     let broken_by = |extension: &Extension| match extension {
-        // A pre-vote carries a term that no server enters, and can postpone elections indefinitely.
+        // A pre-vote request carries a term that no server enters. Pre-votes can also postpone elections indefinitely.
         Extension::PreVote => vec![Elections, NewerTerm],
         // In a leadership transfer, the target campaigns right after a heartbeat, and the leader steps down
         // voluntarily.
         Extension::Transfer => vec![Elections],
-        // Entries other than commands are not recorded when they are applied, so indexes appear to be skipped.
+        // The recording shows only commands being applied. The indexes of other entries therefore appear to be skipped.
         Extension::OtherEntries => vec![InOrder],
         // The remaining extension is `Membership`. When the membership can change, only the current members count
         // towards a majority, start elections and exchange messages.
@@ -93,7 +94,7 @@ fn check_servers(run: &Run) -> Vec<Finding> {
     let mut found = Vec::new();
 
     let mut messages = messages.iter().peekable();
-    // The final `None` handles the messages after the last event.
+    // The appended `None` adds one more iteration, to process the messages that come after the last event.
     for (number, event) in run.events.iter().map(Some).chain([None]).enumerate() {
         while let Some(message) =
             messages.next_if(|message| event.is_none_or(|event| message.at < event.at))
@@ -137,8 +138,8 @@ struct Rules {
     /// The rules for servers that do not implement `Raft::view`. These rules rely on messages, so this is `None` if the
     /// run has only one server, uses a Raft extension, or has messages that could not be understood.
     without_view: Option<without_view::WithoutView>,
-    /// The rules that detect a server contradicting itself. These also rely on messages, so this is `None` whenever
-    /// `without_view` is `None`.
+    /// The rules that detect when a server contradicts itself. These rules also rely on messages, so this field is
+    /// `None` whenever `without_view` is `None`.
     contradictions: Option<contradictions::Contradictions>,
 }
 

@@ -52,8 +52,8 @@ impl Persistence {
             && memory.role == Role::Candidate
             && message.request.term.is_none_or(|asked| asked == memory.term);
         if campaigns || (message.way == Way::ReplyLeaves && message.method != Method::Other) {
-            // Require the last committed entry to survive a crash only on a follower. A leader may commit an entry
-            // before saving it, if enough followers have saved it.
+            // On a follower, the last committed entry must survive a crash. A leader is exempt, because it may commit
+            // an entry before saving it if enough followers have saved the entry.
             let is_follower = message.reply.success == Some(true);
             let committed = memory.entry(memory.commit()).filter(|_| is_follower);
             let promised = Promised { term: memory.term(), vote: memory.vote(), committed };
@@ -79,8 +79,8 @@ fn check_restored_snapshot(context: &mut Context) {
     }
 }
 
-/// Checks that a server's term did not go back in a restart, and returns `true` if the check passes. `before` is the
-/// term that it showed to other servers before the crash, and `term` is its term after the restart.
+/// Checks that a restart did not lower a server's term, and returns `true` if the check passes. `before` is the term
+/// that other servers saw before the crash. `term` is the server's term after the restart.
 pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Term) -> bool {
     if term < before {
         let text =
@@ -90,7 +90,8 @@ pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Ter
     term >= before
 }
 
-/// Reports a message that is sent before the state it depends on, `what`, has been saved.
+/// Reports that a server sent `message` before saving some state that the message depends on. `what` describes that
+/// state.
 pub(super) fn report_unsaved<'a>(
     context: &'a mut Context,
     message: &Message,
@@ -108,14 +109,14 @@ pub(super) fn report_unsaved_own_copy(context: &mut Context, entry: EntryId) {
     context.report(Rule::Persistence, Act::Save, text).index(entry.index);
 }
 
-/// Checks that the state on which a message depends is on the disk when the message leaves.
+/// Checks that the sender has already saved the state that `message` depends on.
 fn check_disk(context: &mut Context, message: &Message) {
     let Some(disk) = context.disk() else { return };
     let memory = context.memory();
     let term = memory.term();
     let last = memory.last_entry();
-    // Skip the check if `memory` is older than `disk`. A server's memory cannot be observed while its lock is held, so
-    // `memory` is out of date if the server has held the lock since before the save.
+    // Skip the check if `memory` is older than `disk`. A server's memory cannot be observed while the server holds its
+    // lock. So if the server changed and saved its state but still holds the lock, `memory` shows the old state.
     if disk.term() > term || disk.last_entry() > last {
         return;
     }

@@ -13,7 +13,7 @@ use crate::replay::State;
 pub(super) struct Snapshots {
     /// The size of the snapshot on each server's disk, in bytes.
     sizes: BTreeMap<ServerId, usize>,
-    /// Maps the last index of each snapshot that any service has taken to the term of the entry applied at that index.
+    /// The last entry of every snapshot that a service has taken, as a map from the entry's index to its term.
     ends: BTreeMap<LogIndex, Term>,
 }
 
@@ -50,8 +50,8 @@ impl Snapshots {
     ) {
         let server = context.server;
         let old_size = self.sizes.insert(server, size).unwrap_or(0);
-        // `old` may be unknown, because a large run decodes only the saves near its end. That does not matter if the
-        // previous save had no snapshot.
+        // `old` may be `None`, because only the last saves of a large run are decoded. The check does not need `old` if
+        // the previous save had no snapshot.
         let is_comparable = old.is_some() || old_size == 0;
         // Skip empty snapshots, because a new one cannot be distinguished from the previous one.
         if let Some(disk) =
@@ -81,7 +81,7 @@ fn check_disk(context: &mut Context, old: &State, disk: &State, has_new_snapshot
     }
 }
 
-/// Checks that a server's new snapshot is consistent with its old state, and that it kept the right log entries.
+/// Checks that a new snapshot is consistent with the server's old state, and that the server kept the right entries.
 pub(super) fn check_compaction(context: &mut Context, old: &State) {
     let new = context.memory();
     if new.base == old.base {

@@ -92,8 +92,8 @@ impl Timing {
     }
 }
 
-/// Reports a leader that has sent a follower nothing for too long since the request `last`. Only the time during which
-/// the follower was reachable counts.
+/// Reports a leader that has been silent towards `follower` for too long. `last` is the leader's latest request to that
+/// follower. Silence counts only while the follower is reachable.
 fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
     let Context { run, server, at, .. } = *context;
     let Some(reachable) = reachable_since(run, [server, follower], at) else { return };
@@ -113,7 +113,7 @@ fn check_silence(context: &mut Context, follower: ServerId, last: &Request) {
 
 /// Removes the findings that the test itself caused:
 ///
-/// - Every finding from the moment that the test called `kill`.
+/// - All findings at or after the time of the test's call to `kill`.
 /// - A server's timing violations, if the test paused that server or advanced its clock at about the same time.
 pub(super) fn excuse(run: &Run, found: &mut Vec<Finding>) {
     for event in &run.events {

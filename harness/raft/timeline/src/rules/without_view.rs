@@ -20,13 +20,14 @@ use crate::model::{EventKind, Micros, Run, seconds};
 #[derive(Default)]
 pub(super) struct WithoutView {
     servers: BTreeMap<ServerId, InferredServer>,
-    /// The first server that sent entries or heartbeats as the leader of each term.
+    /// For each term, the first server that acted as leader by sending entries or heartbeats.
     leaders: Leaders,
     /// The highest index that a majority has acknowledged to any leader.
     stored: LogIndex,
     /// The entry that was first applied at each index.
     applied: BTreeMap<LogIndex, EntryId>,
-    /// The saved state that a server would restart with, keyed by the time at which it was examined and the server.
+    /// The state that a server would recover from its disk. The key is the time when the disk was examined, together
+    /// with the server's ID.
     disks: BTreeMap<(Micros, ServerId), Disk>,
 }
 
@@ -55,20 +56,21 @@ struct InferredServer {
     newest_entry: EntryId,
     /// The entries that the server has sent, or has received and not rejected.
     known_entries: BTreeSet<EntryId>,
-    /// The newest term in which the server sent or received a request whose entries were not recorded. The server may
-    /// therefore have any entry from this term or an earlier one.
+    /// The newest term in which the server sent or received a request with unknown entries. The recording omits those
+    /// entries, so the server may have any entry from this term or an earlier one.
     unreadable_term: Term,
-    /// How far the server's log is known to match a leader's. `term` is the newest term in which the server has
-    /// accepted a request. Its log matches that of the term's leader up to `index`.
+    /// How far the server's log is known to match a leader's log. `term` is the newest term in which the server has
+    /// accepted a request. The server and that term's leader have the same entries up to `index`.
     matches_leader: EntryId,
-    /// The latest request that the server received, if it was an AppendEntries that stops short of entries that the
-    /// server had already acknowledged in the same term. Such a request must not make the server truncate its log.
+    /// The latest request that the server received, if that request was a *short* AppendEntries. A short request ends
+    /// before the last entry that the server has acknowledged in the same term. Such a request must not make the server
+    /// truncate its log.
     short_request: Option<Arrival>,
     /// An upper bound on the last index of the server's snapshot; 0 if it has none. The server may reject a request
     /// whose previous entry is before this index.
     snapshot: LogIndex,
-    /// An upper bound on the server's commit index: the highest index that it was told is committed, has applied, or
-    /// may have committed as a leader.
+    /// An upper bound on the server's commit index. It covers every index that the server has applied, has been told is
+    /// committed, or may have committed as a leader.
     commit: LogIndex,
 }
 
@@ -172,7 +174,7 @@ impl WithoutView {
         }
     }
 
-    /// Checks that a server could have known that `entry` was committed when it applied it.
+    /// Checks that the server applying `entry` could know by now that the entry is committed.
     fn check_is_committed(&mut self, context: &mut Context, entry: EntryId) {
         let server = context.server;
         let index = entry.index;
@@ -180,7 +182,8 @@ impl WithoutView {
         let own = self.servers.entry(server).or_default();
         let first = *self.applied.entry(index).or_insert(entry);
         let is_confirmed = own.matches_leader >= EntryId { term: memory.term(), index };
-        // A server may persist its commit index, and apply up to it after a restart without hearing from a leader.
+        // A server may persist its commit index. After a restart, it may then apply entries up to that index without
+        // hearing from a leader.
         let restarted = own.silent_since_restart.filter(|_| index > own.commit);
         own.commit = own.commit.max(index);
         if let Some(at) = restarted.filter(|_| index > self.stored || first != entry) {
@@ -218,7 +221,7 @@ impl WithoutView {
             }
             (Way::RequestArrives, _) => own.on_leaders_request(context, message, term, self.stored),
             (Way::ReplyLeaves, _) => own.on_reply_sent(context, message, term),
-            // A reply that cannot be parsed may be a granted vote.
+            // If a reply cannot be parsed, assume that it granted the vote.
             (Way::ReplyArrives, Method::Vote) if message.reply.granted != Some(false) => {
                 own.voters.entry(term).or_default().insert(message.other);
                 // This vote may have made the server the leader. It could then append any number of entries in `term`.
@@ -261,7 +264,8 @@ impl InferredServer {
         }
     }
 
-    /// Checks that a saved log that ends with `last` contains everything that the server acknowledged.
+    /// Checks that the server's saved log contains every entry that the server acknowledged. `last` is the last entry
+    /// in the saved log.
     fn check_saved(&mut self, context: &mut Context, last: EntryId, act: Act) {
         // `last` is taken from a RequestVote, which may not account for the entries in a snapshot. Servers with a
         // snapshot therefore cannot be checked.
@@ -294,8 +298,8 @@ impl InferredServer {
         // Detect a log truncation from a drop in the size of the saved state. Deleting an entry removes at least two
         // bytes, whereas clearing a vote removes only one.
         //
-        // A new snapshot also shortens the log, so skip any save that may contain one. A snapshot can be empty, so this
-        // includes a save with no snapshot bytes from a server that may have a snapshot.
+        // A new snapshot also shortens the log, so skip any save that may contain a new snapshot. A snapshot can be
+        // empty. So if the server may have a snapshot, also skip a save that has no snapshot bytes.
         if bytes + 2 <= before
             && !context.may_be_new_snapshot(snapshot, !is_same_snapshot)
             && (snapshot > 0 || self.snapshot.0 == 0)
@@ -310,8 +314,9 @@ impl InferredServer {
         self.last_save = Some(Save { bytes, newest_entry: self.newest_entry });
     }
 
-    /// Reports a log truncation if it closely follows `self.short_request`. The truncation has reduced the size of the
-    /// saved Raft state from `before` to `bytes`, without a new snapshot.
+    /// Reports a violation if the server truncated its log soon after `self.short_request` arrived. `before` is the
+    /// size of the saved Raft state before the truncation, and `bytes` is the size afterwards. The caller has ruled out
+    /// a new snapshot as the cause.
     fn check_truncation(&mut self, context: &mut Context, before: usize, bytes: usize) {
         let Some(request) = self.short_request.take() else { return };
         if request.at + SOON < context.at {
@@ -428,9 +433,9 @@ impl InferredServer {
         let Some(leadership) = leadership else { return };
         leadership.commit = commit;
         let holders = leadership.matched.values().filter(|index| **index >= commit).count() + 1;
-        // A leader may commit only once a majority has acknowledged an entry from its own term. So look up the term of
-        // the newest entry that a majority has acknowledged. The entry at `commit` may validly be older, because
-        // `leaderCommit` can lag behind the leader's real commit index.
+        // A leader may commit only after a majority has acknowledged an entry from the leader's own term. So look up
+        // the term of the newest entry that a majority has acknowledged. The entry at index `commit` is allowed to be
+        // from an older term, because `leaderCommit` can lag behind the leader's real commit index.
         let newest = leadership.terms.get(&leadership.stored_on(majority(run) - 1));
         if holders < majority(run) {
             let text = format!(
@@ -495,8 +500,8 @@ impl InferredServer {
         }
     }
 
-    /// Checks that a server has the previous entry of a request that has just arrived, if the recorded reply shows that
-    /// it goes on to accept the request.
+    /// Checks that a server accepts a request only if it has the request's previous entry. This check runs when the
+    /// request arrives, and looks ahead in the recording to see whether the server accepted it.
     fn check_previous_entry(&self, context: &mut Context, message: &Message) {
         let Message { server, at, .. } = *message;
         let (Some(prev), Some(true)) = (message.request.prev(), message.accepts()) else { return };
@@ -550,8 +555,8 @@ impl InferredServer {
         let Message { server, other, .. } = *message;
         let Announcement { term: newest, first_sent, incarnation } = self.announced_term;
 
-        // The request was certainly handled in term `newest` or later only if it arrived after the server first replied
-        // with that term. A request that arrived before then may have been handled in an earlier term.
+        // `first_sent` is when the server first replied with term `newest`. A request that arrived later was certainly
+        // handled in that term or a newer one. A request that arrived earlier may have been handled in an older term.
         let was_in_newest = first_sent < message.came();
         if incarnation != self.incarnation && !check_restored_term(context, newest, term) {
             self.announce(term, message.at);
@@ -581,8 +586,8 @@ impl InferredServer {
         if message.reply.granted != Some(true) {
             return;
         }
-        // Check that the candidate's log is at least as up-to-date as the voter's. Skip a voter that has a snapshot. It
-        // may have discarded too much of its log for the snapshot, and so no longer have the entry `held`.
+        // Check that the candidate's log is at least as up-to-date as the voter's. Skip a voter that has a snapshot.
+        // Such a voter may have discarded too many entries when it trimmed its log, including `held.entry`.
         if let (Some(last_entry), Some(held)) =
             (message.request.last(), self.log.last_before(message.came()))
             && held.entry > last_entry
@@ -594,8 +599,8 @@ impl InferredServer {
                  {last_entry}, although {held}"
             );
             let finding = context.report(Rule::BetterLog, Act::Vote, text).term(term);
-            // If the voter has restarted, it may have lost `held.entry` in the crash. Its comparison of the logs could
-            // then be correct, so omit the hint.
+            // If the voter has restarted, it may have lost `held.entry` in the crash. The voter may then have compared
+            // the two logs correctly, so omit the hint about that comparison.
             if self.incarnation > 1 {
                 finding.hint = "";
             }
@@ -611,7 +616,8 @@ impl InferredServer {
             return;
         }
         // Report a missing save only if the request adds entries beyond the saved log, and the server has no snapshot.
-        // With a conflicting entry or a snapshot, the bug could instead be that the entry never reached the log at all.
+        // A conflicting entry or a snapshot would allow another explanation: the server may never have added the new
+        // entry to its log.
         if let (Some(last), Some(save)) = (message.request.new_entries().last(), self.last_save)
             && message.request.prev() >= Some(save.newest_entry)
             && self.snapshot.0 == 0

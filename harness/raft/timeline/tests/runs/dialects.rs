@@ -84,8 +84,8 @@ const UNCERTAIN: [Design; 4] = [
         entry: r#"{"term":$t,"data":"x"}"#,
         offset: -1,
     },
-    // Requests that contain the log's length (including a dummy entry) instead of its last index, and the next index
-    // instead of the previous one.
+    // Vote requests contain the log's length (including a dummy entry) instead of the last index. Append requests
+    // contain the next index instead of the previous index.
     Design {
         vote: r#"{"term":$t,"log_len":$i,"log_term":$j}"#,
         granted: r#"{"term":$t,"ok":true}"#,

@@ -1,4 +1,5 @@
-//! Checks that input files that exceed a limit are rejected with a short error, even when little memory is available.
+//! Checks that `timeline` rejects an input file that exceeds a limit. It must print a short error, even when little
+//! memory is available.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Tests which steps a timeline page shows, and that the run embedded in a page can be read back.
+//! Checks that a timeline page shows the right steps, and that its embedded run can be read back.
 
 use timeline::model::Group;
 use timeline::why::Postmortem;

@@ -1,4 +1,4 @@
-//! Tests which hints a report gives when the cause of the failure is known.
+//! Tests the hints in a report when the cause of the failure is known.
 
 use timeline::Explanation;
 use timeline::model::{Extension, FailureReport};

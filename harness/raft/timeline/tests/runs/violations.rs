@@ -32,8 +32,8 @@ fn parse<T: DeserializeOwned>(text: &str) -> Option<T> {
     serde_json::from_value(json!(text)).or_else(|_| serde_json::from_str(&object(text))).ok()
 }
 
-/// Expands the counters in `word` for repetition `n` of a step. For example, `5++` becomes the value of 5 + `n`, and
-/// `5--` the value of 5 - `n`.
+/// Expands the counters in `word`. `n` says which repetition of the step this is. For example, if `n` is 2, then `5++`
+/// becomes `7` and `5--` becomes `3`.
 fn count(word: &str, n: u64) -> String {
     let Some(end) = word.find("++").or(word.find("--")) else { return word.to_owned() };
     let before = word[..end].trim_end_matches(|c: char| c.is_ascii_digit());

@@ -72,8 +72,8 @@ struct Draft<File> {
 enum Slot<File> {
     Free,
     Busy,
-    /// A snapshot that Raft has not saved yet, and a draft to which it was written in advance. The draft is kept for as
-    /// long as Raft holds a reference to the snapshot.
+    /// A snapshot that Raft has not saved yet, and a draft that already contains this snapshot. The draft is kept for
+    /// as long as Raft holds a reference to the snapshot.
     Prepared(Weak<Vec<u8>>, Draft<File>),
 }
 

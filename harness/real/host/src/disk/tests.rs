@@ -28,7 +28,8 @@ struct Model {
 #[derive(Default)]
 struct ModelFile {
     synced: Vec<u8>,
-    /// The length to which the file was truncated since the last sync. The truncation precedes all `writes`.
+    /// The file's length after truncation, if the file has been truncated since the last sync. The truncation precedes
+    /// all `writes`.
     cut: Option<usize>,
     writes: Vec<(usize, Vec<u8>)>,
 }
@@ -49,8 +50,8 @@ impl ModelFile {
         self.synced[..self.cut.unwrap_or(self.synced.len())].to_vec()
     }
 
-    /// Returns the possible contents after a crash. Each write may be lost, complete, garbled or torn. The last write
-    /// is torn at every byte, and the others only in the middle.
+    /// Returns the possible contents after a crash. Each write may be lost, complete, garbled or torn. For the last
+    /// write, the result includes a tear at each byte offset. Earlier writes are torn only in the middle.
     fn after_crash(&self) -> Vec<Vec<u8>> {
         let mut files = vec![self.synced.clone()];
         files.extend(self.cut.map(|_| self.after_cut()));
@@ -163,8 +164,8 @@ fn save(store: &ModelStore, state: Vec<u8>, snapshot: Option<&Arc<Vec<u8>>>) -> 
 enum Save {
     Whole,
     ThenRestart,
-    /// A save that replaces the header and appends this many entries. It replaces exactly one byte, so the previous
-    /// state's header must be one byte long.
+    /// A save that replaces the header and appends this many entries. The old header must be one byte long, because the
+    /// save replaces exactly one byte.
     Appended(u8),
     Snapshot(&'static str),
     Prepared(&'static str),
@@ -288,7 +289,7 @@ fn a_prepared_snapshot_is_written_once_and_an_abandoned_one_is_removed() {
     assert_eq!((model.files.len(), model.current, model.drafts.len()), (3, Some(1), 0));
 }
 
-/// If starting copied the state file, a server whose disk is more than half full might be unable to start.
+/// A server must not copy its state file at startup. A copy might not fit on a disk that is more than half full.
 #[test]
 fn a_start_does_not_copy_the_file() {
     let store = start(Model::default()).unwrap();

@@ -1,9 +1,9 @@
 //! Parses inline commands: plain lines of text that follow `redis-cli`'s quoting rules.
 
-/// Splits a line into words. Returns `None` if a closing quote is missing, or is directly followed by more text.
+/// Splits a line into words. Returns `None` if a closing quote is missing, or if text directly follows a closing quote.
 ///
-/// Between double quotes, `\n`, `\r`, `\t`, `\b`, `\a` and `\xff` stand for bytes, and a backslash before anything else
-/// is dropped. Between single quotes, only `\'` is special.
+/// Between double quotes, the escapes are `\n`, `\r`, `\t`, `\b`, `\a` and hex bytes such as `\xff`. A backslash before
+/// any other character is dropped, and the character is kept. Between single quotes, only `\'` is special.
 pub(super) fn split(mut line: &[u8]) -> Option<Vec<Vec<u8>>> {
     let mut words = Vec::new();
     loop {

@@ -188,8 +188,8 @@ fn compare_data(identity: &Identity, from: usize, caller: &Introduction) -> Resu
         },
         (true, false) => Err(Refusal::CallerLostData(from)),
         (false, true) => Err(Refusal::ServerLostData(from)),
-        // Neither side has the data folder ID that the other expects, so they belong to two different clusters with the
-        // same name. Neither server has lost data, so neither has to stop.
+        // Both data folder IDs differ from the expected ones, so the two servers belong to different clusters that have
+        // the same name. Neither server has lost data, so neither has to stop.
         (false, false) => Err(Refusal::Other("the caller's cluster has only the same name".into())),
     }
 }

@@ -62,7 +62,8 @@ fn with_tls_both_sides_prove_who_they_are() {
     for authority in ["ours", "theirs"] {
         tls::make_certs(&folder.join(authority), &vec!["127.0.0.1".to_owned(); 3]).unwrap();
     }
-    // Make the foreign caller trust our certificate authority, so that it is our server that rejects the connection.
+    // Make the caller with the foreign certificate trust our certificate authority. Otherwise that caller would reject
+    // the connection before our server could.
     std::fs::copy(folder.join("ours/ca.pem"), folder.join("theirs/ca.pem")).unwrap();
     let with = |me, authority, owner| Member {
         tls: Some(Tls::load(&folder.join(authority), owner).unwrap()),

@@ -45,7 +45,7 @@ fn a_read_takes_one_round_trip() {
         cluster.set_conditions(SLOW);
         let leader = cluster.expect_calm();
 
-        // Time back-to-back reads. The limit is 30 ms per read on average, which is too little to
+        // Measure how long back-to-back reads take. The limit is 30 ms per read on average, so a read has no time to
         // wait for a periodic heartbeat.
         let began = sim::elapsed();
         for _ in 0..READS {
@@ -63,7 +63,7 @@ fn a_read_takes_one_round_trip() {
     });
 }
 
-/// Concurrent reads share the messages that confirm leadership, and every read is answered (dissertation 6.4).
+/// One round of messages confirms leadership for several concurrent reads. Every read is answered (dissertation 6.4).
 #[test]
 fn concurrent_reads_share_messages() {
     const READS: u32 = 200;
@@ -108,8 +108,8 @@ fn a_lease_saves_the_round_trip() {
         let leader = cluster.expect_calm();
         let mut waited = 0;
 
-        // Spread the reads over many heartbeat intervals, and count those that take long enough to have sent a message.
-        // At most a quarter of them may take that long, so the lease must keep being renewed.
+        // Spread the reads over many heartbeat intervals, so that the lease has to be renewed repeatedly. Count the
+        // reads that are slow enough to have sent a message. At most a quarter of all reads may be that slow.
         for _ in 0..READS {
             cluster.sleep(Duration::from_millis(37));
             let began = sim::elapsed();

@@ -1,9 +1,9 @@
 //! A lease must end before another leader can commit (6.4.1).
 //!
-//! Each test gives a leader a lease with `expect_reading_leader`, and then tries to replace it
-//! while it still trusts that lease. `write_behind` commits a command at the new leader and reads
-//! at the old one, which must not return a stale index. `slow_down` makes the old leader's clock as
-//! slow, and the others as fast, as `max_clock_ratio` permits.
+//! Each test gives a leader a lease with `expect_reading_leader`. It then tries to replace the leader while the leader
+//! still trusts the lease. `write_behind` commits a command at the new leader, and then reads at the old leader. That
+//! read must not return a stale index. `slow_down` slows the old leader's clock and speeds up the other clocks, as far
+//! as `max_clock_ratio` permits.
 
 use labrpc::DelayRange;
 use labrt::time::Duration;
@@ -27,8 +27,8 @@ fn a_lease_allows_for_drift() {
         for _ in 0..2 {
             let old_leader = cluster.expect_reading_leader();
 
-            // The followers' timeouts expire early, and the leader's lease expires late. The lease
-            // must still be over by the time the others commit without it.
+            // The followers' timeouts expire early, and the leader's lease expires late. Even so, the lease must end
+            // before the followers commit without the old leader.
             let _drift = cluster.slow_down(old_leader);
             cluster.sleep(HEARTBEAT);
             cluster.split_off(&[old_leader]);
@@ -38,7 +38,7 @@ fn a_lease_allows_for_drift() {
     });
 }
 
-/// A lease counts from when the leader sent its requests, however late the replies arrive.
+/// A lease starts when the leader sends its requests, no matter how late the replies arrive.
 #[test]
 fn a_lease_starts_with_the_request() {
     lab("6C", "a lease and late replies").worth(1, PREMISES).leases(RATIO).run(|cluster| {
@@ -46,9 +46,9 @@ fn a_lease_starts_with_the_request() {
             let old_leader = cluster.expect_reading_leader();
             let _drift = cluster.slow_down(old_leader);
 
-            // Delay the followers' replies, and cut the leader off while some are in flight. The
-            // followers' timeouts are already running when those replies arrive, so a lease that
-            // counts from their arrival lasts too long.
+            // Delay the followers' replies, and cut the leader off while some replies are in flight. The followers'
+            // timeouts are already running when those replies arrive. A lease would last too long if it started only
+            // then.
             let late = DelayRange::millis(millis, millis);
             let delay = |follower| cluster.delay_replies(follower, old_leader, late);
             let delayed: Vec<_> = cluster.all_but(&[old_leader]).into_iter().map(delay).collect();
@@ -62,8 +62,8 @@ fn a_lease_starts_with_the_request() {
     });
 }
 
-/// A leader that resumes after a pause checks whether its lease has expired before it answers a read, even if its timer
-/// has not fired yet.
+/// A leader's lease can expire while the leader is paused. After resuming, the leader checks the lease before answering
+/// a read, even if no timer has fired yet.
 #[test]
 fn a_lease_expires_during_a_pause() {
     lab("6C", "a lease and a pause").worth(1, PREMISES).leases(RATIO).run(|cluster| {
@@ -108,8 +108,8 @@ fn voters_respect_the_lease() {
             let silence = cluster.lose_messages_on(vec![(old_leader, voter)]);
             cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
 
-            // While the vote request is in flight, the leader reaches `voter` again and renews its
-            // lease. `voter` must now refuse the vote, or `rival` could commit during that lease.
+            // While the vote request is in flight, the leader reaches `voter` again, which renews the leader's lease.
+            // `voter` must now refuse the vote. Otherwise `rival` could commit during that lease.
             drop((slow, silence));
             cluster.begin_read(old_leader);
 
@@ -146,8 +146,9 @@ fn a_restarted_voter_respects_the_lease() {
     });
 }
 
-/// A leader gives up its lease as soon as a transfer is requested, because the target does not wait for the lease to
-/// expire. The lease does not resume if the transfer seems to fail, since TimeoutNow may just be delayed (3.10).
+/// A transfer's target does not wait for the leader's lease to expire. So the leader gives up the lease as soon as a
+/// transfer is requested. The lease does not resume if the transfer seems to fail, since `TimeoutNow` may just be
+/// delayed (3.10).
 #[test]
 fn a_transfer_ends_the_lease() {
     const LATE: DelayRange = DelayRange::millis(3000, 3000);
@@ -160,9 +161,9 @@ fn a_transfer_ends_the_lease() {
         cluster.write_behind(old_leader);
         drop(deaf);
 
-        // Now delay the leader's requests to the target by 3 s, so that the transfer appears to
-        // fail. The third server keeps replying, but the leader must not trust a lease again: the
-        // late TimeoutNow can still replace it at any moment.
+        // Now delay the leader's requests to the target by 3 s, so that the transfer appears to fail. The third server
+        // keeps replying, but the leader must not trust a lease again. The late TimeoutNow can still arrive at any
+        // moment, and make the target take over.
         let old_leader = cluster.expect_reading_leader();
         let target = cluster.after(old_leader, 1);
         let _unheard = cluster.lose_messages_on(vec![(target, old_leader)]);

@@ -23,8 +23,8 @@ fn learners_follow_but_do_not_count() {
         // A leader that reaches only the learners must commit nothing, and must step down.
         cluster.expect_majorities_to_decide(cluster.expect_calm(), &mut cluster.rng("majorities"));
 
-        // Slow the leader's clock, and partition it with both learners so that the other voters replace it. The
-        // learners' replies must not confirm a read or renew its lease.
+        // Slow the leader's clock. Then cut the leader and both learners off from the other voters, so that those
+        // voters elect a new leader. The learners' replies must not confirm a read or renew the old leader's lease.
         let old_leader = cluster.expect_calm();
         let _slow = cluster.slow_down(old_leader);
         cluster.split_off(&[old_leader, S[3], S[4]]);
@@ -69,9 +69,9 @@ fn only_voters_campaign() {
             cluster.expect_leader_stays(leader, TIMEOUT, &situation);
         }
 
-        // Cut the links between the voters, so that only non-voters can reach a majority of the voters. No server may
-        // start a new term. The leader can still send the learner a new entry. In the second iteration, the leader is
-        // also asked to add the spare server as a learner.
+        // Cut the links between the voters, so that only non-voters can reach a majority of the voters. The leader can
+        // still send the learner a new entry. No server is allowed to start a new term. In the second iteration, the
+        // leader is also asked to add the spare server as a learner.
         for request in [None, Some(add_learner(spare))] {
             let leader = cluster.expect_calm();
             let term = cluster.term_of(leader);
@@ -159,15 +159,15 @@ fn a_learner_catches_up_before_it_votes() {
             }
             cluster.sleep(2 * TIMEOUT);
 
-            // Two of three voters can commit, but two of four cannot. The leader must refuse or
-            // postpone the promotion, and keep committing commands.
+            // Two voters are reachable. They are a majority of three voters, but would not be a majority of four. So
+            // the leader must refuse or postpone the promotion, and keep committing commands.
             cluster.change_voters(leader, &S[..4]);
             cluster.sleep(HEARTBEAT);
             let situation =
                 "a voter is away, and the promotion of an unreachable learner was requested";
             cluster.expect_progress_while(situation);
 
-            // Once the learner can catch up, the promotion must succeed. Then remove it again.
+            // Once the learner can catch up, the promotion must succeed. Then remove the new voter from the cluster.
             cluster.connect_all();
             cluster.expect_members(&S[..4], &[]);
             cluster.expect_members(&S[..3], &[]);

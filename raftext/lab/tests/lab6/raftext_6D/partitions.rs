@@ -35,8 +35,8 @@ fn an_isolated_leader_cannot_shrink_its_cluster() {
             cluster.heal();
             cluster.expect_members_to_follow();
 
-            // If the changes were lost, try to transfer leadership back to the old leader, which must have forgotten
-            // them.
+            // If the changes were lost, try to transfer leadership back to the old leader. That server must have
+            // forgotten the changes too.
             if cluster.voters() == S[..5] {
                 cluster.try_transfer(cluster.expect_quiet_recovery(), old_leader, HEARTBEAT);
             }
@@ -98,8 +98,8 @@ fn a_change_needs_the_old_and_the_new_voters() {
     });
 }
 
-/// Cuts a leader off with `companions`, and asks it to change to `voters`. Neither side of the
-/// partition may commit anything without the majorities that its configuration requires.
+/// Cuts off `leader` and its `companions` from the other servers. Then asks the leader to make `voters` the new set of
+/// voters. Each side of the partition may commit only if it has every majority that its configuration requires.
 fn change_on_one_side(
     cluster: &ExtCluster,
     leader: ServerId,
@@ -156,8 +156,9 @@ fn an_overwritten_change_is_forgotten() {
             drop(stall);
             cluster.sleep(HEARTBEAT);
 
-            // The other three servers elect a leader, which gets a command. Stall all services so that they take no
-            // snapshots. The logs of `old_leader` and `companion` then have to be repaired with entries.
+            // Let the other three servers elect a leader, and give that leader a command. Stall all services so that
+            // they take no snapshots. The new leader must then repair the logs of `old_leader` and `companion` by
+            // sending entries.
             let stalls: Vec<_> = cluster
                 .all_but(&[old_leader, companion])
                 .into_iter()
@@ -180,8 +181,8 @@ fn an_overwritten_change_is_forgotten() {
             }
             drop((stalls, own_stalls));
 
-            // Make each server that had the overwritten change the leader. Its configuration must have five voters
-            // again.
+            // These two servers stored the overwritten change. Transfer the leadership to each in turn, and check that
+            // its configuration has five voters again.
             for server in [old_leader, companion] {
                 cluster.expect_to_know_the_members(server);
             }
@@ -189,8 +190,8 @@ fn an_overwritten_change_is_forgotten() {
     });
 }
 
-/// Servers whose services are slow to apply entries do not elect a leader using a configuration that is two changes out
-/// of date (4.1).
+/// Two servers have services that are slow to apply entries. These servers must not use an old configuration to elect
+/// a second leader once the membership has changed twice (4.1).
 #[test]
 fn slow_services_elect_no_second_leader() {
     let lab = lab("6D", "slow services during changes").worth(1, &[NEW_VOTERS_DECIDE]);

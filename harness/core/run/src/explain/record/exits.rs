@@ -18,8 +18,8 @@ use super::{is_under_test, label};
 /// one spawned for a single RPC or election.
 const STARTUP: Micros = 1_000;
 
-/// If a task exits within this time of its last step in the solution's code, the exit is recorded at the time of that
-/// step. The exit can come later than the step, because other tasks may run when the exiting task releases its locks.
+/// A task can exit a little after its last step in the solution's code, because other tasks may run when it releases
+/// its locks. If the delay is shorter than this, the exit is recorded at the time of the last step.
 const FINAL_STEP: Micros = 1_000;
 
 pub(super) struct Exits {
@@ -32,8 +32,8 @@ pub(super) struct Exits {
 struct Exit {
     task: TaskInfo,
     began: Micros,
-    /// When the task ended. If possible, this is the time of its last step rather than of its return. A debugger that
-    /// stops at this time is then still in this task, not in the next one to run.
+    /// When the task ended. If possible, this is the time of the task's last step, not the time at which it returned.
+    /// The debugger then stops inside this task, not inside the task that runs next.
     ended: Micros,
 }
 
@@ -61,7 +61,7 @@ impl Exits {
         Exits { solution, all: Mutex::default(), latest_steps: Mutex::default() }
     }
 
-    /// Adds an event for each background task that exited on a running server in this group.
+    /// Adds an event for each background task that has exited. Only the running servers of `group` are considered.
     pub(super) fn add_to(&self, group: &str, run: &mut Run) {
         let all = self.all.lock();
         for server in 0..run.servers {

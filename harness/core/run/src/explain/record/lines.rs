@@ -32,8 +32,8 @@ impl Listener for Scribe {
         let node = Node::current().name();
         let (group, name) = names::split(&node);
         let server = names::server(name);
-        // Decide whether the tester logged this line. The topic cannot tell, because a server may use the tester's
-        // topics. Nor can the node alone, because harness crates also log on server nodes. So check the module path.
+        // Use the module path to decide whether the tester logged this line. The topic is not enough, because a server
+        // may use the tester's topics. The node is not enough either, because harness crates also log on server nodes.
         let is_harness = metadata.module_path().is_some_and(|path| path.starts_with("lab"));
         let is_testers = is_harness || (server.is_none() && !names::is_client(name));
 

@@ -36,8 +36,8 @@ impl TestCase {
         trace: u64,
         verdict: Option<&FailureReport>,
     ) -> Run {
-        // Run quietly, because the original run already printed any panic. Use coroutines to keep this run on one
-        // thread, so that every log line on that thread belongs to it.
+        // Run quietly, because the original run already printed any panic. Use coroutines, so that the whole run stays
+        // on one thread. Every log line on that thread then comes from this run.
         let config =
             Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, options) };
         let choices = Arc::new(Choices::new(options.kept.clone(), false));
@@ -67,8 +67,8 @@ impl TestCase {
             for check in &mut run.checks {
                 check.to = check.to.min(run.end);
             }
-            // If the failure lists the live tasks, use that list to fill in `run.waiting`. The recording's own list is
-            // less complete, because some tasks had already ended when the recording stopped.
+            // If the failure has a list of live tasks, build `run.waiting` from that list. The recording's own list
+            // lacks the tasks that ended before the recording stopped.
             if let Some(end) = outcome.result.as_ref().err().filter(|end| !end.tasks.is_empty()) {
                 // In a deadlock, include the tester's own tasks, because they can be part of it.
                 let counts = |task: &&LiveTask| {

@@ -17,8 +17,8 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use super::input::Input;
 use super::mix::Mix;
 
-/// The number of states drawn at random when choosing where the next run starts. The best of them is used, favouring
-/// states that are rarely visited and cheap to reach (tournament selection).
+/// The number of candidate states for the start of the next run. The candidates are drawn at random, and the best one
+/// is used (tournament selection). A state is better if it is rarely visited and cheap to reach.
 const TOURNAMENT: usize = 4;
 
 /// The fixed cost of a run, measured in choice points. The cost of a state is this plus the number of points needed to
@@ -27,8 +27,8 @@ const OVERHEAD: u32 = 100;
 
 #[derive(Default)]
 pub(super) struct Corpus {
-    /// The states identified by their outline, which is a summary of an event and the cluster's state. They are grouped
-    /// by kind of event, so that rare kinds get as many runs as common ones.
+    /// The states, identified by *outline*: a summary of an event and of the cluster at that event. The states are
+    /// grouped by kind of event, so that rare kinds get as many runs as common ones.
     outlines: BTreeMap<Kind, States>,
     shapes: States,
     /// Inputs from an earlier hunt. They are rerun before use, because the server code may have changed.
@@ -92,10 +92,11 @@ impl Corpus {
         self.states() != before
     }
 
-    /// Returns an input that continues from a rare state, or `None` if the corpus is empty.
+    /// Returns the input for a run that first reaches a rarely visited state, and then explores from there. Returns
+    /// `None` if the corpus is empty.
     pub(super) fn child(&self, mix: Mix, rng: &mut Rng) -> Option<Input> {
-        // A shape summarizes how the servers' logs differ, and reaching a new one requires leader changes. `Mix::Harsh`
-        // causes many leader changes, so with that mix, usually continue from a rare shape.
+        // A *shape* summarizes how the servers' logs differ. Reaching a new shape requires leader changes, and
+        // `Mix::Harsh` causes many of them. With that mix, the run therefore usually continues from a rare shape.
         let states = match mix {
             Mix::Harsh if rng.random_bool(0.75) => &self.shapes,
             _ => self.outlines.values().choose(rng)?,

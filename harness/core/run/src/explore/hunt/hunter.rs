@@ -18,8 +18,8 @@ const INHERITED: f64 = 0.3;
 
 /// The fraction of runs that continue from a rare state, not counting runs replayed from an earlier hunt.
 ///
-/// The actual fraction ramps up from zero, and reaches half this value after `WARM_UP` runs. Fresh seeds find more
-/// early in a hunt, because they do not have to repeat an earlier run's steps to reach their starting state.
+/// The actual fraction ramps up from zero, and reaches half this value after `WARM_UP` runs. Early in a hunt, fresh
+/// seeds are more productive, because a continued run must first repeat an earlier run's steps to reach the rare state.
 const CONTINUED: f64 = 0.8;
 const WARM_UP: u64 = 100;
 

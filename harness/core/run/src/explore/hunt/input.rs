@@ -11,7 +11,7 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 
 use super::mix::Mix;
 
-/// How far ahead random choices are generated, in choice points.
+/// The number of upcoming choice points for which random choices are generated.
 const HORIZON: u32 = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,7 +24,7 @@ pub(super) struct Input {
 /// The outcome of a run.
 pub(super) struct Tried {
     pub(super) points: Vec<Point>,
-    /// The failure signature, if the run failed.
+    /// If the run failed, the failure's signature: a string that similar failures share.
     pub(super) failure: Option<String>,
 }
 
@@ -41,8 +41,8 @@ impl Input {
         input
     }
 
-    /// Returns an input that takes the same path to `point` and then continues differently. Occasionally it mutates an
-    /// earlier choice too. `offered` holds the choices available at `point`.
+    /// Returns a mutated copy of this input. The copy has new random choices after `point`, and may have a new choice
+    /// at `point`. Occasionally, one earlier choice changes too. `offered` holds the choices available at `point`.
     pub(super) fn child(&self, point: u32, offered: &[Choice], mix: Mix, rng: &mut Rng) -> Input {
         let mut child = self.clone();
         child.redraw_after(point, mix, rng);

@@ -13,7 +13,8 @@ pub(super) enum Mix {
     /// Uses a few kinds of fault that a leader usually survives. Some bugs need a stable leader, because a new term
     /// makes late messages harmless and resets what the leader knows about its followers.
     Mild,
-    /// Occasionally partitions servers without stopping them, so an old leader can serve clients alongside a new one.
+    /// Occasionally partitions servers without stopping them. An old leader and a new leader can then serve clients at
+    /// the same time.
     Rivalry,
 }
 

@@ -10,7 +10,7 @@ use labworld::forced::Point;
 
 use super::input::{Input, Tried};
 
-/// Returns an input that fails in the same way with as few forced choices as possible. Stops early if `may_go_on`
+/// Removes as many forced choices from `input` as possible, while keeping the same failure. Stops early if `may_go_on`
 /// returns `false`.
 pub(super) fn shrink(
     input: Input,
@@ -70,8 +70,9 @@ impl Smallest<'_> {
     }
 }
 
-/// Returns the number of the choice point after `last` that best matches `wanted`. The point must have the same kind of
-/// event. Points that are close in time and have the same state are preferred.
+/// Returns the number of the choice point that best matches `wanted`. The point must come after point number `last`,
+/// and have the same kind of event as `wanted`. A point is a better match if it is close in time and has the same
+/// state.
 fn nearest(wanted: &Point, points: &[Point], last: u32) -> Option<u32> {
     const OTHER_STATE: Duration = Duration::from_millis(200);
     let later = (1..).zip(points).skip(last as usize);

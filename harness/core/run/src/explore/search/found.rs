@@ -17,7 +17,7 @@ use crate::settings::Settings;
 pub(crate) struct Found {
     pub(crate) seed: Seed,
     pub(crate) forced: Forced,
-    /// The failure signature, if the run failed.
+    /// If the run failed, the failure's signature: a string that similar failures share.
     pub(crate) signature: Option<String>,
     /// `true` if the run must be checked against the formal specification when it is replayed.
     pub(crate) spec: bool,
@@ -62,8 +62,8 @@ pub(crate) fn list(points: &[Point]) -> Vec<String> {
     vec![text]
 }
 
-/// Summarizes how much the search covered. The first line has the totals. It is followed by one line for the runs with
-/// no forced choices, one for the runs with one forced choice, and so on.
+/// Summarizes how much the search covered. The first line has the totals. Each later line covers the runs with a given
+/// number of forced choices: zero, then one, and so on.
 fn summary(walk: &Frontier, failed: Option<&Forced>, seconds: f64) -> String {
     let mut text = format!("{} runs, {} states, {seconds:.1} s; ", walk.runs(), walk.states());
     let _ = match (failed, walk.exhausted()) {

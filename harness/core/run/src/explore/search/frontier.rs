@@ -1,4 +1,5 @@
-//! Decides the order in which the tree of choices is explored. A *deviation* is a choice forced at one choice point.
+//! Decides the order in which the tree of choices is explored. A *choice point* is an event at which a fault can be
+//! forced. A *choice* is one such fault.
 //!
 //! Nothing here depends on a cluster: the caller performs the run that [`Frontier::next`] returns, and then reports the
 //! choice points that the run encountered.
@@ -11,8 +12,9 @@
 //!              └──▶             2: and something else once more, after that
 //! ```
 //!
-//! The run without deviations comes first, then all runs with one, then all with two, and so on up to the limit on
-//! deviations. So the first run that fails has as few deviations as possible. Each run starts a fresh simulation.
+//! A forced choice is also called a *deviation*. The run with no forced choices comes first, then all runs with one,
+//! then all with two, and so on up to the limit. The first run to fail therefore has as few forced choices as possible.
+//! Each run starts a fresh simulation.
 
 use std::collections::VecDeque;
 
@@ -36,22 +38,22 @@ pub struct Frontier {
     levels: Vec<Level>,
 }
 
-/// Statistics for all runs with the same number of deviations (forced choices).
+/// Statistics for all runs that force the same number of choices.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Level {
     /// The number of runs.
     pub runs: u64,
-    /// The number of choice points after each run's last deviation, summed over the runs.
+    /// The total number of choice points in these runs. Only the points after a run's last forced choice are counted.
     pub points: u64,
     /// The total number of choices offered at the points counted in `points`.
     pub choices: u64,
-    /// How many of the choices counted in `choices` were skipped, because the same choice had already been offered in
+    /// How many of the offered choices were skipped as repeats. A choice is a repeat if it has already been offered in
     /// the same state.
     pub repeated: u64,
 }
 
 impl Frontier {
-    /// Creates a frontier that begins with the run without deviations.
+    /// Creates a frontier whose first run forces no choices.
     #[must_use]
     pub fn new(limits: Limits) -> Frontier {
         Frontier {
@@ -83,8 +85,9 @@ impl Frontier {
         Some(run)
     }
 
-    /// Records the choice points that a run encountered, and queues the runs that branch from them. `run` holds the
-    /// run's forced choices. `points` must list every choice point since the start of the run.
+    /// Records a run's choice points, and queues the new runs that branch off at those points.
+    ///
+    /// `run` lists the choices that were forced. `points` must list every choice point since the start of the run.
     pub fn met<Id>(&mut self, run: &[ForcedChoice], points: &[Point<Id>]) {
         let after = run.last().map_or(0, |last| last.point);
         let level = &mut self.levels[self.depth];
@@ -118,13 +121,14 @@ impl Frontier {
         self.states.len()
     }
 
-    /// Returns the statistics for each level, indexed by the number of deviations.
+    /// Returns the statistics for each level, indexed by the number of forced choices.
     #[must_use]
     pub fn levels(&self) -> &[Level] {
         &self.levels
     }
 
-    /// Returns the largest number of deviations for which every run has been tried, or `None` if nothing has run yet.
+    /// Returns the largest `n` such that every run with `n` forced choices has been tried. Returns `None` if nothing
+    /// has run yet.
     #[must_use]
     pub fn exhausted(&self) -> Option<usize> {
         match (self.now.is_empty(), self.next.is_empty()) {

@@ -1,4 +1,5 @@
-//! Guides a debugger from inside a labrt call to a line of the solution where the variables are initialized.
+//! Guides a debugger out of a labrt call and back into the solution. The debugger stops at a line where the solution's
+//! variables already have their values.
 //!
 //! The test process works out the necessary debugger commands itself, so the debugger needs no scripting support.
 
@@ -12,7 +13,7 @@ use labrecord::Stop;
 use labrt::place;
 
 pub(super) struct Arrival {
-    /// The address in the solution's code to which the current labrt call returns. It is in the middle of a source
+    /// The return address of the current labrt call. This address is in the solution's code, in the middle of a source
     /// line.
     pub(super) address: usize,
     then: Then,
@@ -135,7 +136,8 @@ fn finish_line(source: &str, number: usize) -> Then {
     Then::Leave(pattern.map_or(number, |distance| number - distance - 1)..=number)
 }
 
-/// Returns `file:line` if the call at this `file:line:column` has a closure as its first argument.
+/// Returns the `file:line` of a function call if its first argument is a closure. `call` is the call's location, as
+/// `file:line:column`.
 fn closure_at(call: &str) -> Option<String> {
     let (place, column) = call.rsplit_once(':')?;
     let (file, line) = place.rsplit_once(':')?;

@@ -12,8 +12,9 @@ use super::race::next;
 use crate::generated::clocks::hurry;
 use crate::generated::stepped::network::SteppedNetwork;
 
-/// The run fails if, in this many elections in a row, the loser campaigns again right after the winner's heartbeat.
-/// Once is not enough, because a correct candidate's timer may expire just as the heartbeat arrives.
+/// The loser of an election should not campaign again right after the winner's heartbeat. The run fails if that happens
+/// in this many elections in a row. Once is not enough, because a correct candidate's timer may expire just as the
+/// heartbeat arrives.
 const REPEATS: usize = 5;
 
 /// The maximum number of attempts to set up the election.

@@ -38,12 +38,13 @@ impl Scenario {
         basic.into_iter().flatten().chain([
             // With two candidates, a buggy server's concurrent vote handlers can mix up their replies.
             race(3, Voting, TwoRivals),
-            // These races catch a candidate that counts one vote twice. That takes five servers, so that a candidate
-            // needs two votes besides its own.
+            // These races catch a candidate that counts one vote twice. They use five servers, because the bug only
+            // shows when a candidate needs two votes besides its own.
             race(5, Campaigning, RivalInSameTerm),
             race(5, Campaigning, OwnElection),
-            // This race needs a candidate to compete with the rival in the next term. The first term's winner is a
-            // leader and no longer campaigns, so use five servers, which leaves a spare one to be that candidate.
+            // In this race, one server (the rival) campaigns in the next term, and a second candidate must compete with
+            // it. The first term's winner cannot be that candidate, because leaders do not campaign. With five servers,
+            // there is a spare one for the role.
             race(5, Voting, RivalInNextTerm),
             Scenario::Defeat,
         ])

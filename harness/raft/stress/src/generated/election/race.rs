@@ -23,8 +23,8 @@ use crate::generated::stepped::network::{HOPS, SteppedNetwork};
 /// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
 const MAX_BREAKPOINTS: usize = 100;
 
-/// What the server under test (the *subject*) is doing when its tasks are paused. The subject exchanges messages only
-/// with the servers in `Race::near` during this activity.
+/// What the server under test is doing when its tasks are paused. During this activity, the server exchanges messages
+/// only with the servers in `Race::near`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Activity {
     /// The server under test times out, asks for votes, counts them and becomes leader.
@@ -47,8 +47,8 @@ pub(in crate::generated) enum Interference {
     OwnElection,
 }
 
-/// Runs the race once for each *breakpoint*, a place where a task of `servers[0]` can be paused. A first run without
-/// any pause discovers the breakpoints. Any new ones that later runs discover are tried too.
+/// Runs the race once for each *breakpoint*: a place where a task of `servers[0]` can be paused. The first run has no
+/// pause, and only discovers breakpoints. If a later run discovers more breakpoints, they are tried too.
 pub(super) fn enumerate(
     network: &SteppedNetwork<'_>,
     servers: &[ServerId],
@@ -108,8 +108,8 @@ impl Race<'_> {
         if self.activity == Activity::LeaderSteppingDown {
             return term;
         }
-        // `subject` is the leader, and leaders never campaign. Make it step down by moving it into the same leaderless
-        // term as `partner` and `rival`. It ends up as a follower that has not voted.
+        // `subject` is the leader, and leaders never campaign, so it must step down first. Move `rival` and then
+        // `subject` into `partner`'s term, which has no leader. `subject` ends up as a follower that has not voted.
         nominate(rival, term);
         hurry(network.cluster, subject);
         network.exchange_until(subject, &[partner], || !network.cluster.leads(subject));
@@ -144,8 +144,8 @@ impl Race<'_> {
         };
         let peers = self.with_subject(self.near);
         for hop in 0..HOPS {
-            // Hops alternate between delivering requests and replies. `tracer` counts only those that deliver messages
-            // to `self.subject`.
+            // Each hop delivers either requests or replies, alternately. `tracer` identifies a breakpoint partly by its
+            // hop number, and numbers only the hops that deliver messages to `self.subject`.
             if hop.is_multiple_of(2) != (caller == self.subject) {
                 tracer.next_hop();
             }

@@ -10,10 +10,10 @@
 //!                   └── far majority ──────┘
 //! ```
 //!
-//! A fully connected cluster would outvote and repair a server that has made a mistake, so two bare majorities take
-//! turns before the cluster heals. Both majorities need the interrupted server, the *subject*, and have as few other
-//! servers in common as possible. The subject's exchange is with the *partner* in the near majority, and the *rival* in
-//! the far majority may compete with them.
+//! If a server makes a mistake in a fully connected cluster, the others outvote it and repair it. So before the cluster
+//! heals, two minimal majorities take turns to commit. Both majorities need the interrupted server, the *subject*. They
+//! share as few other servers as possible. The subject exchanges messages with the *partner*, a server in the near
+//! majority. The *rival*, a server in the far majority, may compete with the subject or the partner for leadership.
 //!
 //! The scene observes only the sender and receiver of each message, so it does not depend on RPC names.
 
@@ -47,8 +47,9 @@ pub trait Majorities: Requests {
     /// Submits a command to a leader.
     fn command(&mut self, leader: ServerId, rng: &mut Rng);
 
-    /// Sends `leader` the kind of request that the current lab part tests, such as a command, a read or a membership
-    /// change. The request is chosen so that `majority` can complete it without the other servers.
+    /// Sends `leader` a request, such as a command, a read or a membership change. The kind of request depends on which
+    /// part of the lab is being tested. The request is chosen so that `majority` can complete it without the other
+    /// servers.
     fn request(&mut self, leader: ServerId, majority: &[ServerId], rng: &mut Rng);
 
     /// Checks that `majority` commits a command without the other servers. Skips the check if the run has other faults
@@ -62,8 +63,8 @@ pub trait Majorities: Requests {
 /// A scene that suspends a message exchange between servers, changes the cluster's state, and then resumes the
 /// exchange.
 ///
-/// Two minimal majorities then take turns to commit. Both depend on the interrupted server (the *subject*), which
-/// exposes any mistake that it made.
+/// Two minimal majorities then take turns to commit. Both depend on the interrupted server (the *subject*), so any
+/// mistake by that server is exposed.
 pub struct Interruption<'a> {
     cluster: Cluster,
     means: Means,
@@ -94,8 +95,8 @@ impl Interruption<'_> {
         let leader = lab.await_leader(&others, 2 * TIMEOUT)?;
         others.retain(|server| *server != leader);
         others.sort_by_key(|server| !cluster.quorum().has(server.0));
-        // Choose the server to interrupt so that the setup needs no extra election. A leader never starts an election,
-        // so the current leader must not get a role whose first action is to start one.
+        // Choose the subject (the server to interrupt) so that the setup needs no extra election. Some of the scene's
+        // roles begin with a campaign. Do not give such a role to the current leader, since leaders never campaign.
         let subject = match (plan.initial_log, plan.exchange) {
             (InitialLog::Diverged, _)
             | (_, Exchange::Leads)
@@ -127,8 +128,8 @@ impl Interruption<'_> {
         let applied = self.highest_applied();
         self.release(stopped);
 
-        // If the near majority has just committed an entry, let the far majority go first, to check that the entry
-        // survives there.
+        // The scene has two minimal majorities, `near()` and `far()`. If `near()` has just committed an entry, let
+        // `far()` commit next. This checks that the entry survives in `far()`.
         if self.highest_applied() > applied || self.rng.random_bool(weights::FAR_MAJORITY_FIRST) {
             self.commit_with(self.far());
             self.commit_with(self.near());
@@ -149,8 +150,8 @@ impl Interruption<'_> {
             Exchange::Follows if self.rng.random_bool(weights::NEW_TERM_WHEN_BEHIND) => {
                 self.elect_the_partner_again(true);
             }
-            // The current leader will later compete with the partner for the subject's vote. Restart it to make it a
-            // follower, so that both can campaign in the same term.
+            // The current leader and the partner (`others[0]`) will later compete for the subject's vote. Restart the
+            // leader, so that it becomes a follower. Both servers can then campaign in the same term.
             Exchange::Votes if self.means.restarts => self.cluster.reboot(leader),
             _ => {}
         }
@@ -160,8 +161,8 @@ impl Interruption<'_> {
     /// isolated. The partner is then elected, and appends a different entry in place of the uncommitted ones.
     fn diverge(&mut self) {
         let (subject, others) = (self.subject, self.others.clone());
-        // Sometimes commit the entries on just one minimal majority, `near()`. In the scene's other majority, `far()`,
-        // only the subject then has them.
+        // Sometimes commit the entries on just one minimal majority, `near()`. The subject is then the only server in
+        // the other majority, `far()`, that has the entries.
         let is_bare = self.rng.random_bool(if self.has_snapshots() {
             weights::BARE_COMMIT_WITH_SNAPSHOTS
         } else {
@@ -202,16 +203,16 @@ impl Interruption<'_> {
         }
     }
 
-    /// Deposes and re-elects the partner, which makes it forget which entries the subject lacks. The subject will
-    /// therefore reject the partner's first `AppendEntries` of the new term.
+    /// Deposes and re-elects the partner (`others[0]`). As a new leader, the partner no longer knows which entries the
+    /// subject lacks. The subject will therefore reject the partner's first `AppendEntries` of the new term.
     fn elect_the_partner_again(&mut self, commits: bool) {
         let others = self.others.clone();
         self.campaign(self.far()[0], &others);
         self.elect_the_partner(commits);
     }
 
-    /// Begins the exchange, and leaves it unfinished. If the run pauses tasks, returns a guard that resumes them when
-    /// it is dropped.
+    /// Begins the exchange, and leaves it unfinished. If this run's interruptions pause tasks, returns a guard.
+    /// Dropping the guard resumes the tasks.
     fn begin(&mut self, exchange: Exchange, held: Held) -> Option<StoppedTasks> {
         let (subject, near) = (self.subject, self.near());
         let partner = near[0];
@@ -239,7 +240,7 @@ impl Interruption<'_> {
             for hop in 1..=hops {
                 self.deliver(&[subject, partner]);
                 // Odd hops deliver requests, and even hops deliver replies. After a reply, the leader may have sent a
-                // retry. Make it send heartbeats while that retry is still in flight.
+                // retry. Make the leader send heartbeats while that retry is still in flight.
                 if hop.is_multiple_of(2) {
                     self.send_heartbeats(caller, 2);
                 }
@@ -262,8 +263,8 @@ impl Interruption<'_> {
         match change {
             Change::RivalCampaigns => _ = self.campaign(rival, &far),
             Change::RivalLeads => {
-                // The subject may already have voted for the partner in this term, so the rival asks every server
-                // except the partner.
+                // The subject may already have voted for the partner in this term. The rival therefore requests votes
+                // beyond its own majority (`far`), from every server except the partner.
                 if self.campaign(rival, &self.cluster.all_but(&[partner])) {
                     self.link(&far, Traffic::Free);
                     self.deliver(&far);
@@ -307,8 +308,8 @@ impl Interruption<'_> {
         }
     }
 
-    /// Resumes the interrupted exchange. If a leader takes part in it, that leader may be unaware of what happened
-    /// during the interruption. A correct leader must not commit any entry that conflicts with those events.
+    /// Resumes the interrupted exchange. A leader in the exchange may be unaware of what happened during the
+    /// interruption. Even so, it must not commit an entry that conflicts with what happened.
     fn release(&mut self, stopped: Option<StoppedTasks>) {
         let near = self.near();
         self.link(&near, Traffic::Free);
@@ -337,20 +338,20 @@ impl Interruption<'_> {
         }
     }
 
-    /// Returns the *near* majority: a minimal majority made of the subject and servers from the front of `others`. It
-    /// starts with the partner, the other server in the interrupted exchange.
+    /// Returns the *near* majority. This minimal majority combines the subject with servers from the front of `others`.
+    /// The first server in the result is the *partner*, with which the subject exchanges messages.
     fn near(&self) -> Vec<ServerId> {
         self.bare_majority(self.others.clone())
     }
 
-    /// Returns the *far* majority: a minimal majority made of the subject and servers from the back of `others`. It
-    /// starts with the *rival*, the server that may compete with the subject or its partner for leadership.
+    /// Returns the *far* majority. This minimal majority combines the subject with servers from the back of `others`.
+    /// The first server in the result is the *rival*, which may compete with the subject or its partner for leadership.
     fn far(&self) -> Vec<ServerId> {
         self.bare_majority(self.others.iter().rev().copied().collect())
     }
 
-    /// Returns a minimal majority made of some of `servers`, followed by the subject. Unneeded servers are removed
-    /// from last to first, so earlier ones are preferred.
+    /// Returns a minimal majority. The result lists some of `servers`, and then the subject. Unneeded servers are
+    /// removed from last to first, so earlier ones are preferred.
     fn bare_majority(&self, mut servers: Vec<ServerId>) -> Vec<ServerId> {
         servers.push(self.subject);
         for place in (0..self.others.len()).rev() {

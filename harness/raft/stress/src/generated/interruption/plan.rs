@@ -45,7 +45,7 @@ pub(super) enum Held {
 pub(super) enum Change {
     /// A rival candidate asks for the interrupted server's vote. That server does not hear who has won.
     RivalCampaigns,
-    /// A rival candidate is elected, and commits entries with a majority that includes the interrupted server.
+    /// A rival candidate is elected and commits entries. Its majority includes the interrupted server.
     RivalLeads,
     /// The other servers elect a leader and commit entries without the interrupted server.
     OthersCommit,

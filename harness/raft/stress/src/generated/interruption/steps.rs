@@ -1,5 +1,6 @@
-//! The building blocks of an interruption scene, in which a server's term, role or configuration changes during a
-//! message exchange. They set up links, elect leaders and commit entries.
+//! The building blocks of an interruption scene: setting up links, electing leaders and committing entries.
+//!
+//! In such a scene, a server's term, role or configuration changes in the middle of a message exchange.
 
 use labrt::rand::Rng;
 use labrt::time::Duration;
@@ -67,7 +68,7 @@ impl Interruption<'_> {
         }
     }
 
-    /// Gives a leader some commands, and time to commit them with the servers that it reaches.
+    /// Submits commands to a leader, and then gives the leader time to commit them on the reachable servers.
     pub(super) fn write(&mut self, leader: ServerId, commands: u32) {
         self.submit(leader, commands);
         self.cluster.sleep(MOMENT);

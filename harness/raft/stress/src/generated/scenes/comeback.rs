@@ -25,8 +25,8 @@ enum Absence {
 
 /// Makes `server` fall behind while the others make progress, then lets it catch up and tries to make it the leader.
 ///
-/// `extra` is additional time to wait before letting it catch up. If all other faults have ended, it must catch up even
-/// though no new command is submitted.
+/// `extra` lengthens the time for which the server stays behind. If all other faults have ended, the server must catch
+/// up even though no new command is submitted.
 pub(in crate::generated) fn comeback(
     stage: &mut Stage,
     server: ServerId,

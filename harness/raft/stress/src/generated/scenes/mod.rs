@@ -21,7 +21,7 @@ use super::stepped::{self, Case, short_reigns};
 pub(super) enum Scene {
     /// The workload runs while a stress test's random faults are injected.
     RandomFaults,
-    /// A majority elects a leader, whose entries reach only some servers.
+    /// A majority elects a leader. That leader's entries reach only some servers.
     Reign,
     /// A server is absent while the others make progress. It then returns and is made leader.
     Comeback,

@@ -56,8 +56,8 @@ fn choose_voters(stage: &Stage, rng: &mut Rng) -> Vec<ServerId> {
     servers
 }
 
-/// Lets `voters[0]` campaign by cutting it off from the leader `old`, which can still reach the other voters. Half of
-/// the time, the cut is one-way, so the candidate's messages still reach `old`.
+/// Makes `voters[0]` start an election, by cutting its link to the leader `old`. The leader can still reach the other
+/// voters. Half of the time the cut is one-way, so the candidate's messages still reach the leader.
 fn usurp(stage: &mut Stage, old: ServerId, voters: &[ServerId], rng: &mut Rng) {
     let (rival, is_heard) = (voters[0], rng.random_bool(0.5));
     let takes_part = |server| server == old || voters.contains(&server);
@@ -82,8 +82,8 @@ fn step(stage: &mut Stage, leader: ServerId, voters: &[ServerId], rng: &mut Rng)
     let group = [reached, &[leader]].concat();
     stage.informed.extend(&group);
     if rng.random_bool(0.35) {
-        // Cut some links in one direction only. All `listeners` still receive messages, but the leader gets replies
-        // from the muted ones late or never.
+        // Cut some links in one direction only. Every server in `listeners` still receives messages. If `is_mute` holds
+        // for a server, that server's replies reach the leader late or never.
         let listeners = &others[..pick(rng, &[(1, 1), (1, others.len())])];
         let is_mute = |server| !group.contains(&server) || listeners == [server];
         stage.cut_links(|from, to| {

@@ -14,9 +14,11 @@ use raftapi::ServerId;
 
 use crate::torture::injector::{LONGEST_PAUSE, PauseFaults};
 
-/// The maximum number of breakpoints for one task at one *gap*: the code between releasing a lock and the next lock or
-/// channel operation. Gaps are identified by source location. If a solution always locks through one helper function,
-/// all its gaps look the same, so repeated visits must count as separate breakpoints.
+/// The maximum number of visits by one task to one gap that count as separate breakpoints.
+///
+/// A *gap* is the code that runs after a task releases a lock and before its next lock or channel operation. Gaps are
+/// identified by source location, so they all look the same if a solution always locks through one helper function.
+/// That is why repeated visits count separately.
 const VISITS: usize = 3;
 
 /// A point at which a task can be paused, identified so that it can be found again when the same message exchange is

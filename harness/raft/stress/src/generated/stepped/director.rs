@@ -22,19 +22,19 @@ use crate::generated::setting::Part;
 use crate::generated::stage::{Stage, TIMEOUT};
 use crate::torture::injector::Shared;
 
-/// The maximum number of rounds of message delivery in one exchange. This is enough for a leader to back up over a
-/// dozen entries, one entry per round trip.
+/// The maximum number of rounds of message delivery in one exchange. This is enough for a leader to move `nextIndex`
+/// back by a dozen entries, at one entry per round trip.
 const MAX_HOPS: usize = 60;
 
-/// The maximum number of heartbeats to trigger while waiting for a leader to send a request. There must be enough for a
-/// leader that waits a second before it resends a snapshot.
+/// The maximum number of heartbeats to trigger while waiting for a leader to send a request. Some leaders wait a second
+/// before they resend a snapshot, so the heartbeats must span at least that long.
 const HEARTBEATS: usize = 20;
 
 /// A command that a leader has accepted.
 #[derive(Clone, Copy)]
 pub(super) struct Entry {
     pub(super) id: EntryId,
-    /// The number embedded in the command, by which it can be recognized inside a message.
+    /// A number embedded in the command. The director searches messages for this number to recognize the command.
     mark: usize,
 }
 
@@ -112,8 +112,8 @@ impl<'a> Director<'a> {
 
     /// Advances a server's clock until it sends a request.
     pub(super) fn time_out(&self, server: ServerId) {
-        // `hurry` advances the clock to the server's next timer. First give any task that has just woken time to set
-        // its timer, or the clock would jump by seconds.
+        // `hurry` advances the clock to the server's next timer. A task that has just woken may not have set its timer
+        // yet, and the clock would then jump by seconds. Sleep first, so that the task can set the timer.
         self.cluster.sleep(HANDLING / 10);
         hurry(self.cluster, server);
     }
@@ -250,7 +250,9 @@ impl<'a> Director<'a> {
     }
 
     /// Waits until `leader` has sent `follower` a request that matches `content`, and leaves that request pending.
-    /// Non-matching requests between the two are delivered or dropped, so on success none of those is still pending.
+    ///
+    /// The leader's non-matching requests to `follower` are delivered or dropped, depending on `others`. On success,
+    /// only matching requests to `follower` are still pending.
     pub(super) fn await_request(
         &self,
         (leader, follower): (ServerId, ServerId),
@@ -350,7 +352,7 @@ impl<'a> Director<'a> {
         }
     }
 
-    /// Crashes and restarts these servers, either immediately or after enough time for them to have saved their terms.
+    /// Crashes and restarts these servers. Half of the time, it first waits long enough for them to save their terms.
     pub(super) fn restart(&self, servers: &[ServerId]) {
         let waits = self.chance(0.5);
         if waits {
@@ -358,8 +360,8 @@ impl<'a> Director<'a> {
         }
         for &server in servers {
             // Tell the checker about the crash, so that it requires the server to remember its term after the restart.
-            // A run with clock jumps, like this one, normally skips that check because it may also pause tasks. No task
-            // is paused here, so the check is valid.
+            // The tester skips this step in runs with clock jumps, because such runs may also pause tasks, and a pause
+            // can delay a save. This run has clock jumps but no task is paused here, so the check is valid.
             self.cluster.checker().tell(|history, now| {
                 history.elections.crashed(server, now);
                 Ok(())
@@ -377,8 +379,8 @@ impl<'a> Director<'a> {
 
     /// Drops all messages, and has a leader commit a command that all servers apply. Returns that leader.
     ///
-    /// This also checks that a lagging server can catch up without the help of further commands or a new snapshot,
-    /// because the servers get only that one command and take no snapshots.
+    /// The servers get only that one command, and take no snapshots. This therefore also checks that a lagging server
+    /// can catch up without further commands or a new snapshot.
     pub(super) fn synchronize(&mut self) -> Option<ServerId> {
         self.network.clear();
         let all = self.shuffled();
@@ -415,7 +417,7 @@ impl<'a> Director<'a> {
         self.cluster.leads(leader).then_some(leader)
     }
 
-    /// Lets a leader whose followers are up to date send heartbeats, and records their size.
+    /// Lets `leader` send heartbeats, and records the size of a heartbeat. The followers must be up to date.
     fn measure_heartbeat(&self, leader: ServerId) -> Option<()> {
         let all = self.all_but(&[]);
         self.network.exchange(leader, &all);

@@ -1,14 +1,16 @@
-//! Stepped scenes, which control the delivery of every message so that a server's unsafe decision has visible effects.
+//! Stepped scenes control the delivery of every message, so that a server's unsafe decision has visible effects.
 //!
 //! On a normal network, a server that makes a mistake is nearly always outvoted, or corrected by the next message.
-//! These scenes let only a minimal majority communicate at a time, and disconnect it at the worst moment. They deliver
-//! messages in rounds called *hops*: a request takes one hop, and its reply takes another. There are two such scenes:
+//! These scenes let only a minimal majority communicate at a time, and disconnect that majority at the worst moment.
+//! Messages are delivered in rounds called *hops*: a request takes one hop, and its reply takes another. There are two
+//! stepped scenes:
 //!
-//! - [`short_reigns`] is a random sequence of leaders that each last for only a few hops.
-//! - [`rules`] has a directed scenario for each safety rule, and runs it in each situation where the rule applies.
+//! - [`short_reigns`] is a random sequence of leaders. Each leader lasts for only a few hops.
+//! - [`rules`] has a directed scenario for each safety rule. The scenario runs in each situation where the rule
+//!   applies.
 //!
-//! Neither scene expects a particular outcome, so a solution that behaves differently is not penalized. Bugs are caught
-//! by the checker and the [disk probes](crate::torture::durability), which examine the applied entries and the leaders.
+//! Neither scene expects a particular outcome, so no solution is penalized merely for behaving differently. Instead,
+//! the checker and the [disk probes](crate::torture::durability) catch bugs by examining applied entries and leaders.
 
 pub(super) mod breakpoints;
 mod director;

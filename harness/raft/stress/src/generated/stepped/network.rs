@@ -147,7 +147,7 @@ impl<'a> SteppedNetwork<'a> {
     pub(in crate::generated) fn install_leader(&self, leader: ServerId) -> Term {
         let others = self.cluster.all_but(&[leader]);
         self.drop_pending();
-        // Try several times, because a server whose term is stale may only learn a newer term from its first attempts.
+        // Try several times. If the server's term is stale, its first attempts may fail and just teach it a newer term.
         for _ in 0..3 {
             hurry(self.cluster, leader);
             self.exchange(leader, &others);

@@ -1,4 +1,4 @@
-//! The short reigns scene, which elects dozens of leaders in a row. A *reign* is one leader's time in office. Each
+//! The "short reigns" scene, which elects dozens of leaders in a row. A *reign* is one leader's time in office. Each
 //! leader has only a bare majority, and lasts for only a few *hops* (rounds of message delivery).
 //!
 //! These leaders rarely have time to repair a follower's log, so the logs stay divergent, as in Figures 7 and 8 of the
@@ -27,8 +27,8 @@ struct Rates {
     restart: f64,
     /// The probability that most of a reign's undelivered messages stay in flight, and can arrive during a later reign.
     stragglers: f64,
-    /// The probability that a leader is replaced as soon as a new entry is applied. Its successor is elected by a
-    /// majority that excludes it.
+    /// The probability that a leader is replaced as soon as a new entry is applied. The old leader is not part of the
+    /// majority that elects the new one.
     takeover: f64,
 }
 
@@ -48,8 +48,8 @@ pub(in crate::generated) fn short_reigns(director: &mut Director<'_>) {
         snapshot: rate(part == Part::Snapshots, &[0.1, 0.3, 0.6]),
         restart: rate(part.has_crashes(), &[0.03, 0.1, 0.3]),
         stragglers: rate(true, &[0.1, 0.3, 0.7]),
-        // From 3C on, fewer takeovers are needed. The durability checks already simulate them, by restarting a majority
-        // from copies of its disks while the real leader keeps running.
+        // From part 3C on, fewer takeovers are needed, because the durability checks simulate takeovers too. Those
+        // checks restart a majority of the servers from copies of their disks, while the real leader keeps running.
         takeover: if part.has_crashes() { 0.2 } else { 0.7 },
     };
     let mut reigns = Reigns { director, rates, last_leader: None };
@@ -94,8 +94,7 @@ impl Reigns<'_, '_> {
         }
     }
 
-    /// Picks a bare majority. It usually excludes the last leader, which puts that leader's entries at risk of being
-    /// overwritten.
+    /// Picks a bare majority. The previous leader is usually left out, so that its entries may be overwritten.
     fn draw_majority(&self) -> Vec<ServerId> {
         let mut servers = self.director.shuffled();
         if self.director.chance(0.8) {
@@ -125,8 +124,8 @@ impl Reigns<'_, '_> {
         Some((leader, rival))
     }
 
-    /// Delivers one round of messages within the leader's group. Before that, it may submit a command, take a snapshot
-    /// or restart a member.
+    /// Delivers one round of messages within the leader's group. Before the round, this method may submit a command,
+    /// make a member take a snapshot, or restart a member.
     fn hop(&self, leader: ServerId, group: &[ServerId]) {
         let Reigns { director, rates, .. } = self;
         if director.chance(rates.command) {
@@ -164,7 +163,7 @@ impl Reigns<'_, '_> {
         });
     }
 
-    /// Lets a bare majority that excludes the leader elect a new leader and commit a command.
+    /// Picks a bare majority that excludes `leader`. Lets those servers elect a new leader and commit a command.
     fn take_over(&mut self, leader: ServerId) {
         let director = self.director;
         let mut group = without(&director.shuffled(), leader);
@@ -178,8 +177,8 @@ impl Reigns<'_, '_> {
         }
     }
 
-    /// Occasionally checks that the votes for `leader` were saved. It starts copies of a majority from their disks, and
-    /// fails the run if they elect a different server in the leader's term.
+    /// Occasionally checks that the votes for `leader` were saved. The check copies the disks of a majority and starts
+    /// new servers from the copies. The run fails if those servers elect a different leader for the same term.
     fn try_votes(&self, leader: ServerId, group: &[ServerId]) {
         let director = self.director;
         if !director.part.has_crashes() || !director.chance(0.1) {

@@ -1,11 +1,12 @@
 //! Triggers durability probes at the moments when they are most likely to find a bug.
 //!
-//! A probe restarts a majority from copies of its disks, and checks that no applied entry is lost. It costs as much as
-//! several elections. An entry is often at risk only until the next message, so randomly timed probes tend to miss.
+//! A probe restarts a majority of the servers from copies of their disks, and checks that no applied entry is lost. One
+//! probe costs as much as several elections. Randomly timed probes tend to miss bugs, because an entry is often at risk
+//! only until the next message.
 //!
-//! This module uses [marked commands](labtester::marks) to guess which entries each disk holds. After every save and
-//! every newly applied entry, it looks for a server that lacks the last applied entry but could still win an election.
-//! A correct Raft never has such a server. The guess may be wrong, so only the probe can fail the test.
+//! This module uses [marked commands](labtester::marks) to guess which entries each disk holds. Whenever a server saves
+//! its state or a new entry is applied, the module looks for a server that lacks the last applied entry but could still
+//! win an election. A correct Raft never has such a server. The guess may be wrong, so only a probe can fail the test.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +28,8 @@ pub(crate) struct Suspects(Mutex<Option<Disks>>);
 struct Disks {
     coverage: Arc<Coverage>,
     logs: Vec<SavedLog>,
-    /// The entry id that `start` returned for each marked command, indexed by the command's mark.
+    /// The entry id that Raft's `start` returned for each command. The index is the command's *mark*: a number embedded
+    /// in the command, so that it can be recognized on disk.
     entries: Vec<Option<EntryId>>,
     applied_terms: BTreeMap<LogIndex, Term>,
     last_applied: Option<AppliedEntry>,
@@ -83,8 +85,8 @@ impl Suspects {
         });
     }
 
-    /// Applies `change` to the tracked state. If a server that lacks the last applied entry then seems able to win an
-    /// election, runs a durability probe to check.
+    /// Applies `change` to the tracked state. Then looks for a server that seems able to win an election without the
+    /// last applied entry. If there is one, runs a durability probe to confirm the bug.
     fn update(&self, cluster: &Cluster, change: impl FnOnce(&mut Disks)) {
         let mut guard = self.0.lock();
         let Some(disks) = &mut *guard else { return };
@@ -103,16 +105,16 @@ impl Suspects {
 }
 
 impl Disks {
-    /// Looks for a server that lacks `entry` but could win an election (Raft 5.4.1). Returns that server, followed by
-    /// enough servers that would vote for it to form a majority.
+    /// Looks for a server that lacks `entry` but could win an election (Raft 5.4.1). Returns a majority: that server
+    /// first, and then servers that would vote for it.
     fn majority_without(&self, entry: EntryId) -> Option<Vec<ServerId>> {
         let mut servers: Vec<_> =
             (0..).zip(&self.logs).map(|(n, log)| (self.last(log), n)).collect();
         servers.sort_unstable();
         let needed = servers.len() / 2 + 1;
-        // `servers` is sorted by last log entry, so each server would vote for any later one. A server at position
-        // `needed - 1` or later therefore has enough votes to win. An earlier server can win only if its log equals the
-        // log at `needed - 1`, so earlier positions need no check.
+        // `servers` is sorted by last log entry, so each server would vote for any server after it in the list. Every
+        // server from position `needed - 1` onwards therefore has enough votes to win. Earlier positions need no check:
+        // a server there can win only if it has the same log as the server at `needed - 1`.
         let lacks_entry = |place: &usize| !self.holds(&self.logs[servers[*place].1], entry);
         let rival = (needed - 1..servers.len()).find(lacks_entry)?;
         Some(
@@ -143,7 +145,7 @@ impl Disks {
 impl SavedLog {
     fn read(disk: &Persister) -> SavedLog {
         let (state, snapshot) = disk.contents();
-        // The snapshot comes from the tester's own service, so it is known to begin with its last index.
+        // The tester's own service wrote the snapshot, so the format is known: it starts with the last included index.
         let snapshot = labgob::Decoder::new(&snapshot).decode().unwrap_or_default();
         SavedLog { snapshot, marks: marks::find(&state) }
     }

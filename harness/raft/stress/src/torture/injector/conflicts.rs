@@ -46,8 +46,9 @@ fn count_conflicts(
         return;
     }
     if view.term_at(index) != Some(term) {
-        // Only the old log's last entry, (`index`, `term`), is known, so the point of divergence is not. Count the
-        // indexes up to `index` that were certainly overwritten: those now missing, or with a term newer than `term`.
+        // The point of divergence is unknown, because only the old log's last entry, (`index`, `term`), was recorded.
+        // Count only the indexes up to `index` that were certainly overwritten. At such an index, the log now has
+        // either no entry or an entry with a term newer than `term`.
         let taken = (view.last_included.index.0 + 1..=index.0)
             .rev()
             .take_while(|index| view.term_at(LogIndex(*index)).is_none_or(|found| found > term))

@@ -21,16 +21,16 @@ use rand::RngExt as _;
 use super::{FaultInjector, Shared};
 use crate::torture::environment::SLOW_SAVE;
 
-/// The longest interval between two saves that count as one step of a server. No message arrives this quickly.
+/// Two saves belong to the same step of a server if they are at most this far apart. No message arrives this quickly.
 pub(super) const ONE_STEP: Duration = Duration::from_micros(50);
 
 /// Follow-up work that is handed to a tester task, because the code that injects a fault must not block.
 pub(super) enum Order {
     Restart(ServerId),
     CutOff(ServerId, Duration),
-    /// Submits a command to the leader, to race with a paused task.
+    /// Submits a command to the leader while a server's task is paused. The command then races with that task.
     Propose,
-    /// Checks that a majority that includes this server still has the last applied entry on disk.
+    /// Picks a majority that includes this server. Checks that the majority still has the last applied entry on disk.
     TryDisks(ServerId),
 }
 
@@ -109,8 +109,9 @@ impl FaultInjector {
         });
     }
 
-    /// Watches for saves that shrink the server's persisted state, since these may drop entries that it acknowledged.
-    /// After such a save, checks that a majority including this server still has the last applied entry on disk.
+    /// Watches for saves that make the server's persisted state smaller. Such a save may drop entries that the server
+    /// has acknowledged. After such a save, the tester picks a majority that includes this server, and checks that the
+    /// majority still has the last applied entry on disk.
     pub(super) fn try_disks_that_shrink(&self, server: ServerId) {
         if self.shared.environment.tried_on_disks == 0.0 {
             return;
@@ -122,8 +123,8 @@ impl FaultInjector {
             let (size, snapshots) = (disk.raft_state_size(), disk.snapshots());
             let (size_before, snapshots_before) =
                 std::mem::replace(&mut *last.lock(), (size, snapshots));
-            // Ignore a decrease of a byte or two, which may just be a cleared vote. Taking a snapshot routinely shrinks
-            // the state, so check only a small sample of the saves that include a new snapshot.
+            // Ignore a decrease of one or two bytes, because the server may only have cleared its vote. Saves that
+            // include a new snapshot routinely make the state smaller, so check only a small sample of those saves.
             let is_suspect = size + 2 < size_before
                 && (snapshots == snapshots_before || fate.at(disk.saves()).random_bool(0.03));
             if is_suspect {
@@ -174,8 +175,8 @@ impl FaultInjector {
             if shared.is_over() || last.lock().replace(now).is_none_or(|at| at + ONE_STEP < now) {
                 return;
             }
-            // Make a crash less likely with each pair of back-to-back saves, because some solutions save twice in most
-            // steps.
+            // Some solutions save twice in most steps. To limit their crashes, make each pair of back-to-back saves
+            // less likely to cause a crash than the previous pair.
             let n = seconds.fetch_add(1, Ordering::Relaxed);
             let mut rng = fate.at(n);
             if rng.random_range(0..n + 6) < 6

@@ -78,8 +78,9 @@ impl Traps {
 }
 
 impl FaultInjector {
-    /// Returns traps that pause a task between critical sections with probability 0.5, and when it wakes up with
-    /// probability `wakeups`. Returns `None` if the environment does not pause tasks.
+    /// Returns a handle for setting traps, which pause a server's tasks. A trap pauses a task with probability 0.5
+    /// between critical sections, and with probability `wakeups` when the task wakes up. Returns `None` if the
+    /// environment does not pause tasks.
     pub(crate) fn traps(&self, wakeups: f64) -> Option<Traps> {
         let stops_tasks = self.shared.environment.stopping_gaps > 0.0;
         stops_tasks.then(|| Traps { shared: Arc::clone(&self.shared), wakeups })
@@ -163,7 +164,8 @@ impl Stops {
         time::sleep(limited(Duration::from_micros(200))); // let the server handle the last message
     }
 
-    /// Decides whether an open trap catches the running task. If so, returns its server and the channel to wait on.
+    /// Decides whether the current trap, if one is set, pauses the running task. If so, returns the task's server and
+    /// the channel on which the task must wait.
     fn is_trapped(&self, opening: Opening) -> Option<(ServerId, Receiver<()>)> {
         let mut trap = self.shared.trap.lock();
         let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&opening))?;
@@ -177,8 +179,8 @@ impl Stops {
 
     fn wait_for_a_message(&self, server: ServerId, timeout: Duration) {
         let (bell, rings) = channel::bounded(1);
-        // Dropping the earlier sender wakes any other task of this server that is waiting here. That task was paused so
-        // that another could overtake it, and the current task has just done so.
+        // Another task of this server may already be waiting here. Dropping its sender wakes it. That earlier task was
+        // paused to let a later task overtake it, and the current task has just done so.
         let earlier = self.bells.lock()[server.0].replace(bell);
         drop(earlier);
         let _ = rings.recv_timeout(timeout);

@@ -1,9 +1,14 @@
 //! Checks the state that a server would recover if it crashed between two saves of one step (a *half step*).
 //!
 //! In the main run, the other servers nearly always outvote a server whose disk is inconsistent. This module therefore
-//! starts the server from that disk in a separate run, where it has the deciding vote. The candidate is another server,
-//! started from an earlier copy of its disk, and the rest of the majority has empty disks. As Figure 2 requires, the
-//! server must not vote twice in a term, or vote for a candidate whose log ends before the server's snapshot.
+//! holds a trial election in a separate run, where the server under test has the deciding vote:
+//!
+//! - The server under test starts from the disk state between the two saves.
+//! - The candidate is another server, which starts from an earlier copy of its own disk.
+//! - The remaining servers in the majority start with empty disks.
+//!
+//! As Figure 2 requires, the server under test must not vote twice in a term. It must also reject a candidate whose log
+//! is behind the server's snapshot.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -45,8 +50,8 @@ struct Server {
     term: Term,
     has_led: bool,
     saved_at: Option<Duration>,
-    /// The server's disk just before its latest save, if that save was not the first of its step. A crash in the middle
-    /// of the step would have left this state.
+    /// The server's disk just before its latest save. This is set only if the server had already saved in the same
+    /// step. A crash between the two saves would have left this state.
     half_step: Option<Saved>,
 }
 
@@ -94,8 +99,8 @@ impl Past {
         known.half_step.clone()
     }
 
-    /// Chooses earlier disk states of other servers to start candidates from. It picks the candidates that are the most
-    /// likely to make `voter` break `promise` by voting for them.
+    /// Chooses the candidates for trial elections. Each candidate is an earlier disk state of another server. Picks the
+    /// candidates that are most likely to win a vote from `voter` in violation of `promise`.
     fn choose_candidates(&mut self, voter: ServerId, promise: Promise) -> Vec<Saved> {
         let others = self.disks.iter().filter(|saved| saved.server != voter);
         let mut found: Vec<Saved> = match promise {
@@ -139,8 +144,8 @@ impl FaultInjector {
     }
 }
 
-/// Records a server's term and role. If the server has just left a term that it led, and saved more than once in doing
-/// so, checks the intermediate disk state.
+/// Records a server's term and role. When a leader moves to a newer term, it may save more than once. If it has just
+/// done so, this also checks the disk state between the saves.
 pub(super) fn on_change(
     cluster: &Cluster,
     past: &Mutex<Past>,
@@ -218,8 +223,8 @@ impl Promise {
                 format!("had voted for itself in {term}"),
                 format!("in {term}"),
             ),
-            // A candidate with a shorter log still deserves the vote if that log ends in a later term than the
-            // snapshot. `began_in <= id.term` rules that out.
+            // A candidate with a shorter log still deserves the vote if its last entry has a later term than the
+            // snapshot's last entry. The condition `began_in <= id.term` excludes such a candidate.
             Promise::Snapshot(id) if began_in <= id.term && first.index <= id.index => (
                 "a server rejects a candidate whose log is behind the server's snapshot, no matter \
                  when it crashes (Raft 5.4.1, Figure 13)",

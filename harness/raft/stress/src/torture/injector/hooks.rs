@@ -28,7 +28,8 @@ use crate::torture::environment::{CUT_OFF, Environment, SLOW_APPLY};
 /// How long a call from a service into its Raft server may take to return. This allows for pauses and slow disks.
 const RETURNS: Duration = Duration::from_secs(20);
 
-/// The maximum number of calls back into Raft. A limit is needed because each call adds another entry to apply.
+/// The maximum number of times that `maybe_call_back` calls into Raft. Each time, it submits a command, and applying
+/// that command can trigger another call.
 const CALLS_BACK: u64 = 200;
 
 /// How often a stalled service checks whether it may continue.
@@ -182,7 +183,7 @@ impl ApplyFaults {
         }
     }
 
-    /// Sometimes calls into Raft from the service, before the service receives its next message.
+    /// Sometimes makes the service call into Raft before the service receives its next message.
     fn maybe_call_back(&self, cluster: &Cluster, server: ServerId, index: LogIndex) {
         if !self.shared.is_over()
             && self.draws(server, index, Situation::CallsBack).is_some()
@@ -215,8 +216,8 @@ impl ApplyFaults {
             crashes.at(index.0.wrapping_mul(64) + server.0 as u64 * 4 + (met as u64 % 4));
         let Some(cluster) = self.cluster.upgrade() else { return };
         if fate.random_bool(self.shared.environment.chance(met))
-            // Limit the number of crashes. `fate` is the same after every restart, so the server would otherwise crash
-            // at the same command forever.
+            // Limit the number of crashes. The `fate` RNG gives the same result after every restart. Without a limit,
+            // the server would crash at the same command forever.
             && self.shared.coverage.count(met) < 20
             && cluster.choices().fault(Verb::Strike, || format!("{server}, {met:?}"))
         {

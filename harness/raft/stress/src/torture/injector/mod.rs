@@ -46,13 +46,13 @@ use super::environment::{Environment, Every};
 const NOT_OVER_RAFT: [Situation; 3] =
     [Situation::Operations, Situation::Retries, Situation::SlowApplies];
 
-/// Situations that cannot be counted in the key/value stress test. They require the tester to run the service or submit
-/// the commands, but that test uses the student's service, and its commands come from clients.
+/// Situations that cannot be counted in the key/value stress test. To count them, the tester must run the service or
+/// submit the commands. In this test, the service is the student's, and clients submit the commands.
 const NOT_OVER_THE_SERVICE: [Situation; 4] =
     [Situation::Stalls, Situation::CallsBack, Situation::CommandsTaken, Situation::CommandsLost];
 
-/// Situations that an injector created by `without_effects` does not count. Some can be counted only by observing every
-/// message, and the others only by a stress test's scenario.
+/// Situations that are not counted if the injector was created by `without_effects`. Counting some of them requires
+/// observing every message. The rest can be counted only by a stress test's scenario.
 const EFFECTS: [Situation; 13] = [
     Situation::ConflictsOfOne,
     Situation::ConflictsOfFew,
@@ -266,7 +266,7 @@ impl FaultInjector {
 
     /// Submits a command to every server that believes it is the leader. Does nothing in key/value tests.
     ///
-    /// The commands are submitted from a separate task, because that task may be paused while it is inside a server.
+    /// A task may be paused while it is inside a server's code, so a separate task submits the commands.
     fn propose(&self) {
         let is_raft = matches!(self.cluster.setup().service, ServiceKind::Tester { .. });
         if is_raft && !self.shared.is_over() {
@@ -280,7 +280,7 @@ impl FaultInjector {
     }
 }
 
-/// Returns all servers that believe they are the leader, and their terms, observed without side effects.
+/// Returns the term and ID of every server that believes it is the leader. This has no side effects on the run.
 pub(crate) fn leaders(cluster: &Cluster) -> Vec<(Term, ServerId)> {
     let leads = |server| {
         let (term, leads) = cluster.observe_state(server)?;

@@ -1,6 +1,7 @@
-//! Delivers late messages just after their receiver's role or term has changed.
+//! Delivers late messages just after their receiver changes role or term.
 //!
-//! That is when a stale message is most easily mistaken for a current one, and a random delay rarely hits that moment.
+//! At that moment, the receiver is most likely to mistake a stale message for a current one. A random delay rarely ends
+//! at exactly that moment.
 
 use labrt::rand::{Rng, stream};
 use labrt::time::Duration;
@@ -24,7 +25,8 @@ pub(crate) struct Lateness {
 }
 
 impl Lateness {
-    /// The setting for scenes that deliver late messages themselves.
+    /// The setting for scenes that choose when late messages arrive. Callers always wait for their replies, and a
+    /// change of role or term never triggers delivery.
     pub(crate) const AWAITED: Lateness =
         Lateness { is_awaited: 1.0, ends_at_victory: 0.0, ends_at_change: 0.0 };
 
@@ -54,8 +56,8 @@ impl Stragglers {
             return;
         }
         let (name, rng) = (cluster.name_of(server), &mut *self.rng.lock());
-        // Vary the delivery window, so that the late messages arrive before, among or after the replies to the requests
-        // that the server is about to send.
+        // The server is about to send requests. Vary the delivery window, so that the late messages arrive before,
+        // among or after the replies to those requests.
         let within = Duration::from_micros(pick(rng, &[(2, 100), (2, 2_000), (1, 20_000)]));
         let delivered = labrpc::harness::deliver_early(cluster.network(), |message| {
             let is_concerned = message.to == name || (leads && message.from == name);

@@ -18,12 +18,13 @@ use crate::text::{at, span};
 /// checked against this value instead, since a solution may need this much space regardless of its setting.
 const USUAL_LIMIT: usize = 1000;
 
-/// The number of writes to make before a long log counts as a failure. A correct log can stay long for a while: a
-/// service may check the log's size only after many entries, and Raft may retain some entries that its snapshot covers.
+/// The minimum number of writes before a long log counts as a failure. Even a correct solution's log can stay long for
+/// a while. A service may check the log's size only after many entries, and Raft may keep some entries that are already
+/// in its snapshot.
 const FEWEST_WRITES: u64 = 200;
 
-/// The number of writes after which the check stops. This many writes overflow a log that is never compacted, even with
-/// the smallest entries.
+/// The maximum number of writes that the check makes. Without compaction, this many writes push a log over its limit
+/// even if the entries are as small as possible.
 const MOST_WRITES: u64 = 3000;
 
 /// How long to pause when a log has reached its limit, in case the service checks the log's size on a timer.
@@ -45,9 +46,8 @@ impl Cluster {
     /// Calls `write` repeatedly until every server has saved a new snapshot, and checks that the logs are short once
     /// the cluster is idle. Does nothing if `max_raft_state` is `None`.
     ///
-    /// All servers must be up and connected, and all clients idle. `write` must perform one small operation that
-    /// changes the service's state, and must enforce its own timeout. The operation must not be one that the runner
-    /// can remove when it shrinks a failing run.
+    /// All servers must be up and connected, and all clients must be idle. `write` must change the service's state with
+    /// one small operation, and must enforce its own timeout. Shrinking must not be able to remove that operation.
     pub fn expect_compaction(&self, incarnations: Incarnations, write: &mut dyn FnMut()) {
         let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
         let _check = self.world().check("every server takes a new snapshot");
@@ -119,8 +119,8 @@ impl Filling<'_> {
         }
     }
 
-    /// Waits up to `length` for all servers to take a snapshot. If they do not, makes one more write and waits again,
-    /// because a service may check its timer only when it applies an entry.
+    /// Waits up to `length` for all servers to take a snapshot. If they do not, makes one more write and waits again.
+    /// The write is for services that check their snapshot timer only when they apply an entry.
     fn rest(&mut self, length: Duration) {
         poll(length, REST / 20, || self.is_over());
         if !self.is_over() {

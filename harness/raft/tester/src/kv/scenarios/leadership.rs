@@ -22,8 +22,8 @@ use crate::report::Failure;
 use crate::service::Hooks;
 use crate::text::{at, span};
 
-/// The timeout for an operation sent to a majority that may have lost its leader. It leaves time for one election and
-/// little more.
+/// The timeout for an operation when the majority may first have to elect a new leader. This leaves time for one
+/// election and little more.
 const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 
 /// How long to wait for a majority to elect a leader. This is usually enough even if only one of its servers can win.
@@ -36,7 +36,7 @@ const LATE: u64 = 3000;
 /// pending by then, the test assumes that the solution never gives up on requests.
 const LONGEST_KEPT: Duration = Duration::from_secs(2);
 
-/// The test pauses the leader from this long before it would give up on a request until this long after.
+/// Half the length of the leader's pause. The pause is centred on the moment when the leader would abandon a request.
 const AROUND: Duration = Duration::from_millis(8);
 
 /// How long a clerk may take to try every server, even if it retries the unreachable ones several times.
@@ -132,8 +132,8 @@ impl KvCluster {
     }
 
     fn lead_twice(&self, round: usize, pieces: &mut Vec<String>) {
-        /// The number of entries that each leader appends. The test needs a request from each leader at the same index.
-        /// One entry each would not ensure that, because the second leader's entries may start at any index.
+        /// The number of entries that each leader appends. The test needs both leaders to put a request at the same
+        /// index. One entry per leader would not ensure this, as the second leader's entries may start at any index.
         const ENTRIES: usize = 4;
         let first = self.expect_settled_leader();
         self.split_off(&[first]);
@@ -152,7 +152,7 @@ impl KvCluster {
         };
         let mut waiting = append(first, "first");
         self.sleep(Duration::from_millis(5));
-        // Connect `second` only to `first`, so that the entries that `second` appends reach no other server.
+        // Cut `first` and `second` off from the rest, so that `second` can send its new entries only to `first`.
         self.split_off(&[first, second]);
         waiting.extend(append(second, "second"));
         self.sleep(Duration::from_millis(150));
@@ -173,11 +173,12 @@ impl KvCluster {
         self.serve_all(waiting);
     }
 
-    /// Checks that servers keep working when the leader repeatedly abandons a request just as its entry is applied.
+    /// Checks that servers keep working when the leader repeatedly abandons a request just as the request's entry is
+    /// applied.
     ///
-    /// The test first measures the leader's request timeout, by delaying the followers' replies. It then sends more
-    /// requests, and stalls the service so that the first of them is applied exactly when the timeout expires. It also
-    /// pauses the leader briefly around that moment, so that the apply and the timeout can happen in either order.
+    /// The test first delays the followers' replies to measure the leader's request timeout. It then sends more
+    /// requests and stalls the service, so that the first request is applied exactly when the timeout expires. The test
+    /// also pauses the leader briefly around that moment, so that either the apply or the timeout can come first.
     pub fn expect_progress_after_abandoned_requests(&self) {
         const ROUNDS: usize = 8;
         self.set_patience(PATIENCE);
@@ -249,10 +250,11 @@ impl KvCluster {
         self.serve_all(puts);
     }
 
-    /// Checks that a deposed leader does not take late replies as proof of leadership and serve stale reads.
+    /// Checks that late replies do not cause a deposed leader to serve stale reads.
     ///
-    /// Delays the replies to a leader by several seconds, and then disconnects it. The replies still arrive, but prove
-    /// only that it was leader when they were sent. A new leader has executed operations in the meantime.
+    /// The test delays the replies to a leader by several seconds, and then disconnects the leader. A new leader
+    /// executes operations before the replies arrive. The old leader must not take the replies as proof that it still
+    /// leads: they prove only that it was leader when they were sent.
     pub fn expect_nothing_stale_by_late_answers(&self) {
         const READERS: usize = 4;
         let old = self.expect_settled_leader();
@@ -279,8 +281,8 @@ impl KvCluster {
         let since = Instant::now();
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.put("late", "new");
-        // The other readers may be stuck in a get that began before the put, and so may legally return the old value.
-        // Start one more get after the put, so that it is waiting when the late replies arrive.
+        // The other readers may be stuck in gets that began before the put. Those gets may legally return the old
+        // value. Start one more get after the put, so that this get is waiting when the late replies arrive.
         time::sleep_until(first_reply - A_MOMENT);
         readers.push(self.read_at(old, last_reader, "late"));
         self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
@@ -312,9 +314,9 @@ impl KvCluster {
 
     /// Checks that a leader does not serve stale reads after a pause.
     ///
-    /// Pauses the leader just after it sends an entry to a majority. The others elect a new leader and execute more
-    /// operations. When the old leader resumes, it sees that a majority has stored its entry and that a read is
-    /// waiting, but its data is out of date.
+    /// The test pauses the leader just after it sends an entry to a majority. The other servers elect a new leader and
+    /// execute more operations. When the old leader resumes, it sees that a majority has stored its entry and that a
+    /// read is waiting. By then, the old leader's data is out of date.
     pub fn expect_nothing_stale_from_a_sleeper(&self) {
         let sleeper = self.expect_settled_leader();
         let node = self.node(sleeper);
@@ -436,7 +438,7 @@ impl Awaited {
     }
 }
 
-/// Delays the next command applied by one server's service until the given instant.
+/// Makes one server's service wait until the given instant before it applies its next command.
 #[derive(Default)]
 struct ApplyDelay(Mutex<Option<(ServerId, Instant)>>);
 

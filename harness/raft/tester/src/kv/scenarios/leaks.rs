@@ -41,8 +41,8 @@ impl KvCluster {
         let began = sim::elapsed();
         let left = self.left_by_a_partition(CLIENTS);
         let allowed = self.allowed_waitables();
-        // Raft itself may leak during a partition, even without requests. Before failing, repeat the partition with no
-        // clients, and raise the limit by twice the amount that leaks then.
+        // Raft itself may leak during a partition, even without client requests. So before failing the test, repeat the
+        // partition with no clients to measure Raft's own leak. Raise the limit by twice that amount.
         if left <= allowed || left <= allowed + 2 * self.left_by_a_partition(0) {
             return;
         }
@@ -82,8 +82,8 @@ impl KvCluster {
         let begin =
             |n| self.client_of(&asked).begin(move |client| client.put("late", &format!("{n}")));
         let puts: Vec<Begun<()>> = (0..clients).map(begin).collect();
-        // The clients can also reach one follower, which would serve them if it became leader. Drop its requests, so
-        // that it cannot be elected.
+        // The clients can also reach one follower, which would serve them if it became leader. Drop the requests that
+        // this follower sends, so that it cannot be elected.
         let mute = self.lose_requests_of(&asked[1..]);
         self.sleep(ISOLATION);
         drop(mute);

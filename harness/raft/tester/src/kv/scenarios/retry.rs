@@ -42,9 +42,10 @@ enum Replies {
 }
 
 impl KvCluster {
-    /// Drops the reply to an executed append, and pauses its client while `scenario` runs. Then checks that the
-    /// client's retry is answered without being executed again. All servers must be up and connected before and after
-    /// `scenario`.
+    /// Lets an append execute, but drops the reply. The append's client stays paused while `scenario` runs, and then
+    /// retries. Checks that the servers answer the retry without executing the append again.
+    ///
+    /// All servers must be up and connected before and after `scenario`.
     pub fn hold_a_retry_during(&self, scenario: impl FnOnce()) {
         let mut reader = self.client();
         let held = (1..=MOST_REQUESTS).find_map(|request| self.hold(request, &mut reader));
@@ -60,13 +61,13 @@ impl KvCluster {
         if reader.get(&key).contains(PIECE) {
             self.expect_linearizable();
         }
-        // This append has the same key and value as the retry, but it is a new operation and must be executed.
+        // The next append has the same key and value as the retry. It is a new operation, so it must be executed.
         reader.append(&key, PIECE);
         reader.get(&key);
     }
 
-    /// Starts an append, and drops all replies from the clerk's `request`-th request onwards. Returns `None` unless
-    /// this leaves the append executed but unanswered.
+    /// Starts an append, and begins to drop replies when the clerk sends request number `request`. Returns `Some` only
+    /// if the append was executed but the clerk got no answer.
     fn hold(&self, request: u64, reader: &mut Client) -> Option<Held> {
         let mut client = self.client();
         let key = format!("retry{request}");

@@ -1,5 +1,5 @@
-//! Limits on an operation's cost in virtual time, messages and memory, including when the leader is repeatedly paused
-//! or there is no leader.
+//! Checks how much virtual time, how many messages and how much memory an operation needs. Some of the checks
+//! repeatedly pause the leader, or leave the cluster without a leader.
 //!
 //! The Go tests instead expect thirty operations per second of real time, a rate that depends more on the machine than
 //! on the service.
@@ -34,7 +34,7 @@ const MEAN_IN_GO: Duration = Duration::from_micros(33_334);
 /// The limit on the latency of a single operation. An operation that takes longer must have waited for a timeout.
 const LONGEST: Duration = Duration::from_millis(300);
 
-/// The maximum number of requests that a client may send for every ten operations. It needs only ten.
+/// The maximum number of requests that a client may send per ten operations. Each operation needs only one request.
 const CALLS_FOR_TEN: u64 = 13;
 
 /// How long the leader is paused after it sends a request. This is long enough for the reply to arrive in the meantime.
@@ -58,7 +58,7 @@ const REQUESTS_FOR_EACH_SERVER: u64 = 3;
 
 impl KvCluster {
     /// Runs sequential appends from one client to one key. Each append must be executed once, in order, quickly and
-    /// with few messages, and the servers must free the channels or condition variables that it waited on.
+    /// with few messages. The servers must free any channel or condition variable that they create for an append.
     ///
     /// The leader is last in the clerk's list of servers, so the clerk has to remember which server is the leader.
     pub fn expect_speed(&self, operations: u32) {
@@ -143,9 +143,9 @@ impl KvCluster {
 
     /// Checks that an operation is answered promptly even if its entry commits before the leader starts waiting for it.
     ///
-    /// One client writes throughout. Each time the leader sends a request, it has a 50% chance of being paused for long
-    /// enough that the reply arrives. When the leader resumes, the task that sent the request races with the handling
-    /// of the reply. In every third operation, one of the tasks in the leader's service is delayed as well.
+    /// One client writes throughout. After each request that the leader sends, the tester pauses the leader with a
+    /// probability of 50%. The reply arrives during the pause. When the leader resumes, the task that sent the request
+    /// races with the handling of the reply. In every third operation, a task in the leader's service is also delayed.
     pub fn expect_speed_of_a_leader_that_stutters(&self, operations: u32) {
         let leader = self.expect_settled_leader();
         let mut client = self.client();
@@ -198,8 +198,8 @@ impl KvCluster {
         flag
     }
 
-    /// Checks that a clerk pauses between retries while there is no leader. Restarts all servers disconnected from each
-    /// other, and heals the partition afterwards.
+    /// Checks that a clerk pauses between retries while there is no leader. To prevent elections, this method isolates
+    /// and restarts every server. It heals the partition afterwards.
     pub fn expect_few_requests_without_a_leader(&self) {
         self.disturb();
         self.servers().for_each(|server| self.crash(server));
@@ -240,8 +240,8 @@ impl KvCluster {
         client
     }
 
-    /// Sets an operation timeout so short that an operation fails if it waits for one of the solution's own timeouts.
-    /// Does nothing when running in real time, where a busy machine can delay operations.
+    /// Sets a short deadline for each operation. An operation that waits for one of the solution's own timeouts misses
+    /// this deadline and fails. Does nothing in real time, where a busy machine can delay operations.
     fn expect_no_timeouts(&self) {
         if self.time_is_free() {
             self.set_patience(LONGEST);

@@ -114,8 +114,8 @@ pub(super) fn acknowledged_only(
         director.compact(&[pivot]);
     }
     network.release(late)?;
-    // If the message just released was the request, the follower's reply is now pending. Usually deliver that reply,
-    // but sometimes leave it to be dropped below.
+    // `late` was either the request or its reply. If it was the request, the follower's reply is now in flight. Usually
+    // deliver that reply. Otherwise, `network.lose` drops it below.
     if director.chance(0.8) {
         director.deliver(&[follower], &[pivot]);
     }
@@ -146,8 +146,8 @@ pub(super) fn stale_replies(
         let entry = director.start(pivot, 3)?;
         director.await_request(link, Content::Entry(entry), Others::Arrive)?;
     }
-    // Delay the request (`hops` is 0), its reply (1) or neither (2). In the last case, the leader gets the
-    // acknowledgement in its first term, and must forget it when it is re-elected.
+    // `hops` selects what to delay: 0 for the request, 1 for the reply, and 2 for neither. If neither is delayed, the
+    // leader gets the acknowledgement in its first term. Once re-elected, it must forget that acknowledgement.
     let mut late = Some(network.delay(&[pivot], &[witness])?);
     let hops = director.draw(0..if context.path == SnapshotReply { 2 } else { 3 });
     if hops > 0 {
@@ -170,8 +170,8 @@ pub(super) fn stale_replies(
         director.compact(&[pivot]);
     }
     if hops == 0 || director.chance(0.5) {
-        // Tell `witness` about the new term. If it then answers a delayed request from the old term, its reply carries
-        // the new term.
+        // Tell `witness` about the new term. If `witness` later answers a delayed request from the old term, the reply
+        // will carry the new term.
         network.hop(pivot, &[witness]);
         director.lose_answers(&[witness], pivot);
     }

@@ -11,8 +11,8 @@ use super::{Cast, Context, Side};
 use crate::generated::links::MOMENT;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// Gives the pivot (the server under test) uncommitted entries that conflict with a new leader's log. That leader
-/// repairs the pivot's log. The servers of the far majority, which excludes that leader, then try to take over.
+/// Gives the pivot (the server under test) uncommitted entries that conflict with a new leader's log. The new leader
+/// repairs the pivot's log. Then a majority that includes the pivot, but not this leader, tries to elect another one.
 pub(super) fn conflict(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let is_follower = director.cluster.len() >= 5 && director.chance(0.7);
     let cast = if is_follower {
@@ -29,8 +29,10 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
     }
-    // Choose when the pivot restarts: before the leader repairs its log (0), right after that (1), or after the leader
-    // has relied on the pivot's acknowledgement to commit (2 or 3).
+    // Choose when the pivot restarts:
+    // - 0: before the leader repairs the pivot's log.
+    // - 1: right after the repair.
+    // - 2 or 3: after a commit that relied on the pivot's acknowledgement.
     let restarts_at = director.draw(0..4);
     let restart_at = |moments: Range<usize>| {
         if context.has(Restart) && moments.contains(&restarts_at) {
@@ -40,7 +42,7 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     restart_at(0..1);
     if context.has(EarlierTerm) && context.path != Snapshot && (is_follower || director.chance(0.3))
     {
-        // Let the pivot reject the leader's first request, then start an election before its log can be repaired.
+        // Let the pivot reject the leader's first request. Then start an election before the pivot's log is repaired.
         director.deliver(&[leader], &[pivot])?;
         let has_entries = [&[leader], &cast.far[..cast.far.len() - 1]].concat();
         director.elect_among(&director.all_but(&has_entries));
@@ -58,8 +60,8 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     director.deliver(&[leader], &[pivot])?;
 
     restart_at(1..2);
-    // If possible, commit without adding a new entry. A new entry would make the pivot save its log, which would hide a
-    // failure to save the log when the conflicting entries were replaced.
+    // If possible, commit without adding a new entry. The pivot may have failed to save its log during the repair. A
+    // new entry would make the pivot save again, and so hide that bug.
     if context.path == Snapshot || context.has(EarlierTerm) {
         director.commit(leader, &cast.near_majority())?;
     } else {
@@ -88,8 +90,9 @@ pub(super) fn follower_commit(
     let shared = director.applied(pivot);
     let entry = director.commit(leader, &others)?;
     if context.has(EarlierTerm) {
-        // Re-elect the leader, so that it must search backwards for the point where the pivot's log matches its own. If
-        // it searches past the start of its compacted log, it has to send a snapshot of entries that the pivot has.
+        // Re-elect the leader, so that it must search backwards for the last entry that it shares with the pivot. If
+        // the search reaches compacted entries, the leader has to send a snapshot. The pivot already has the entries
+        // in that snapshot.
         director.elect(leader, &others)?;
         if context.has(Compacted) {
             director.compact_to(leader, shared);
@@ -97,7 +100,7 @@ pub(super) fn follower_commit(
     }
     director.network.lose(|_| true);
     if context.path == Snapshot {
-        // The snapshot is delayed below, so that heartbeats overtake it.
+        // Wait until the leader sends a snapshot. The code below delays that request, so that heartbeats overtake it.
         director.await_snapshot(link, Others::Arrive)?;
     } else {
         director.await_request(link, Content::EntryOrSnapshot(entry), Others::Arrive)?;
@@ -117,12 +120,12 @@ pub(super) fn follower_commit(
 }
 
 /// Makes `leader` the pivot (the server under test), and gives it entries that it cannot commit. The other servers then
-/// elect a new leader from the near side of the `Cast`.
+/// elect a new leader, the first server in `Cast::near`.
 fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Option<Cast> {
     let cast = Cast::new(director, leader, Side::Pivot);
     let [pivot, leader, _] = cast.heads();
-    // Sometimes first commit an entry on a bare majority that includes the pivot. The pivot must keep that entry when
-    // it later discards its uncommitted entries.
+    // Sometimes, begin by committing an entry on a bare majority that includes the pivot. The pivot must keep that
+    // entry when it later discards its uncommitted entries.
     if director.chance(0.5) {
         director.commit(pivot, &cast.near_majority())?;
     }
@@ -170,7 +173,7 @@ pub(super) fn late_request(
     let [pivot, leader, _] = cast.heads();
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
-    // The request that is delayed below ends with this entry. The pivot will have the entry when that request arrives.
+    // `entry` is the last entry in the late request. The pivot will already have it when that request arrives.
     let entry = director.start(leader, director.draw(1..3))?;
     if context.path == Snapshot {
         director.exchange_until(leader, &others, || director.applied(leader) >= entry.id.index)?;
@@ -189,7 +192,7 @@ pub(super) fn late_request(
 
     director.commit(leader, &near_majority)?;
     if context.has(Compacted) {
-        // The pivot's own snapshot ends before, at or after the last entry in the late request.
+        // Let the pivot take a snapshot. The snapshot may end before, at or after the late request's last entry.
         director.catch_up(leader, &cast.pivots)?;
         let lag = director.draw(0..4).saturating_sub(1);
         cast.pivots.iter().for_each(|pivot| director.compact_before(*pivot, lag));
@@ -197,8 +200,8 @@ pub(super) fn late_request(
     if director.chance(0.3) {
         director.commit(leader, &near_majority)?;
     }
-    // Restart the pivot to reset its commit index. Otherwise, a solution that wrongly truncates its log on the late
-    // request, but never below the commit index, would keep most of its entries.
+    // Restart the pivot to reset its commit index. A buggy solution may truncate its log when the late request arrives,
+    // but stop at the commit index. Without the restart, such a solution would keep most of its entries.
     if context.has(Restart) {
         director.restart(&cast.pivots);
     }
@@ -222,8 +225,8 @@ pub(super) fn slow_service(
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
     let stall = director.cluster.stall_service(pivot);
-    // Each step gives the pivot an entry or a snapshot to apply. The stalled service takes the first, Raft blocks on
-    // sending the second to the service, and the rest queue up.
+    // Each step gives the pivot one item to apply: an entry or a snapshot. The stalled service accepts the first item.
+    // Raft then blocks while it sends the second item to the service, and the remaining items queue up.
     for step in 0..5 {
         let entry = director.commit(leader, &others)?;
         if step == 3 || director.chance(0.5) {
@@ -233,7 +236,7 @@ pub(super) fn slow_service(
         }
         director.network.exchange(leader, &[pivot]);
     }
-    // Let the stalled service take a snapshot, which is older than the snapshots that its Raft has installed.
+    // Let the stalled service take a snapshot. The pivot's Raft has already installed newer snapshots.
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
@@ -270,8 +273,8 @@ pub(super) fn lost_replies(
     director.deliver(&[leader], &[pivot])?;
     director.lose_answers(&[pivot], leader);
     context.compact_and_restart(director, &[pivot]);
-    // Usually wait for the leader to resend the same request, then deliver the request and its reply. If this step is
-    // skipped, the first reply that the leader gets from the pivot may be for a heartbeat.
+    // In most runs, wait for the leader to resend the same request, then deliver the request and its reply. In the
+    // other runs, the first reply that reaches the leader from the pivot may be a heartbeat reply.
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
         director.deliver(&[leader], &[pivot]);
         director.deliver(&[pivot], &[leader]);

@@ -84,8 +84,8 @@ struct Rule {
     /// The minimum number of times that the scenario runs per seed in each part. If the rule has fewer contexts than
     /// this, they are repeated with different random details.
     plays: usize,
-    /// The function that runs the scenario. It is passed the current leader, whose whole log every server has applied.
-    /// It returns `None` if it fails to set up the context.
+    /// The function that runs the scenario. Its last argument is the current leader. When the scenario starts, every
+    /// server has applied that leader's whole log. The function returns `None` if it fails to set up the context.
     play: fn(&Director<'_>, Context, ServerId) -> Option<()>,
 }
 
@@ -286,15 +286,16 @@ impl Context {
             Part::Elections => first_part == Part::Elections && !self.has(Restart),
             Part::Votes => first_part == Part::Elections && self.has(Restart),
             Part::Log => !self.has(Restart),
-            // 3C also runs the rules on how a leader commits entries, even those with no `Restart` condition. Its disk
-            // probes, which restart a majority from copies of their disks, help to catch violations.
+            // 3C also tests the rules about how a leader commits entries, even if a rule has no `Restart` condition.
+            // 3C's disk probes help to catch violations of those rules. A disk probe restarts a majority of the servers
+            // from copies of their disks.
             Part::Persistence if !conditions.contains(&Restart) => self.path == AppendReply,
             Part::Persistence => self.has(Restart),
         }
     }
 
-    /// Returns the contexts to run for each seed of a part. If a rule has fewer contexts than its `plays` field asks
-    /// for, they are repeated to reach that number.
+    /// Returns the contexts to run for each seed of a part. If a rule has fewer than `Rule::plays` contexts, its
+    /// contexts are repeated to reach that number.
     fn of(part: Part) -> Vec<Context> {
         let all: Vec<Context> = Context::all().filter(|context| context.is_in(part)).collect();
         let mut contexts = Vec::new();
@@ -367,8 +368,7 @@ pub(in crate::generated) struct Case {
 }
 
 impl Case {
-    /// Returns the runs of directed scenarios that are executed for each seed of a part, in addition to its random
-    /// runs.
+    /// Returns all the cases of a part. Each seed executes these cases in addition to the part's random runs.
     pub(in crate::generated) fn all(part: Part) -> Vec<Case> {
         let contexts = if part == Part::Votes { 0 } else { Context::of(part).len() };
         let cases = |servers| {
@@ -394,8 +394,8 @@ impl Case {
 
     /// Returns the sampling interval `n` for a cluster size: each seed runs every `n`-th context.
     ///
-    /// Larger clusters run only a sample, because they are slower. With four servers, the two majorities also overlap
-    /// in two servers (the pivots), and the second often masks a bug in the first.
+    /// Larger clusters are slower, so they run only a sample. Four servers run the smallest sample, because their two
+    /// majorities overlap in two servers (the pivots). The second pivot often masks a bug in the first pivot.
     fn one_in(servers: usize) -> usize {
         match servers {
             3 => 1,
@@ -432,8 +432,8 @@ impl Case {
                 let name = if cfg!(test) { &context.to_string() } else { "directed-scenarios" };
                 cluster.measures().count(name, 1);
             }
-            // `synchronize` commits a new command. If the scenario elected a leader that lacks an applied entry, that
-            // command overwrites the entry and exposes the bug.
+            // `synchronize` commits a new command. The scenario may have elected a leader that lacks an applied entry.
+            // In that case, the new command overwrites the entry and exposes the bug.
             leader = director.synchronize();
         }
     }
@@ -461,7 +461,7 @@ enum Side {
 }
 
 impl Cast {
-    /// Assigns the roles at random, except that `leader` becomes the first server of `side`.
+    /// Assigns the roles at random, except that the leader becomes the first server on the given side.
     fn new(director: &Director<'_>, leader: ServerId, side: Side) -> Cast {
         let mut pivots = director.shuffled();
         let outside = pivots.len() - director.majority();
@@ -503,8 +503,9 @@ impl Director<'_> {
     fn delay_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {
-            // Force a snapshot: let the follower store the entry but drop its reply, so that the leader thinks it still
-            // needs the entry. Then compact the entry out of the leader's log.
+            // Force the leader to send a snapshot. Let the follower store a new entry, but drop the follower's reply.
+            // The leader then thinks that the follower lacks the entry. Next, compact the entry out of the leader's
+            // log.
             let entry = self.commit(leader, &self.all_but(&[follower]))?;
             self.await_request(link, Content::Entry(entry), Others::Arrive)?;
             self.deliver(&[leader], &[follower])?;

@@ -11,8 +11,8 @@ use crate::generated::links::{HEARTBEAT, MOMENT};
 use crate::generated::stepped::breakpoints::Tracer;
 use crate::generated::stepped::director::{Content, Director, Others};
 
-/// The number of places at which a scenario may pause a server. They are the first pause points that the server's tasks
-/// reach after the scenario prompts it to act.
+/// The number of pause points that a scenario chooses from. The scenario prompts a server to act, and may then pause it
+/// at one of the first `POINTS` pause points that its tasks reach.
 const POINTS: usize = 6;
 
 /// Pauses one of the leader's tasks while it sends a request. Meanwhile the log advances, or another server takes over.

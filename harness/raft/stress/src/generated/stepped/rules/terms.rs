@@ -1,5 +1,5 @@
-//! Scenarios for the rules that a server adopts a newer term and rejects an older one (Raft 5.1; Figure 2, "All
-//! Servers").
+//! Scenarios that test two rules: a server adopts a newer term, and it rejects requests from an older term (Raft 5.1;
+//! Figure 2, "All Servers").
 
 use labrt::sim;
 use labtester::Failure;
@@ -41,8 +41,8 @@ pub(super) fn leader_steps_down(
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
-    // Half of the time, give the pivot (the server under test) three unreplicated entries. It then refuses to vote for
-    // the successor, and its log conflicts with the successor's.
+    // Half of the time, give the pivot (the server under test) three unreplicated entries. The pivot will then refuse
+    // to vote for the successor, and their logs will conflict.
     director.start(pivot, 3 * director.draw(0..2));
 
     network.lose(|_| true);
@@ -77,8 +77,8 @@ pub(super) fn follower_adopts_term(
     old_leader_returns(director, context, leader, context.path, Append)
 }
 
-/// The pivot (the server under test) learns the new term from a request of a random type. It then receives a request of
-/// type `context.path` from the old leader.
+/// The pivot (the server under test) learns the new term from a request of a random type. The old leader's request then
+/// reaches the pivot. `context.path` selects the type of this stale request.
 pub(super) fn follower_rejects_old_leader(
     director: &Director<'_>,
     context: Context,
@@ -129,8 +129,8 @@ fn old_leader_returns(
     let cast = Cast::new(director, leader, Side::Far);
     let (network, near_majority) = (&director.network, cast.near_majority());
     let [pivot, new, old] = cast.heads();
-    // If possible, elect the new leader without the old leader's vote, so that the old leader can be given an extra
-    // entry below. With that entry in its log, the old leader would refuse to vote for the new one.
+    // If possible, leave the old leader out of `voters`. The code below can then give the old leader an extra entry.
+    // That entry would make the old leader refuse to vote for the new leader.
     let voters = match director.all_but(&[pivot, old]) {
         _ if news == Vote => near_majority.clone(),
         rest if director.cluster.is_majority(&rest) => rest,
@@ -164,9 +164,9 @@ fn old_leader_returns(
     if news != Vote {
         hear_from_leader(director, (new, pivot), news, &voters)?;
     }
-    // Choose whether the new leader commits before or after the old leader's delayed requests arrive. If the pivot (the
-    // server under test) wrongly accepts them, both leaders can commit. In either order, the entry that was committed
-    // first is then overwritten.
+    // The new leader commits either before or after the old leader's delayed requests arrive. If the pivot (the server
+    // under test) wrongly accepts those requests, the old leader can commit too. Whichever leader commits second then
+    // overwrites the other's committed entry.
     let commits_first = director.chance(0.5);
     if commits_first {
         director.commit(new, &near_majority)?;
@@ -184,8 +184,8 @@ fn old_leader_returns(
     Some(())
 }
 
-/// Delivers one request from a new leader, elected by `voters`, to a server that has not yet heard of the leader's
-/// term. Fails the run if the server applies the leader's entry without adopting its term.
+/// Delivers one request from a new leader to a server that has not yet seen the leader's term. `voters` are the servers
+/// that elected the leader. Fails the run if the receiver applies the leader's entry but does not adopt the new term.
 fn hear_from_leader(
     director: &Director<'_>,
     link: (ServerId, ServerId),
@@ -205,9 +205,9 @@ fn hear_from_leader(
     };
     director.deliver(&[leader], &[server])?;
 
-    // If the server has just applied the entry, check that its term is at least the entry's term. A server that kept
-    // its old term could obey an old leader or keep leading. Provoking either would take five servers and several more
-    // faults, so check the term directly instead.
+    // If the server has just applied the entry, check that the server's term is at least the entry's term. A server
+    // that kept its old term could obey an old leader or keep leading. Exposing either mistake would take five servers
+    // and several more faults, so check the term directly instead.
     let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };

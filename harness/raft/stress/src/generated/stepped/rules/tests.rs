@@ -1,4 +1,4 @@
-//! Checks `raft/mutants/RULES.md` against the code, and against the runs that `cargo test` makes.
+//! Checks that `raft/mutants/RULES.md` agrees with both the code and the generated runs in `cargo test`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

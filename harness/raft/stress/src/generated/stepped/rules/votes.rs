@@ -14,8 +14,8 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let is_same = context.has(SameCandidate);
     let side = match context.path {
         AppendReply | SnapshotReply => Side::Pivot,
-        // With `SameCandidate`, `winner` also campaigns in the preliminary election below, so it cannot start out as
-        // the leader. `Side::Far` makes `rival` the leader instead.
+        // With `SameCandidate`, `winner` is also the candidate in the preliminary election below, so `winner` must not
+        // be the initial leader. `Side::Far` makes `rival` the initial leader.
         _ if is_same => Side::Far,
         _ => Side::Near,
     };
@@ -25,8 +25,8 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let (previous, other) = if is_same { (winner, rival) } else { (rival, winner) };
     let leader = if side == Side::Pivot { pivot } else { other };
 
-    // Prepare the message that `pivot` will receive after it votes. Depending on `context.path`, this is a request from
-    // `winner`, a request from the old leader, or a reply to one of the pivot's own earlier requests.
+    // Prepare the message that `pivot` will receive after it votes. Depending on `context.path`, the message is a
+    // request from `winner`, a request from the old leader, or a reply to an earlier request from `pivot`.
     let (mut old_request, mut own_request) = (None, None);
     match context.path {
         Append | Snapshot if director.chance(0.25) => {
@@ -54,7 +54,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
         director.start(rival, 1);
     }
 
-    // Hold a preliminary election with `previous` as the candidate. `pivot` votes for it, but the reply is lost.
+    // Hold a preliminary election, in which `pivot` votes for the candidate `previous`. The pivot's reply is lost.
     network.lose(|_| true);
     director.nominate(previous, director.next_term(&all), &all)?;
     if context.path == Vote && !is_same && director.chance(0.5) {
@@ -152,8 +152,7 @@ pub(super) fn shorter_log(
         director.nominate(rival, term, &all)?;
         let requests = director.network.delay(&[rival], &[pivot])?;
         if director.cluster.is_majority(&rest) {
-            // Elect `near` in the same term in which `rival` campaigns, so that the pivot's vote for `rival` is not
-            // cleared by a newer term.
+            // Elect `near` in the rival's term. A newer term would clear the pivot's vote for `rival`.
             director.nominate(near, term, &rest)?;
             director.network.release(requests)?;
             director.collect_votes(near, &rest)?;
@@ -166,7 +165,8 @@ pub(super) fn shorter_log(
 }
 
 /// Tests that a voter refuses a candidate whose log ends in an older term. `rival` appends entries that no other server
-/// has, and a majority without it commits a different entry in a newer term. Then `rival` campaigns.
+/// has. A majority of the servers, not including `rival`, then commits a different entry in a newer term. Finally,
+/// `rival` campaigns.
 pub(super) fn older_log(director: &Director<'_>, context: Context, leader: ServerId) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Far);
     let [pivot, near, rival] = cast.heads();
@@ -213,8 +213,8 @@ fn challenge_with_outdated_log(
     director.network.lose(|_| true);
     director.nominate(rival, director.next_term(&far_majority), &far_majority)?;
     let requests = director.network.delay(&[rival], &far_majority)?;
-    // If `pivot` is the leader, sometimes let it learn the new term from a reply to its heartbeat, before the rival's
-    // vote request arrives.
+    // If `pivot` is the leader, sometimes make it learn the new term before the rival's vote request arrives. It learns
+    // the term from the rival's reply to a heartbeat.
     if director.cluster.leads(pivot) && director.chance(0.5) {
         director.exchange_until(pivot, &[rival], || !director.cluster.leads(pivot));
     }
@@ -269,8 +269,8 @@ pub(super) fn stale_votes(
     let others = without(&all, pivot);
 
     director.nominate(pivot, director.next_term(&all), &all)?;
-    // If the cluster is large enough that one more vote is not a majority, sometimes let `pivot` receive one vote now.
-    // The other votes are delayed below.
+    // Sometimes let `pivot` receive one vote now. Do this only in a larger cluster, where that vote does not give
+    // `pivot` a majority. The other votes are delayed below.
     if cast.far.len() > 1 && director.chance(0.5) {
         director.deliver(&[pivot], &cast.far[1..])?;
         director.deliver(&cast.far[1..], &[pivot])?;
