@@ -266,8 +266,7 @@ impl KvClient {
             let traffic = traffic.lock()[name];
             let answer = Answer { output: as_output(result.clone()), traffic };
             history.lock().returned(id, sim::elapsed(), answer);
-            // Clone the operation, so that the history is not locked during the check. A failing check locks the
-            // history again.
+            // Clone the operation, so that the history is not locked while the `on_acknowledged` callback runs.
             let operation = history.lock()[id].clone();
             self.clients.check_answer(&operation);
             result

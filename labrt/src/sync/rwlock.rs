@@ -108,7 +108,7 @@ impl<T: ?Sized> RwLock<T> {
 
 /// Acquires the lock in a simulation, after the tasks that requested it earlier.
 ///
-/// Events and unwinding tasks cannot wait, so they skip the queue.
+/// Callbacks that the scheduler runs (`event::after`) and unwinding tasks must not block, so they skip the queue.
 #[track_caller]
 fn take_in_turn<G>(lock: Key, access: Access, try_take: impl Fn() -> Option<G>) -> G {
     let what = match access {

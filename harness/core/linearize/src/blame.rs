@@ -154,8 +154,8 @@ impl Blamer {
             returns.max().expect("a history without returns is legal")
         };
         let mut shorter = items.to_vec();
-        // Fast path: the last return among the operations in `self.conflict` is usually the first illegal return. To
-        // confirm that, check that the history is linearizable until just before it.
+        // Fast path: the history usually stops being linearizable when the last operation in `self.conflict` returns.
+        // To confirm that, check that the history is linearizable until just before then.
         for _ in 0..SHORTCUTS {
             let last = end(&self.conflict);
             cut(&mut shorter, last - 1);

@@ -118,8 +118,9 @@ impl Cuts {
         let bases = cuts.add_writes(puts, items);
         let pieces = cuts.add_writes(appends, items);
 
-        // `previous` is the answer that was split most recently. `spots[n]` identifies the `Value` for `previous[..n]`,
-        // as an index in `cuts.values`. `spots[n]` is `NONE` if that prefix cannot be split into writes.
+        // Split the text that each get returned into the writes that produced it. `previous` is the last text that was
+        // split. `spots[n]` describes its first `n` bytes: it is an index into `cuts.values`, or `NONE` if no sequence
+        // of writes produces those bytes.
         let mut spots = Vec::new();
         let mut previous: &[u8] = b"";
         for get in gets {

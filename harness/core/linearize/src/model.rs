@@ -92,8 +92,8 @@ pub trait Model {
         ""
     }
 
-    /// Returns `true` if `op` is read-only whenever its result is `output`. This must hold in `state`, and in every
-    /// state that is reachable from `state`.
+    /// Returns `true` if `op` cannot change the state when its result is `output`. Return `true` only if that holds
+    /// for `state` and for every state that is reachable from it.
     ///
     /// The search places such an operation as soon as the model accepts it, without backtracking.
     /// Returning `false` is always safe. Incorrectly returning `true` can make the checker reject a

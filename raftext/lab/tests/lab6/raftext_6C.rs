@@ -173,7 +173,7 @@ fn followers_answer_fresh_reads() {
         cluster.sleep(HEARTBEAT);
         drop(held);
 
-        // An isolated follower misses a write. Its read must be refused within 10 s.
+        // An isolated follower misses a write. Its read must neither return the old value nor block for more than 10 s.
         cluster.disconnect(follower);
         cluster.expect_agreement_of(2);
         cluster.expect_read_to_return(follower);

@@ -25,8 +25,8 @@ use crate::settings::variables::Values;
 /// resource held by this process.
 const SETUP: Duration = Duration::from_secs(10);
 
-/// Explains a failure in a child process, and returns the run's record with the explanation added. Returns `None` if
-/// the caller must explain the failure in this process instead.
+/// Starts a child process to explain a failure, and returns the run's record with the explanation added. Returns `None`
+/// if the caller must explain the failure in this process instead.
 pub(super) fn explain(failed: &RunRecord) -> Option<RunRecord> {
     let binary = env::current_exe().ok()?;
     let is_libtest = !worker::is_exclusive()

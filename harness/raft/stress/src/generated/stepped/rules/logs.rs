@@ -273,8 +273,8 @@ pub(super) fn lost_replies(
     director.deliver(&[leader], &[pivot])?;
     director.lose_answers(&[pivot], leader);
     context.compact_and_restart(director, &[pivot]);
-    // In most runs, wait for the leader to resend the same request, then deliver the request and its reply. In the
-    // other runs, the first reply that reaches the leader from the pivot may be a heartbeat reply.
+    // The server under test, `pivot`, has the entries, but its reply was lost. In most runs, the leader learns this
+    // from the reply to a resent request. In the other runs, it may learn it from the reply to a heartbeat.
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
         director.deliver(&[leader], &[pivot]);
         director.deliver(&[pivot], &[leader]);
