@@ -121,7 +121,7 @@ fn a_task_is_reported_twice() {
         // delayed. The second task's worker crashes. Both tasks are reassigned, and one of the retries crashes too.
         // The delayed report then arrives. The phase must not end until both tasks are really finished.
         let mut faults = vec![fault(phase, 0, AT_THE_REPORT, Late(until))];
-        faults.extend([1, 3].map(|task| fault(phase, task, IN_THE_CALL, Crash(SOON))));
+        faults.extend([1, 3].map(|attempt| fault(phase, attempt, IN_THE_CALL, Crash(SOON))));
         let mut plan = Plan { faults, demands: &[LONG_TIMEOUT], ..Plan::new(world, 2, 2, 5) };
         // Make the tasks slow in the phase that has no faults. Each of them must run only once, even though idle
         // workers keep asking for work.

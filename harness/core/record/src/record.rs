@@ -61,8 +61,9 @@ pub struct About {
 
 /// The result of running one test on one seed, in version 1 of the record format.
 ///
-/// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields. The harness
-/// uses a bare `Record` only where a released API or a stored file requires one.
+/// New code should use [`RunRecord`](crate::RunRecord), which wraps this type and adds the newer fields. Grading
+/// runs and sweep logs store a bare `Record`. A function that takes `&Record` accepts either type, because `RunRecord`
+/// dereferences to it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// Path of the test, such as `raft_3A::re_election`.
