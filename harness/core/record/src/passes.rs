@@ -63,7 +63,14 @@ impl Passes {
         }
         if width() < WIDTH {
             let column = width().saturating_sub(result.len() + 1);
-            return format!("{title:<column$.column$} {result}\n");
+            // Shorten a long title by whole words.
+            let mut title = title.as_str();
+            while title.chars().count() > column
+                && let Some((start, _)) = title.rsplit_once(' ')
+            {
+                title = start;
+            }
+            return format!("{title:<column$} {result}\n");
         }
         format!("{title:<62} {result}\n")
     }
