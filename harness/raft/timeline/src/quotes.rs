@@ -311,8 +311,7 @@ impl Tagger<'_, '_> {
         let role = if state.role == Role::Leader { " as its leader" } else { "" };
         let vote =
             state.vote.map_or("no vote".to_owned(), |candidate| format!("a vote for S{candidate}"));
-        let and = if state.base.0 > 0 { "," } else { " and" };
-        let what = format!("{verb} in T{}{role}, with {vote}{and} {}", state.term, contents(state));
+        let what = format!("{verb} in T{}{role}, with {vote} and {}", state.term, contents(state));
         if self.group.holds(event) || self.term == Some(state.term) {
             self.add(event, Weight::Holder, &what);
         }
@@ -538,10 +537,11 @@ impl Tagger<'_, '_> {
     }
 }
 
+/// Describes a server's log. It does not mention a snapshot, because a view cannot show whether one was saved.
 fn contents(state: &State) -> String {
     match state.base {
         (0, _) => log(state),
-        (index, _) => format!("a snapshot up to i{index} and {}", log(state)),
+        (index, _) => format!("{}, trimmed up to i{index}", log(state)),
     }
 }
 
