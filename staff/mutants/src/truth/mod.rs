@@ -26,7 +26,7 @@ use labspec::Conjunct;
 use parking_lot::Mutex;
 use timeline::fields::Fields;
 use timeline::model::FailureReport;
-use timeline::rules::{Finding, Rule, findings};
+use timeline::rules::{Act, Finding, Rule, findings};
 use timeline::{Diagnosis, Run};
 
 use crate::Options;
@@ -130,8 +130,9 @@ fn unconfirmed(Pair { with_view, without_view }: &Pair) -> Vec<String> {
         // Its hint names both reasons for an old term in a reply.
         let is_old_reply = (found.rule, real.rule) == (Rule::OnlyForward, Rule::NewerTerm);
         // Its hint names both reasons for a second vote after a restart.
-        let is_lost_vote =
-            (found.rule, found.index, real.rule) == (Rule::Persistence, None, Rule::OneVote);
+        let is_lost_vote = (found.rule, found.act, found.index)
+            == (Rule::Persistence, Act::Save, None)
+            && (real.rule, real.term) == (Rule::OneVote, found.term);
         real.server == found.server && (real.rule == found.rule || is_old_reply || is_lost_vote)
     };
     // A reply may grant a vote that the view never shows. The specification checks the reply too.
