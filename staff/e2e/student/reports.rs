@@ -263,15 +263,30 @@ fn a_task_that_ends_by_design_does_not_displace_the_real_hint() {
 
 #[test]
 #[ignore = "end to end"]
+fn a_task_that_ends_early_does_not_hide_a_missing_step() {
+    let labs = my_labs();
+    let timer = r#"shared.spawn("timer""#;
+    let task = r#"shared.spawn("warm-up", |_| labrt::thread::sleep(std::time::Duration::from_millis(50)));"#;
+    let _task = labs.replace("raft/src/raft.rs", timer, &format!("{task} {timer}"));
+    let deliver = "let deliver = state.has_committed()";
+    let _bug =
+        labs.replace("raft/src/raft.rs", deliver, &format!("{deliver} && state.is_leader()"));
+    let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3B::basic_agree");
+    report.has("the task 'warm-up'").has("hint check what a follower does with leaderCommit");
+    assert!(!report.field("debug").contains("@0.05"), "{}", report.0);
+}
+
+#[test]
+#[ignore = "end to end"]
 fn the_debugger_stops_in_the_task_that_exits() {
     let labs = my_labs();
-    let deadline = "state.timer_deadline = state.deadline();";
-    let exit = "if !state.is_leader() && state.leader().is_some() { return; }";
-    let _bug = labs.replace("raft/src/raft.rs", deadline, &format!("{deadline} {exit}"));
-    let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3A::re_election");
-    report.has("earlier on S").has("the task 'timer'");
+    let each = "for message in messages {";
+    let exit = "if matches!(message, raftapi::ApplyMsg::Command { index, .. } if index.0 == 2) { return; }";
+    let _bug = labs.replace("raft/src/raft.rs", each, &format!("{each} {exit}"));
+    let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3B::basic_agree");
+    report.has("earlier on S").has("the task 'applier'").lacks("hint check");
     let debug = report.field("debug").replace("cargo debug", "cargo debug --ex backtrace");
-    labs.ok(&debug).has("run_timer");
+    labs.ok(&debug).has("run_applier");
 }
 
 /// Panics from the second election on. The optimizer may merge the two calls into one that has no line.

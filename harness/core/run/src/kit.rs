@@ -65,6 +65,12 @@ pub trait Analysis {
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
+    /// Returns `true` if the suspected cause is that a server failed to do something.
+    #[doc(hidden)]
+    fn blames_omission(&self) -> bool {
+        false
+    }
+
     /// Discards the findings that blame a server for failing to do something. The runner calls this when it has found
     /// another explanation for such omissions, such as a task that exited.
     #[doc(hidden)]

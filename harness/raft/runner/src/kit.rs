@@ -167,6 +167,12 @@ impl Analysis for Analysed {
         self.explanation.add_beginning(&record());
     }
 
+    fn blames_omission(&self) -> bool {
+        let mut rest = self.explanation.clone();
+        rest.discard_omissions();
+        rest.cause() != self.explanation.cause()
+    }
+
     fn discard_omissions(&mut self) {
         self.explanation.discard_omissions();
     }

@@ -24,6 +24,9 @@ pub struct Exits {
     pub stop: Stop,
     /// Which tasks exited and when, as a sentence without its final period.
     pub text: String,
+    /// `true` if the server was doing some kind of work until one of these tasks exited, and never did it again.
+    /// Otherwise, the run does not show whether the exits matter.
+    pub has_ended_work: bool,
 }
 
 /// Describes the exited tasks of the first server that meets two conditions. The server must be involved in the
@@ -46,10 +49,24 @@ pub fn first(run: &Run) -> Option<Exits> {
         let (first, _) = exits().next()?;
         let node = group.peer(first.server?);
         // Name several exited tasks. The first exit may be harmless, and the last may just result from an earlier one.
-        let own = exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
-        let text = format!("on {node}, {}", list(own.map(|(_, text)| text)));
-        Some(Exits { stop: Stop { node, at: first.at }, text })
+        let own = || exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
+        let text = format!("on {node}, {}", list(own().map(|(_, text)| text)));
+        let has_ended_work = own().any(|(exit, _)| ends_work(group.run, exit));
+        Some(Exits { stop: Stop { node, at: first.at }, text, has_ended_work })
     })
+}
+
+/// Returns `true` if a server applied its last entry, or called one of its peers for the last time, shortly before one
+/// of its tasks exited.
+fn ends_work(run: &Run, exit: &Event) -> bool {
+    let last_apply = run.events.iter().rfind(|event| {
+        event.server == exit.server && matches!(event.what, EventKind::Applied { .. })
+    });
+    let last_calls = (0..run.servers).filter_map(|peer| {
+        run.calls.iter().rfind(|call| Some(call.from) == exit.server && call.to == peer)
+    });
+    let mut times = last_calls.map(|call| call.request.sent).chain(last_apply.map(|last| last.at));
+    times.any(|at| at + RECENTLY > exit.at && at <= exit.at + SLOW)
 }
 
 /// Returns `true` if a server kept doing all of its usual work after one of its tasks exited. In that case, the task

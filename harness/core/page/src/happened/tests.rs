@@ -384,6 +384,21 @@ fn a_task_that_ends_at_startup_or_on_another_server_is_not_blamed() {
 }
 
 #[test]
+fn an_exit_ends_work_only_if_the_work_went_on_until_then() {
+    let has_ended_work = |calls: &[Call], events: &[Event]| {
+        let exit = EventKind::Log { topic: EXITED.to_owned(), text: "a task exited".to_owned() };
+        let events = [events, &[event(5, Some(1), exit)]].concat();
+        exits::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).unwrap().has_ended_work
+    };
+    let applied = EventKind::Applied { index: 1, term: 1, command: String::new() };
+    assert!(has_ended_work(&[call(4, 1)], &[]));
+    assert!(has_ended_work(&[], &[event(5, Some(1), applied)]));
+    assert!(!has_ended_work(&[], &[]), "it never did anything");
+    assert!(!has_ended_work(&[call(1, 1)], &[]), "it had stopped long before");
+    assert!(!has_ended_work(&[call(4, 1), call(6, 1)], &[]), "it called again");
+}
+
+#[test]
 fn an_exited_task_is_blamed_only_if_its_server_neglects_some_work() {
     let is_blamed = |calls: &[Call], events: &[Event]| {
         let exit = EventKind::Log { topic: EXITED.to_owned(), text: "a task exited".to_owned() };

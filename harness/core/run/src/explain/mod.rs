@@ -207,7 +207,7 @@ impl TestCase {
             analysis.add_beginning(&|| self.recording(seed, &beginning, trace, verdict.as_ref()));
             analysis
         };
-        if contradiction.is_some() || exits.is_some() {
+        if contradiction.is_some() || exits.as_ref().is_some_and(|exits| exits.has_ended_work) {
             analysis.discard_omissions();
         }
         let blame = if run.is_vacuous { Blame::default() } else { analysis.explain(record) };
@@ -215,13 +215,17 @@ impl TestCase {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
             record.warnings.retain(|warning| Some(warning) != lock);
         }
-        // A background task may exit by design. So blame such an exit only if nothing else explains the failure.
-        if let Some(exits) = exits.filter(|_| blame.rule.is_none() && record.earlier.is_none()) {
-            record.earlier = Some(earlier(exits.stop.at, exits.text));
-            record.stop = stops.and(Some(exits.stop));
-        } else {
-            let violation = analysis.earlier_violation().or(contradiction);
-            record.stop = stops.and_then(|stops| stops.best(violation));
+        let violation = analysis.earlier_violation().or(contradiction);
+        record.stop = stops.and_then(|stops| stops.best(violation));
+        if let Some(exits) = exits.filter(|_| record.earlier.is_none()) {
+            // An exit can explain why a server did nothing, but not why it did something wrong.
+            if blame.rule.is_none() || analysis.blames_omission() {
+                record.earlier = Some(earlier(exits.stop.at, exits.text));
+            }
+            // The task may have ended by design, so the debugger goes there only if the report has no hint to follow.
+            if blame.rule.is_none() && record.stop.is_some() {
+                record.stop = Some(exits.stop);
+            }
         }
         let samples = when::samples(self, seed, options, run);
         let has_moment = when::has_moment(&samples);
