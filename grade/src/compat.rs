@@ -1,6 +1,5 @@
 //! Backward compatibility with earlier releases: their module paths, and the wording of their output files.
 
-pub(crate) mod adopt;
 pub(crate) mod wording;
 
 pub use crate::class::grade;

@@ -11,7 +11,7 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
     submissions_by(book, Marks::needs_attention)
 }
 
-pub(crate) fn submissions_by(book: &Gradebook, needs_staff: fn(&Marks) -> bool) -> Result<String> {
+pub(super) fn submissions_by(book: &Gradebook, needs_staff: fn(&Marks) -> bool) -> Result<String> {
     let parts = book.parts();
     let mut writer = writer();
     let mut header =

@@ -15,7 +15,7 @@ pub fn results(grade: &Grade) -> Result<String> {
 }
 
 /// Like [`results`], but the staff-only data lists the given `findings` instead of `grade.findings`.
-pub(crate) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
+pub(super) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
     let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;
         json!({

@@ -6,6 +6,7 @@
 //! Staff get the same data as text (`summary`) and as HTML (`page`). That data comes from `overview`, which covers the
 //! whole gradebook, and from `details`, which covers each grade.
 
+mod adopt;
 pub mod classroom50;
 pub mod csv;
 pub(crate) mod details;
@@ -85,7 +86,7 @@ impl Formats {
     }
 
     /// Renders a grade in every format. `preface` goes into the student's report.
-    pub(crate) fn of(&self, grade: &Grade, preface: &str) -> Result<Vec<Output<'_>>> {
+    fn of(&self, grade: &Grade, preface: &str) -> Result<Vec<Output<'_>>> {
         let output = |name, also, text| Output { name, also, text };
         let mut outputs = vec![
             output("results.json", self.gradescope.as_ref(), gradescope::results(grade)?),
@@ -102,12 +103,12 @@ impl Formats {
 }
 
 /// A grade in one format.
-pub(crate) struct Output<'a> {
+struct Output<'a> {
     /// The path within the submission's results folder.
-    pub(crate) name: &'static str,
+    name: &'static str,
     /// An additional path to write the text to, if one was given on the command line.
     also: Option<&'a PathBuf>,
-    pub(crate) text: String,
+    text: String,
 }
 
 /// Returns `true` if a file with these contents may be overwritten, because it is empty or holds results in a known

@@ -8,6 +8,7 @@ use std::time::Instant;
 use anyhow::Result;
 use parking_lot::Mutex;
 
+use super::adopt::{adopt_class, adopt_submission};
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
 use super::{FEEDBACK, Formats, Output, csv, page, report};
@@ -17,7 +18,6 @@ use crate::class::gradebook::{Gradebook, Marks, Standing};
 use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
 use crate::class::spreadsheet;
-use crate::compat::adopt::{adopt_class, adopt_submission};
 use crate::compat::wording::{as_released, with_released_layout, with_workspace_paths};
 use crate::files::ledger::{Ledger, checksum};
 use crate::files::{Files, read_json, replace_text, workspace};
@@ -240,7 +240,7 @@ impl Results {
 }
 
 /// Returns the names and contents of the class-wide files.
-pub(crate) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, String)>> {
+pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, String)>> {
     let (book, standings) = (overview.book, &overview.standings);
     let (grades, students) = (csv::submissions(book)?, csv::students_of(book, standings)?);
     let contents: [String; FILES.len()] = [

@@ -1,29 +1,31 @@
 //! Recognizes the grader's own files when an output folder has no checksums. Otherwise, those files would be mistaken
 //! for a user's files or edits.
+//!
+//! This module renders the current output formats, so it cannot be part of `compat`, which is a lower layer.
 
 use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
 
-use super::wording::{as_released, with_released_layout};
+use super::details::{AllDetails, Details};
+use super::overview::Overview;
+use super::results::{GRADE, class_files};
+use super::{FEEDBACK, Formats, csv, gradescope, stem};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::Grade;
 use crate::class::gradebook::{FINDINGS, Gradebook};
 use crate::class::reserved::{GRADEBOOK, SUMMARY};
 use crate::class::spreadsheet;
+use crate::compat::wording::{as_released, with_released_layout};
 use crate::files::ledger::Ledger;
 use crate::files::read_json;
-use crate::outputs::details::{AllDetails, Details};
-use crate::outputs::overview::Overview;
-use crate::outputs::results::{GRADE, class_files};
-use crate::outputs::{FEEDBACK, Formats, csv, gradescope, stem};
 
 /// Recognizes which class-wide files the grader wrote, when the output folder has no checksums. Such a folder comes
 /// from an earlier release, or was copied without its hidden files.
 ///
 /// A file counts as unedited if it can be regenerated from the gradebook and the grades.
-pub(crate) fn adopt_class(
+pub(super) fn adopt_class(
     ledger: &Ledger,
     book: &Gradebook,
     circumstances: &Circumstances,
@@ -86,7 +88,7 @@ fn with_commas(summary: &str) -> String {
 
 /// Like [`adopt_class`], but recognizes the files that the grader wrote for one submission. The replay files of failed
 /// tests cannot be regenerated for comparison, so they are recognized by name alone.
-pub(crate) fn adopt_submission(
+pub(super) fn adopt_submission(
     ledger: &Ledger,
     folder: &Path,
     grade: &Grade,
