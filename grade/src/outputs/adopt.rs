@@ -17,7 +17,7 @@ use crate::class::grade::Grade;
 use crate::class::gradebook::{FINDINGS, Gradebook};
 use crate::class::reserved::{GRADEBOOK, SUMMARY};
 use crate::class::spreadsheet;
-use crate::compat::wording::{as_released, with_released_layout};
+use crate::compat::wording::{as_released, with_released_layout, with_workspace_paths};
 use crate::files::ledger::Ledger;
 use crate::files::read_json;
 
@@ -114,17 +114,31 @@ pub(super) fn adopt_submission(
 }
 
 /// Records checksums for the file `name`. `versions` lists the texts that the grader may have written to it. Each text
-/// gets two checksums: one for the current wording, and one for the wording of earlier releases. The file counts as
-/// unedited if it matches any of these checksums.
+/// gets a checksum for the current wording, and one for each released wording. The file counts as unedited if it matches
+/// any of these checksums.
 ///
-/// If none matches, the file is assumed to be an edited copy of the last text in `versions`, in the earlier wording.
+/// If none matches, the file is assumed to be an edited copy of the last text in `versions`, in the oldest wording.
 /// [`Ledger::write_report`] uses that text to decide whether the file is up to date.
 fn adopt(ledger: &Ledger, name: impl AsRef<Path>, versions: &[impl AsRef<str>]) -> Result<()> {
     let current = versions.iter().map(AsRef::as_ref);
-    let all: Vec<_> = current.clone().map(str::to_owned).chain(current.map(as_released)).collect();
+    let wordings = [str::to_owned, with_workspace_paths, as_released];
+    let all: Vec<_> = wordings.iter().flat_map(|reword| current.clone().map(reword)).collect();
     ledger.adopt(name, &all)
 }
 
 fn adopt_as_it_is(ledger: &Ledger, name: &Path) -> Result<()> {
     fs::read(ledger.folder().join(name)).map_or(Ok(()), |contents| ledger.adopt(name, &[contents]))
+}
+
+#[test]
+fn a_report_that_cites_the_staff_workspace_is_not_edited() {
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = Ledger::new(folder.path());
+    let is_edited = |name: &str, text: &str| {
+        fs::write(folder.path().join(name), text).unwrap();
+        adopt(&ledger, name, &["see book/en/src/raft/3a.md"]).unwrap();
+        ledger.is_theirs(name).unwrap()
+    };
+    assert!(!is_edited("released.txt", "see raft/book/en/3a.md"));
+    assert!(is_edited("annotated.txt", "see raft/book/en/3a.md, and me"));
 }
