@@ -263,17 +263,20 @@ fn a_task_that_ends_by_design_does_not_displace_the_real_hint() {
 
 #[test]
 #[ignore = "end to end"]
-fn a_task_that_ends_early_does_not_hide_a_missing_step() {
+fn a_harmless_exit_does_not_hide_a_missing_step() {
     let labs = my_labs();
     let timer = r#"shared.spawn("timer""#;
-    let task = r#"shared.spawn("warm-up", |_| labrt::thread::sleep(std::time::Duration::from_millis(50)));"#;
+    let task = r#"shared.spawn("warm-up", |_| labrt::thread::sleep(std::time::Duration::from_millis(1000)));"#;
     let _task = labs.replace("raft/src/raft.rs", timer, &format!("{task} {timer}"));
     let deliver = "let deliver = state.has_committed()";
-    let _bug =
-        labs.replace("raft/src/raft.rs", deliver, &format!("{deliver} && state.is_leader()"));
+    let _bug = labs.replace(
+        "raft/src/raft.rs",
+        deliver,
+        &format!("{deliver} && (state.is_leader() || state.view().commit_index.0 < 2)"),
+    );
     let report = labs.fails("LAB_SHRINK=no LAB_WHEN=no cargo test raft_3B::basic_agree");
     report.has("the task 'warm-up'").has("hint check what a follower does with leaderCommit");
-    assert!(!report.field("debug").contains("@0.05"), "{}", report.0);
+    assert!(!report.field("debug").contains("@1.000"), "{}", report.0);
 }
 
 #[test]

@@ -13,6 +13,9 @@ use super::{EXITED, Group, RECENTLY, Subject};
 /// The length of a server's startup period. A task that exits within it may be just a startup task, and is ignored.
 const STARTUP: Micros = 1_000;
 
+/// Two steps of a server that are at most this far apart count as one moment.
+const PROMPTLY: Micros = 1_000;
+
 /// The maximum number of a server's exited tasks to name.
 const NAMED_EXITS: usize = 3;
 
@@ -51,22 +54,28 @@ pub fn first(run: &Run) -> Option<Exits> {
         // Name several exited tasks. The first exit may be harmless, and the last may just result from an earlier one.
         let own = || exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
         let text = format!("on {node}, {}", list(own().map(|(_, text)| text)));
-        let has_ended_work = own().any(|(exit, _)| ends_work(group.run, exit));
+        let has_ended_work = own().any(|(exit, _)| ends_work(group, exit));
         Some(Exits { stop: Stop { node, at: first.at }, text, has_ended_work })
     })
 }
 
-/// Returns `true` if a server applied its last entry, or called one of its peers for the last time, shortly before one
-/// of its tasks exited.
-fn ends_work(run: &Run, exit: &Event) -> bool {
+/// Returns `true` if a task exited at the very moment when its server stopped applying entries or calling a peer.
+fn ends_work(group: &Group<'_>, exit: &Event) -> bool {
+    let (run, Some(server)) = (group.run, exit.server) else { return false };
     let last_apply = run.events.iter().rfind(|event| {
         event.server == exit.server && matches!(event.what, EventKind::Applied { .. })
     });
-    let last_calls = (0..run.servers).filter_map(|peer| {
-        run.calls.iter().rfind(|call| Some(call.from) == exit.server && call.to == peer)
-    });
-    let mut times = last_calls.map(|call| call.request.sent).chain(last_apply.map(|last| last.at));
-    times.any(|at| at + RECENTLY > exit.at && at <= exit.at + SLOW)
+    let last_apply = last_apply.map(|event| event.at);
+    // An applier may also exit before its next entry, when the message that commits that entry wakes it.
+    let was_woken =
+        group.arrivals_at(server, exit.at.saturating_sub(PROMPTLY), exit.at).count() > 0;
+    if was_woken && last_apply.is_some_and(|at| at <= exit.at) {
+        return true;
+    }
+    let last_calls = (0..run.servers)
+        .filter_map(|peer| run.calls.iter().rfind(|call| (call.from, call.to) == (server, peer)));
+    let mut times = last_calls.map(|call| call.request.sent).chain(last_apply);
+    times.any(|at| at.abs_diff(exit.at) <= PROMPTLY)
 }
 
 /// Returns `true` if a server kept doing all of its usual work after one of its tasks exited. In that case, the task

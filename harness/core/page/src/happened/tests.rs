@@ -390,12 +390,16 @@ fn an_exit_ends_work_only_if_the_work_went_on_until_then() {
         let events = [events, &[event(5, Some(1), exit)]].concat();
         exits::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).unwrap().has_ended_work
     };
-    let applied = EventKind::Applied { index: 1, term: 1, command: String::new() };
-    assert!(has_ended_work(&[call(4, 1)], &[]));
-    assert!(has_ended_work(&[], &[event(5, Some(1), applied)]));
+    let applied = |second| {
+        event(second, Some(1), EventKind::Applied { index: 1, term: 1, command: String::new() })
+    };
+    let received = Call { to: 1, ..call(5, 0) };
+    assert!(has_ended_work(&[call(5, 1)], &[]));
+    assert!(has_ended_work(&[], &[applied(5)]));
+    assert!(has_ended_work(&[received], &[applied(2)]), "it exited when there was more to apply");
     assert!(!has_ended_work(&[], &[]), "it never did anything");
-    assert!(!has_ended_work(&[call(1, 1)], &[]), "it had stopped long before");
-    assert!(!has_ended_work(&[call(4, 1), call(6, 1)], &[]), "it called again");
+    assert!(!has_ended_work(&[call(4, 1)], &[applied(4)]), "it had already stopped");
+    assert!(!has_ended_work(&[call(5, 1), call(6, 1)], &[]), "it called again");
 }
 
 #[test]
