@@ -50,7 +50,7 @@ jobs:
       - name: The graded tests
         run: cargo test --locked
       - name: The runtime, with its watchdog
-        run: cargo test --locked -p labrt -p library-tests
+        run: cargo test --locked -p labrt -p labrpc -p labgob -p labfs -p kvraft
       - name: Grading
         run: |
           cargo test --locked -p grade --lib --test run --test outputs
@@ -66,7 +66,7 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal --component clippy --component rustfmt
       - run: rustup default 1.95
       - run: cargo test --locked
-      - run: cargo test --locked -p labrt -p library-tests
+      - run: cargo test --locked -p labrt -p labrpc -p labgob -p labfs -p kvraft
       - run: cargo doctor
       - run: cargo learn ../my-labs --labs 3
       - run: cargo submit

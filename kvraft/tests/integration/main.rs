@@ -1,5 +1,7 @@
 //! Clusters of a service on a simulated network.
 
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
 mod load;
 mod other_service;
 mod service;

@@ -1,4 +1,6 @@
 //! Tests of `labgob`.
 
+#![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "no simulation runs here")]
+
 mod hostile;
 mod round_trip;

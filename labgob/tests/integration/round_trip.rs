@@ -233,7 +233,7 @@ fn a_type_that_needs_a_self_describing_format_is_rejected() {
 
 #[test]
 #[should_panic(
-    expected = "a value of type libraries::labgob::round_trip::Unsized cannot be encoded: the length of a sequence"
+    expected = "a value of type integration::round_trip::Unsized cannot be encoded: the length of a sequence"
 )]
 fn a_value_that_cannot_be_written_is_named() {
     labgob::to_bytes(&Unsized);

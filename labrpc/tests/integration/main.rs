@@ -3,6 +3,8 @@
 //! A scenario that runs on both engines waits for events, instead of sleeping until they should have happened.
 //! Lower bounds on times hold on both engines. Upper bounds use [`at_most`].
 
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
 mod by_name;
 mod calls;
 mod conditions;

@@ -80,7 +80,7 @@ fn a_panic_in_a_handler_names_the_method_and_the_line() {
     for failure in failures {
         let report = failure.to_string();
         let place =
-            format!(" 'Junk.Name' (S2, spawned at staff/libraries/labrpc/mistakes.rs:{line})");
+            format!(" 'Junk.Name' (S2, spawned at labrpc/tests/integration/mistakes.rs:{line})");
         assert!(report.contains(&place), "{report}");
         assert!(report.contains("13 has no name"), "{report}");
     }
@@ -92,25 +92,25 @@ fn a_call_that_can_never_be_answered_says_why() {
     assert_fails(
         &Unknown,
         unchanged,
-        "C0 called Junk.Unknown of S0 with a libraries::labrpc::mistakes::Unknown, but the server has handlers \
+        "C0 called Junk.Unknown of S0 with a integration::mistakes::Unknown, but the server has handlers \
          only for Junk.Name, Junk.Length, Junk.Sleep",
     );
     assert_fails(
         &WrongName { text: Some("hello".to_owned()) },
         unchanged,
-        "C0 called Junk.Name of S0 with a libraries::labrpc::mistakes::WrongName, but the server's handler takes a \
-         libraries::labrpc::Name and cannot read it: 6 bytes are left over",
+        "C0 called Junk.Name of S0 with a integration::mistakes::WrongName, but the server's handler takes a \
+         integration::Name and cannot read it: 6 bytes are left over",
     );
     assert_fails(
         &WrongLength("hello".to_owned()),
         unchanged,
-        "C0 called Junk.Length of S0 with a libraries::labrpc::mistakes::WrongLength, but cannot read the reply as a \
+        "C0 called Junk.Length of S0 with a integration::mistakes::WrongLength, but cannot read the reply as a \
          core::option::Option<[u64; 4]>: expected 0 or 1 for an option, got 5",
     );
     let serve_nothing = |pair: &Pair| pair.network.serve(&pair.server, Service::new());
     assert_fails(&Name(1), serve_nothing, "but the server has no handlers");
     // The caller panics, at its own line.
-    assert_fails(&Unknown, unchanged, "staff/libraries/labrpc/mistakes.rs:");
+    assert_fails(&Unknown, unchanged, "labrpc/tests/integration/mistakes.rs:");
 
     // No caller waits for a late request, so its error fails the run where it arrives.
     let delay_requests = |pair: &Pair| {
@@ -141,7 +141,7 @@ fn a_request_that_cannot_be_encoded_is_reported_at_its_call() {
         const METHOD: &'static str = "Junk.Unsendable";
         type Reply = ();
     }
-    let place = format!("staff/libraries/labrpc/mistakes.rs:{}", line!() + 1);
+    let place = format!("labrpc/tests/integration/mistakes.rs:{}", line!() + 1);
     for failure in failures(|| _ = pair().end.call(&Unsendable::Skipped)) {
         assert_eq!(failure.place.as_ref(), Some(&place), "{failure}");
     }

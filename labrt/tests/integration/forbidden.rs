@@ -1,6 +1,7 @@
 //! `clippy.toml` forbids what would escape the simulation, and names what to use instead.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 /// Lab code that breaks the rules.
@@ -38,14 +39,14 @@ pub fn real_disk(path: &std::path::Path) {
 
 #[test]
 fn every_forbidden_item_is_found_with_its_reason() {
-    let root = testkit::root();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let read = |path| fs::read_to_string(root.join(path)).expect("clippy.toml");
     // Lab 1 has all rules, and more.
     let (general, rules) = (read("clippy.toml"), read("mr/clippy.toml"));
     for rule in general.lines().filter(|line| !line.starts_with('#')) {
         assert!(rules.contains(rule), "mr/clippy.toml lacks {rule}");
     }
-    let package = testkit::scratch!("forbidden");
+    let package = Path::new(env!("CARGO_TARGET_TMPDIR")).join("forbidden");
     fs::create_dir_all(package.join("src")).expect("the test's own directory");
     let manifest = "[package]\nname = \"forbidden\"\nedition = \"2024\"\n[workspace]\n";
     fs::write(package.join("Cargo.toml"), manifest).expect("writable");

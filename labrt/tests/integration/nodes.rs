@@ -196,7 +196,7 @@ fn a_destructor_that_cannot_lock_after_a_panic_fails_the_run_only() {
     let failure = outcome.result.expect_err("a task panicked");
     assert_eq!(failure.kind, FailureKind::Panic);
     assert!(
-        failure.to_string().contains("panicked: a bug, at staff/libraries/labrt/nodes.rs:"),
+        failure.to_string().contains("panicked: a bug, at labrt/tests/integration/nodes.rs:"),
         "{failure}"
     );
 }

@@ -24,8 +24,8 @@ fn overflows() {
 
 #[test]
 fn the_task_whose_stack_overflows_is_named() {
-    let text = errors_of("labrt::process::overflows");
-    let expected = "[0.020003s] task #1 'deep' (S5, spawned at staff/libraries/labrt/process.rs:";
+    let text = errors_of("process::overflows");
+    let expected = "[0.020003s] task #1 'deep' (S5, spawned at labrt/tests/integration/process.rs:";
     assert!(text.contains(expected), "{text}");
     assert!(text.contains(") overflowed its 256 KiB stack: check for infinite"), "{text}");
     assert!(text.contains("Aborting raft_3A::deep (seed 0x5eed)."), "{text}");
