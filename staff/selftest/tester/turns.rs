@@ -1,4 +1,4 @@
-//! Tests of a graded test that fails on a later seed: what its report quotes, and that it runs first next time.
+//! Tests the order in which tests run, and what a report quotes if a test fails on a later seed.
 
 use std::env;
 
@@ -6,7 +6,7 @@ use labrun::{Seed, Test, name_of_test};
 use labworld::{Failure, Premise};
 
 use super::screen::screen;
-use crate::child::command;
+use crate::child::{GRADED, command};
 
 const RUNS: Premise = Premise::new("the story runs", "nothing");
 
@@ -60,4 +60,24 @@ fn a_test_that_failed_last_time_has_its_verdict_first() {
 
     assert!(comes_first(&run("10")));
     assert!(!comes_first(&run("10")));
+}
+
+#[test]
+fn tests_run_in_the_order_of_the_course() {
+    let course = [
+        "raft_3A::re_election",
+        "raft_3A::many_elections",
+        "raft_3D::snapshot_basic",
+        "kvraft_4A::basic",
+        "alone::one_server_commits",
+    ];
+    // In another target folder, the binary finds no results of earlier runs.
+    let binary = testkit::scratch!("order/debug/deps").join("lab-0");
+    std::fs::hard_link(&GRADED.path, &binary).unwrap();
+    testkit::scratch!("order/lab");
+    let mut tests = command(binary);
+    tests.args(course).args(["--exact", "--test-threads=1", "LAB_RUNS=1"]);
+    let text = screen(tests);
+    let verdicts = course.map(|test| format!("test {test} ... ok\n")).concat();
+    assert!(text.contains(&verdicts), "{text}");
 }

@@ -1,4 +1,4 @@
-//! Stores each test's previous result, which determines the test order. This is only an optimization, so errors are
+//! Stores each test's previous result, which affects the test order. This is only an optimization, so errors are
 //! ignored.
 
 use std::fs;
@@ -8,14 +8,11 @@ use std::time::Duration;
 use labsupervisor::outcome::{Outcome, Status};
 use serde::{Deserialize, Serialize};
 
-/// A test's previous result, ordered so that tests with greater values should run first.
-///
-/// Tests that failed come first, because the student is waiting for their verdicts. Slow tests come next, so that a
-/// slow test is not left running alone at the end.
-#[derive(Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// A test's previous result.
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct LastTime {
     pub(crate) has_failed: bool,
-    took: Duration,
+    pub(crate) took: Duration,
 }
 
 pub(crate) fn of(test: &str) -> LastTime {

@@ -16,7 +16,7 @@
 //! - `functions.rs` collects the binary's tests, and runs one of them in a worker process. `dropped.rs` reports tests
 //!   that cannot run because their attribute requires libtest.
 //! - `dispatch` forwards filters to other test binaries: those of other labs, and unit tests.
-//! - `session.rs` runs the tests in the order chosen by `history.rs`, and `attempt.rs` supervises each test's worker.
+//! - `session.rs` orders the tests, using `history.rs`, and runs them. `attempt.rs` supervises each test's worker.
 //!   `statics.rs` decides whether a worker may run several seeds at once.
 //! - `formats.rs` prints results in libtest's formats, and `summary` prints the failure report.
 //! - `scoring.rs` computes the score from the source scan and the rubric, which `course.rs` reads.

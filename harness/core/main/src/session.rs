@@ -9,6 +9,7 @@ use std::{env, io, thread};
 
 use labrecord::{Seed, Verdict};
 use labrun::{Settings, variables};
+use labscan::test_names;
 use labsupervisor::arguments::{Arguments, Format, NO_SUPERVISOR};
 use labsupervisor::event::Session;
 use labsupervisor::loops::Loops;
@@ -141,6 +142,11 @@ pub(crate) fn run(
     })
 }
 
+/// Returns the tests in the order in which they start.
+///
+/// Tests that failed last time come first, because the student is waiting for their verdicts. The others follow the
+/// course part by part, and the ungraded ones come last, in the given order. With several slots, a part's slow tests
+/// start early, so that none is left running alone at the end.
 fn in_order(
     tests: &[&'static TestFn],
     arguments: &Arguments,
@@ -149,8 +155,13 @@ fn in_order(
     let mut tests = tests.to_vec();
     match arguments.shuffle_seed {
         Some(seed) => tests.sort_by_key(|test| Seed::derived(test.name(), seed)),
-        None if slots == 1 => tests.sort_by_cached_key(|test| !history::of(test.name()).has_failed),
-        None => tests.sort_by_cached_key(|test| Reverse(history::of(test.name()))),
+        None => tests.sort_by_cached_key(|test| {
+            let last_time = history::of(test.name());
+            let part = test_names::crate_and_part(test.name()).map(|(_, part)| part);
+            let slowest_first = (slots > 1).then_some(Reverse(last_time.took));
+            let place = part.map(|_| (test.file, test.line));
+            (!last_time.has_failed, part.is_none(), part, slowest_first, place)
+        }),
     }
     tests.into()
 }
