@@ -96,6 +96,7 @@ doctor: ## check this machine: toolchain, cores, memory, speed, determinism
 
 determinism: #: check that a seed gives the same run every time, in debug and release builds and on OS threads
 	LAB_CHECK=determinism cargo test
+	LAB_CHECK=determinism cargo test -- hunt:: search::
 	.ci/same-everywhere
 
 other-systems: #: check the builds for macOS and Windows; compare traces under wine and qemu (Debian, root): make other-systems ONLY=wine

@@ -20,5 +20,5 @@ fn two_commands_together() {
     });
 }
 
-/// The limits of a search, unless `LAB_SEARCH` and `LAB_DEVIATIONS` set others.
+/// The limits of `cargo test search`, unless `LAB_SEARCH` and `LAB_DEVIATIONS` set others.
 const LIMITS: Limits = Limits { runs: 4000, deviations: 3 };

@@ -18,7 +18,34 @@ use labtester::{Cluster, Failure};
 use raftapi::Persister;
 use raftapi::harness::Disk as _;
 
-use crate::child::{fails, report};
+use super::screen::screen;
+use crate::child::{GRADED, fails, report};
+
+#[test]
+fn hunts_and_searches_are_brief_and_silent_unless_requested() {
+    // Returns the output, and the number of runs that each test's record reports.
+    let explore = |request: &[&str]| {
+        let file = testkit::scratch!("brief").join("records.jsonl");
+        let others = ["raft_", "torture", "real", "kv", "snapshots", "together"];
+        let mut tests = GRADED.command();
+        tests.args(others.map(|other| format!("--skip={other}"))).arg("--test-threads=1");
+        tests.args(request).env("LAB_RECORDS", &file);
+        let text = screen(tests);
+        let runs = |line| {
+            let record: labrunner::Record = serde_json::from_str(line).unwrap();
+            record.warnings.iter().find_map(|note| note.split_once(" runs, ")?.0.parse().ok())
+        };
+        let records = std::fs::read_to_string(file).unwrap();
+        (text, records.lines().filter_map(runs).collect::<Vec<u64>>())
+    };
+
+    let (text, runs) = explore(&[]);
+    assert!(matches!(runs[..], [10..20, 100]) && !text.contains(" runs, "), "{runs:?}\n{text}");
+    let (text, runs) = explore(&["hunt"]);
+    assert!(matches!(runs[..], [100..120]) && text.contains(" outlines, "), "{runs:?}\n{text}");
+    let (text, _) = explore(&["--skip=hunt", "LAB_SEARCH=120"]);
+    assert!(text.contains("search::two_commands: 120 runs, "), "{text}");
+}
 
 #[test]
 fn a_find_is_shrunk_and_can_be_replayed() {

@@ -40,6 +40,9 @@ use crate::settings::Settings;
 /// The number of runs in a hunt, unless an environment variable sets a run limit or a time limit.
 const RUNS: u64 = 100;
 
+/// The number of runs in a hunt that nobody asked for. It then takes about as long as a graded test.
+const BRIEF_RUNS: u64 = 10;
+
 /// The number of runs between checks against the formal specification. A check needs a recording, so only one run is
 /// checked each time: the latest run that reached a new state.
 const SPEC_INTERVAL: u64 = 60;
@@ -70,8 +73,9 @@ pub(crate) fn hunt(
         Tried { points: run.happened.points, failure: run.signature }
     };
 
+    let usual = if case.explores_briefly(settings) { BRIEF_RUNS } else { RUNS };
     let most =
-        settings.search_runs.unwrap_or(if settings.hunt.is_some() { u64::MAX } else { RUNS });
+        settings.search_runs.unwrap_or(if settings.hunt.is_some() { u64::MAX } else { usual });
     let (began, mut saved) = (now(), now());
     let describe = |hunter: &Hunter| {
         let seconds = began.elapsed().as_secs_f64();

@@ -13,6 +13,9 @@ use crate::run::repeat::now;
 use crate::run::{RunOptions, TestCase};
 use crate::settings::Settings;
 
+/// The maximum number of runs in a search that nobody asked for. It then takes about as long as a graded test.
+const BRIEF_RUNS: u64 = 100;
+
 /// The result of a search: the failing run (or an arbitrary run if none failed), and a coverage summary.
 pub(crate) struct Found {
     pub(crate) seed: Seed,
@@ -28,8 +31,10 @@ pub(crate) struct Found {
 /// tried. Does nothing if the test runs in real time, because choices can only be forced in a simulation.
 pub(crate) fn search(case: &TestCase, seed: Seed, settings: &Settings, usual: Limits) -> Found {
     let began = now();
+    let runs =
+        if case.explores_briefly(settings) { usual.runs.min(BRIEF_RUNS) } else { usual.runs };
     let mut walk = Frontier::new(Limits {
-        runs: settings.search_runs.unwrap_or(usual.runs),
+        runs: settings.search_runs.unwrap_or(runs),
         deviations: settings.deviations.unwrap_or(usual.deviations),
     });
     let (mut failed, mut signature) = (None, None);
