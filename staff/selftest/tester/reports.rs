@@ -25,18 +25,22 @@ two leaders in one term
 #[test]
 fn a_pass_is_one_line_with_means() {
     let first: Record = serde_json::from_value(record()).unwrap();
-    let second = Record { virtual_seconds: 11.0, rpcs: 103, ..first.clone() };
+    let second = Record { virtual_seconds: 11.0, servers: 7, rpcs: 103, ..first.clone() };
     let mut passes = Passes::default();
     passes.add(first);
     passes.add(second);
     let line = passes.line();
     let expected = "Test (3A): initial election                                    \
-                    ... Passed --  10.5  3    102      2000     7   2 seeds\n";
+                    ... Passed --  10.5  5    102      2000     7   2 seeds\n";
     assert_eq!(line, expected);
+    let header = "Results (mean per seed)                                                   \
+                  seconds peers RPCs     bytes  cmds\n";
+    assert_eq!(passes.header().unwrap(), header);
 
     // Each test has its own process, so this affects no other.
     labrecord::set_width(100);
     assert_eq!(passes.line(), expected.replacen(&" ".repeat(18), "", 1));
+    assert_eq!(passes.header().unwrap(), header.replacen(&" ".repeat(18), "", 1));
 
     let title = "one election for each lost leadership, and no more".to_owned();
     let mut long = Passes::default();

@@ -187,4 +187,5 @@ Points: 5 of 5 in 3A
 ";
     assert!(text.ends_with(scores), "{text}");
     assert_eq!(text.matches("... Passed --").count(), 3, "{text}");
+    assert_eq!(text.matches("bytes  cmds\nTest (3A): ").count(), 1, "{text}");
 }

@@ -12,8 +12,8 @@ const ONE_LINE: usize = 100;
 /// The totals for one test's passing runs.
 #[derive(Debug, Default)]
 pub struct Passes {
-    /// The totals, stored in the first run's record. Each later run adds its times and its RPC, byte and command
-    /// counts. `None` until a run is added.
+    /// The totals, stored in the first run's record. Each later run adds its times and its server, RPC, byte and
+    /// command counts. `None` until a run is added.
     sums: Option<Record>,
     count: u64,
     cpu: (u64, u64),
@@ -34,6 +34,7 @@ impl Passes {
         };
         sums.virtual_seconds += record.virtual_seconds;
         sums.wall_seconds += record.wall_seconds;
+        sums.servers += record.servers;
         sums.rpcs += record.rpcs;
         sums.bytes += record.bytes;
         sums.commands += record.commands;
@@ -43,36 +44,35 @@ impl Passes {
     pub fn line(&self) -> String {
         let Some(sums) = &self.sums else { return String::new() };
         #[expect(clippy::cast_precision_loss, reason = "a mean is shown rounded")]
-        let [count, rpcs, bytes, commands] =
-            [self.count, sums.rpcs, sums.bytes, sums.commands].map(|sum| sum as f64);
-        let [seconds, rpcs, bytes, commands] =
-            [sums.virtual_seconds, rpcs, bytes, commands].map(|sum| sum / count);
-        let (title, servers) = (sums.heading(), sums.servers);
-        let seeds =
-            if self.count == 1 { format!("seed {}", sums.seed) } else { format!("{count} seeds") };
+        let [count, servers, rpcs, bytes, commands] =
+            [self.count, sums.servers as u64, sums.rpcs, sums.bytes, sums.commands]
+                .map(|sum| sum as f64);
+        let [seconds, servers, rpcs, bytes, commands] =
+            [sums.virtual_seconds, servers, rpcs, bytes, commands].map(|sum| sum / count);
+        let (title, seeds) = (sums.heading(), self.seeds());
         if sums.part.is_empty() {
             let means =
                 format!("{seconds:.1} virtual s, {rpcs:.0} messages, {commands:.0} operations");
             return format!("{title} ... Passed -- {seeds}; per run {means}\n");
         }
-        let means = format!("{seconds:5.1} {servers:2} {rpcs:6.0} {bytes:9.0} {commands:5.0}");
-        let result = format!("... Passed -- {means}   {seeds}");
-        if width() < ONE_LINE {
-            // Use two lines, as the Go tests do.
-            return format!("{}\n  {result}\n", wrap(&title, 2));
+        let means = format!("{seconds:5.1} {servers:2.0} {rpcs:6.0} {bytes:9.0} {commands:5.0}");
+        row(&title, &format!("... Passed -- {means}   {seeds}"))
+    }
+
+    /// Returns the column names for [`line`](Self::line). Outside a lab there are none: the line names its numbers.
+    #[doc(hidden)]
+    pub fn header(&self) -> Option<String> {
+        self.sums.as_ref().filter(|sums| !sums.part.is_empty())?;
+        let padding = " ".repeat(self.seeds().len());
+        let names = format!("           seconds peers RPCs     bytes  cmds   {padding}");
+        Some(row("Results (mean per seed)", &names).trim_end().to_owned() + "\n")
+    }
+
+    fn seeds(&self) -> String {
+        match &self.sums {
+            Some(only) if self.count == 1 => format!("seed {}", only.seed),
+            _ => format!("{} seeds", self.count),
         }
-        if width() < WIDTH {
-            let column = width().saturating_sub(result.len() + 1);
-            // Shorten a long title by whole words.
-            let mut title = title.as_str();
-            while title.chars().count() > column
-                && let Some((start, _)) = title.rsplit_once(' ')
-            {
-                title = start;
-            }
-            return format!("{title:<column$} {result}\n");
-        }
-        format!("{title:<62} {result}\n")
     }
 
     /// Returns the mean wall time of a run, in seconds.
@@ -86,4 +86,23 @@ impl Passes {
     pub fn effort(&self) -> Option<String> {
         effort_line([self.cpu])
     }
+}
+
+/// Lays out one row of the results table for the width of the terminal.
+fn row(mut title: &str, result: &str) -> String {
+    if width() < ONE_LINE {
+        // Use two lines, as the Go tests do.
+        return format!("{}\n  {result}\n", wrap(title, 2));
+    }
+    if width() < WIDTH {
+        let column = width().saturating_sub(result.len() + 1);
+        // Shorten a long title by whole words.
+        while title.chars().count() > column
+            && let Some((start, _)) = title.rsplit_once(' ')
+        {
+            title = start;
+        }
+        return format!("{title:<column$} {result}\n");
+    }
+    format!("{title:<62} {result}\n")
 }

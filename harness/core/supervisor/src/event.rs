@@ -55,8 +55,11 @@ pub enum Event {
     Began(Box<RunRecord>),
     /// The solution is about to run on this seed.
     Seed(Running),
-    /// The scenario passed on all seeds. Contains the result line to print, which includes the measurements.
-    Passed(String),
+    /// The scenario passed on all seeds. Contains the result line to print, and the names of its columns.
+    Passed {
+        line: String,
+        header: Option<String>,
+    },
     /// The mean CPU time per seed, in seconds.
     SecondsPerSeed(f64),
     /// The scenario failed. This is sent again once the failure has been explained.

@@ -28,6 +28,8 @@ pub struct Outcome {
     pub running: Option<Running>,
     /// The result lines of the scenarios that passed, one per scenario, including their measurements.
     pub passes: String,
+    /// The names of the columns in `passes`.
+    pub header: Option<String>,
     pub failed: Option<Failed>,
     /// `true` if a scenario has started but has no verdict yet. If this is still set when the test ends, the harness
     /// has failed.
@@ -56,13 +58,16 @@ impl Outcome {
     pub fn add(&mut self, event: Event) {
         match event {
             Event::Began(_) => self.lacks_verdict = true,
-            Event::Passed(_) | Event::Failed(_) => self.lacks_verdict = false,
+            Event::Passed { .. } | Event::Failed(_) => self.lacks_verdict = false,
             _ => {}
         }
         match event {
             Event::Began(about) => (self.about, self.failed) = (Some(*about), None),
             Event::Seed(running) => self.running = Some(running),
-            Event::Passed(line) => self.passes += &line,
+            Event::Passed { line, header } => {
+                self.passes += &line;
+                self.header = header;
+            }
             Event::Failed(failed) => (self.failed, self.running) = (Some(*failed), None),
             Event::Shrunk { shrunk, replay } => {
                 if let Some(failed) = &mut self.failed {

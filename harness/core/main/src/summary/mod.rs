@@ -38,6 +38,7 @@ pub(crate) fn print(
     if terminal::columns().is_none()
         || outcomes.iter().all(|outcome| outcome.status != Status::Failed)
     {
+        err(outcomes.iter().find_map(|outcome| outcome.header.as_deref()).unwrap_or_default());
         err(&outcomes.iter().map(Outcome::lines).collect::<String>());
     }
 

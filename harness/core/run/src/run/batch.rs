@@ -40,6 +40,7 @@ impl TestCase {
         let sampled = self.test.runs_per_seed.max(1);
         let planned = sampled + self.test.cases;
         let mut runs = 1;
+        let mut sizes = vec![total.measures.servers.load(Ordering::Relaxed)];
         while runs < planned || !unmet.is_empty() {
             if runs >= planned + FURTHER_RUNS {
                 // Report the first run as the failure. `total` now includes the later runs' statistics, so it no longer
@@ -61,9 +62,13 @@ impl TestCase {
             // With `LAB_TRACE=always`, the first run is later replayed to draw its timeline. The replay must have the
             // same trace hash as `total`. `add` would change the hash in `total`, so skip the call in that case.
             if options.settings.timelines != Timelines::Always {
+                sizes.push(run.measures.servers.load(Ordering::Relaxed));
                 total.add(run);
             }
         }
+        // Generated runs differ in their cluster size, so report the rounded mean.
+        let mean = (sizes.iter().sum::<usize>() + sizes.len() / 2) / sizes.len();
+        total.measures.servers.store(mean, Ordering::Relaxed);
         if runs > planned {
             total.situations.insert(FURTHER.to_owned(), runs - planned);
         }
