@@ -58,3 +58,13 @@ fn the_books_examples_of_own_tests_run() {
     let _module = labs.append("tests/lab/main.rs", "mod mine;");
     labs.ok("cargo test mine::").has("a_lost_leader_is_replaced ... ok");
 }
+
+#[test]
+#[ignore = "end to end"]
+fn a_forwarded_failure_has_one_closing_line_from_cargo() {
+    let labs = my_labs();
+    let _test = labs.append("tests/lab/raft_3A.rs", "#[test] fn doomed() { panic!() }");
+    let output = labs.join("raft").fails("cargo test 3A::doomed").0;
+    assert!(output.contains("doomed ... FAILED"), "{output}");
+    assert_eq!(output.matches("to rerun pass").count(), 1, "{output}");
+}

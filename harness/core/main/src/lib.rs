@@ -59,8 +59,12 @@ pub fn main() -> ExitCode {
         let message = terminal::fit(&format!("error: {error}\n"));
         let label = style("error").for_stderr().red().bold().to_string();
         terminal::err(&message.replacen("error", &label, 1));
-        ExitCode::from(FAILED)
+        failure()
     })
+}
+
+fn failure() -> ExitCode {
+    if dispatch::hand_over_failure() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
 fn run() -> Result<ExitCode> {
@@ -90,5 +94,5 @@ fn run() -> Result<ExitCode> {
         session::run(&tests, &arguments, &settings, binary.as_ref())
     })?;
     terminal::finish()?;
-    Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::from(FAILED) })
+    Ok(if has_passed { ExitCode::SUCCESS } else { failure() })
 }

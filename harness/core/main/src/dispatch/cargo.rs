@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{self, Command};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, io, thread};
@@ -19,6 +19,9 @@ pub(crate) const PASSED_ON: &str = "FILTERS_PASSED_ON";
 
 /// The value of [`PASSED_ON`] for a binary that is only asked to list its tests.
 const LISTING: &str = "listing";
+
+/// The environment variable that names the file for [`hand_over_failure`].
+const FAILURE_FILE: &str = "FILTERS_FAILURE_FILE";
 
 /// A test binary in the workspace.
 #[derive(Debug, PartialEq, Eq)]
@@ -49,6 +52,16 @@ pub(crate) fn stop_with_the_first_program(stop: &Arc<AtomicBool>) {
     }
 }
 
+/// Tells the parent test binary that tests have failed, by creating a file. Returns `false` if there is no such parent,
+/// or if the file cannot be created.
+///
+/// Otherwise the parent fails, and this binary should exit successfully. If both failed, each one's cargo would print a
+/// different command to rerun the tests.
+pub(crate) fn hand_over_failure() -> bool {
+    env::var_os(PASSED_ON).is_some()
+        && env::var_os(FAILURE_FILE).is_some_and(|file| File::create(file).is_ok())
+}
+
 impl Program {
     pub(super) fn of_lab(lab: &Lab) -> Program {
         Program { folder: lab.tests.clone(), target: format!("--test={}", lab.binary) }
@@ -59,8 +72,14 @@ impl Program {
         let mut cargo = cargo_test(&root.join(&self.folder))?;
         let (stdin, _open_while_this_lives) = io::pipe()?;
         cargo.stdin(stdin).args([&self.target, "--"]).args(arguments::words());
+        let failure = env::current_exe()?.with_extension(format!("failed-{}", process::id()));
+        // An interrupted process with the same ID may have left one behind.
+        let _ = fs::remove_file(&failure);
+        cargo.env(FAILURE_FILE, &failure);
         let status = cargo.status().map_err(|error| io_error("run", "cargo".as_ref(), &error))?;
-        Ok(status.success())
+        let has_failed = failure.exists();
+        let _ = fs::remove_file(&failure);
+        Ok(status.success() && !has_failed)
     }
 
     /// Returns the names of the binary's tests, ignoring the filters.

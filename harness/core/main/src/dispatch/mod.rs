@@ -14,7 +14,7 @@ use labsupervisor::arguments::Arguments;
 use labsupervisor::terminal::{err, fit};
 
 use self::cargo::Program;
-pub(crate) use self::cargo::{PASSED_ON, stop_with_the_first_program};
+pub(crate) use self::cargo::{PASSED_ON, hand_over_failure, stop_with_the_first_program};
 pub(crate) use self::sources::{attribute_names, is_test_attribute};
 use self::workspace::{Workspace, is_like_a_part, names};
 use crate::exit::{Conclusion, Result};
