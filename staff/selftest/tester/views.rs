@@ -5,6 +5,7 @@ use labtester::{Applied, Elections, Failure, Views};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
 
 use super::{S0, S1, ms};
+use crate::child::{GRADED, fails, on_one_line};
 
 /// Returns the view of a follower in T2 whose log has entries of these terms, of which the first `commit` are
 /// committed.
@@ -148,4 +149,18 @@ fn servers_that_have_sent_nothing_are_not_said_to_hide_their_views() {
         cluster.finish();
         assert_eq!(*cluster.measures().notes.lock(), [""; 0]);
     });
+}
+
+#[test]
+fn a_missing_view_is_mentioned_only_after_a_failure() {
+    let failed = fails(labsystem::lab("self", "no view"), &[("LAB_VIEW", "no")], |cluster| {
+        cluster.expect_one_leader();
+        Failure::safety("a rule").always().raise();
+    });
+    let failed = on_one_line(failed);
+    assert!(failed.contains("view() returns None"), "{failed}");
+
+    let passed = GRADED.command().args(["3A::re_election", "LAB_VIEW=no"]).output().unwrap();
+    let passed = on_one_line(passed);
+    assert!(passed.contains("1 passed") && !passed.contains("view()"), "{passed}");
 }

@@ -39,6 +39,12 @@ pub trait Kit: Debug + Sync {
         &()
     }
 
+    /// Returns `true` if a run's remarks are printed when it passes. A failure report always includes them.
+    #[doc(hidden)]
+    fn remarks_on_passes(&self) -> bool {
+        true
+    }
+
     /// Unused: the runner never calls this method, because it groups failures by title alone.
     #[doc(hidden)]
     fn early_cause(&self, beginning: &Run) -> Option<&'static str> {

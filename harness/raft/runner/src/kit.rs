@@ -54,6 +54,12 @@ impl Kit for RaftKit {
         &timeline::Raft
     }
 
+    /// The tester's remarks say that `view` is missing or unusable. It is optional, so that matters only to someone who
+    /// has a failure to understand.
+    fn remarks_on_passes(&self) -> bool {
+        false
+    }
+
     fn check(&self, recording: &Run) -> Conformance {
         let mut all = Conformance { refusal: None, unchecked: Vec::new() };
         for (group, run) in clusters(recording) {

@@ -46,7 +46,7 @@ impl TestCase {
             // A violation that only `view` reveals does not fail a run by default, so the rerun command sets
             // `LAB_VIEW=strict`.
             let strict = || Values::from_env().with("LAB_VIEW", "strict");
-            notes::print(&self.name, &run.measures, || self.rerun(which, &record, &strict()));
+            notes::print(self, &run.measures, || self.rerun(which, &record, &strict()));
             return record;
         };
         let mut report = failure.report(self.rerun(which, &record, &Values::from_env()));

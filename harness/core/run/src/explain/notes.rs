@@ -7,14 +7,19 @@ use labsupervisor::worker::{self, say};
 use labworld::Measures;
 use labworld::note::{Flaw, Note};
 
+use crate::run::TestCase;
+
 /// Prints the notes for a passing run, skipping notes that have already been printed.
 ///
 /// `rerun` returns a command that reproduces the run with strict view checks. The test then fails on a violation even
 /// if only a server's `view` reveals the violation.
-pub(super) fn print(test: &str, measures: &Measures, rerun: impl Fn() -> String) {
+pub(super) fn print(case: &TestCase, measures: &Measures, rerun: impl Fn() -> String) {
+    let test = &case.name;
     let line = |text: &str| wrap(&format!("  {test}: {text}"), 4) + "\n";
-    for remark in measures.remarks.lock().iter() {
-        say(&line(remark), Some(remark));
+    if case.test.kit.remarks_on_passes() {
+        for remark in measures.remarks.lock().iter() {
+            say(&line(remark), Some(remark));
+        }
     }
     for note in measures.noted() {
         let text = note.to_string();

@@ -10,7 +10,7 @@ use crate::output::log;
 use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::LogSettings;
 
-const CHANGED: &str = "warning: this seed runs differently without LAB_LOG, and the verdict is for the run without \
+const CHANGED: &str = "this seed runs differently without LAB_LOG, and the verdict is for the run without \
     it. Either a log call's arguments have side effects, such as taking a lock, or the code is nondeterministic.";
 
 impl TestCase {
@@ -59,7 +59,7 @@ impl TestCase {
         }
         let failure =
             logged.failure.map(|failure| format!(" The logged run failed: {}.", failure.title));
-        let warning = CHANGED.to_owned() + &failure.unwrap_or_default();
+        let warning = format!("warning: {}: {CHANGED}{}", self.name, failure.unwrap_or_default());
         worker::say(&(wrap(&warning, 4) + "\n"), Some(CHANGED));
         Ok(plain)
     }

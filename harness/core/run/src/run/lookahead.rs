@@ -59,7 +59,7 @@ impl Lookahead {
 
     /// Returns the result of the next seed. `run_here` must run that seed on the calling thread. It is called if there
     /// is no result from the pool, or to rerun a failure.
-    pub(super) fn next(&mut self, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
+    pub(super) fn next(&mut self, test: &str, run_here: impl Fn() -> (Seed, Run)) -> (Seed, Run) {
         let Some(results) = self.results.pop_front() else { return run_here() };
         let received = results.recv();
         self.results.push_back(results);
@@ -78,7 +78,7 @@ impl Lookahead {
                     Ok((seed, run)) if run.cause == Some(Cause::TooManyTasks) => {
                         if alone.1.failure.is_none() {
                             let warning = format!(
-                                "warning: seed {seed} had too many tasks while other seeds were running, but passes alone"
+                                "warning: seed {seed} of {test} had too many tasks while other seeds were running, but passes alone"
                             );
                             worker::say(&(wrap(&warning, 4) + "\n"), Some(&warning));
                         }
