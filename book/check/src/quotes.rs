@@ -25,7 +25,17 @@ pub(crate) fn check(root: &Path) -> Vec<String> {
 
 /// Returns the first part of a quotation that the source does not contain after the previous parts. Parts are separated
 /// by empty lines. Indentation, doc comments and the opening brace of a body are ignored.
+///
+/// A quotation may instead list signatures, each on one line that ends with `;`.
 fn missing(quotation: &str, source: &str) -> Option<String> {
+    if quotation.lines().all(|line| line.starts_with("pub fn ") && line.ends_with(';')) {
+        // Undo rustfmt's wrapping of long signatures.
+        let compact = |code: &str| code.split_whitespace().collect::<String>().replace(",)", ")");
+        let source = compact(source);
+        let is_defined = |line: &str| source.contains(&(compact(line.trim_end_matches(';')) + "{"));
+        return quotation.lines().find(|line| !is_defined(line)).map(str::to_owned);
+    }
+
     let plain = |line: &str| line.trim().trim_end_matches('{').trim_end().to_owned();
     let is_code = |line: &String| !line.is_empty() && !line.starts_with("///");
     let source: Vec<String> = source.lines().map(plain).filter(is_code).collect();
@@ -44,6 +54,15 @@ fn missing(quotation: &str, source: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_signature_must_match_in_full_however_it_is_wrapped() {
+        let source = "pub fn a(\n    n: u8,\n) -> u8 {\n    n\n}\npub fn b() {}\n";
+        assert_eq!(missing("pub fn a(n: u8) -> u8;\npub fn b();\n", source), None);
+        for outdated in ["pub fn a(n: u8);", "pub fn a(n: u16) -> u8;", "pub fn c();"] {
+            assert_eq!(missing(outdated, source), Some(outdated.into()));
+        }
+    }
 
     #[test]
     fn parts_must_be_in_order() {
