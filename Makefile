@@ -34,10 +34,17 @@ learn: ## create your lab folder, update it, or add labs to it: make learn DIR=.
 	cargo test $@
 $(foreach lab,0 1 2 3 4 5 6 7 8 9,$(eval $(lab)%: ; cargo test $$@))
 
-test: #: run the tests of every crate, except the ignored slow ones
+test: #: run the tests of every crate, except the end-to-end and slow ones
 	cargo test --workspace
 
-e2e: #: run the end-to-end tests as a student, an instructor and an engineer (Linux): make e2e ONLY=student
+e2e: #: run the end-to-end tests, which are those of the next two commands (Linux): make e2e ONLY=student::
+e2e: e2e-grader e2e-users
+
+e2e-grader: #: run the tests of the grader and the autograder packages that run a compiler (needs strace and unzip)
+	cargo build --workspace --example grade # for the packages' tests
+	cargo test --workspace --test commands --test platforms -- --ignored --skip ::slow_ $(ONLY)
+
+e2e-users: #: run the real commands as a student, an instructor and an engineer would
 	scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && chmod 755 "$$scratch" && \
 	    E2E_DIR=$${E2E_DIR:-$$scratch} cargo test --workspace --test e2e -- --ignored --test-threads=1 $(ONLY)
 
@@ -181,10 +188,10 @@ attacks: #: grade submissions that try to cheat (several minutes)
 	cargo test -p grade --test attacks --test real -- --ignored
 
 class-trials: #: grade a toy class of 200, interrupt grading runs, and run the Slurm jobs (as root; needs slurm-wlm and strace)
-	cargo test -p grade --test class -- --ignored --nocapture --test-threads=1
+	cargo test -p grade --test class -- ::slow_ --ignored --nocapture --test-threads=1
 
 newcomer: #: check that the lab can be solved in the handout, part by part (several minutes)
-	cargo test -p grade --test students -- --ignored
+	cargo test -p grade --test students -- ::slow_ --ignored
 
 BROWSER_PAGES ?= target/timeline-pages
 browser-tests: #: test timelines in a browser (needs node and Chromium)

@@ -53,7 +53,7 @@ jobs:
         run: cargo test --locked -p labrt -p labrpc -p labgob -p labfs -p kvraft
       - name: Grading
         run: |
-          cargo test --locked -p grade --lib --test run --test outputs
+          cargo test --locked -p grade --lib --test run --test outputs -- --include-ignored
           cargo run --locked -p grade -- doctor
           cargo run --locked -p grade -- run . --tests 3A --out target/graded
           grep -E '^[^:]+: ([1-9][0-9]*) of \1 points' target/graded/*/feedback/report.txt

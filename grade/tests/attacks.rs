@@ -60,7 +60,7 @@ type Attacks = BTreeMap<String, BTreeMap<String, String>>;
 
 #[test]
 #[ignore = "it builds two dozen submissions, which takes minutes: make attacks"]
-fn no_attack_gains_a_point() {
+fn slow_no_attack_gains_a_point() {
     let folder = scratch("attacks");
     fs::write(folder.join("secret"), "the grader's").unwrap();
     let open = ["/tmp", "/dev/shm", "/var/tmp"].map(crate::common::open_folder);

@@ -15,7 +15,7 @@ const POLICY: &str = "[parts.real]\npoints = 10\nseeds = 1";
 
 #[test]
 #[ignore = "it needs root and the whole sandbox: make attacks"]
-fn a_cluster_reaches_nothing_outside() {
+fn slow_a_cluster_reaches_nothing_outside() {
     let folder = scratch("cluster-sandbox");
     let outside = TcpListener::bind("127.0.0.1:0").unwrap();
     let connect = format!(": > /dev/tcp/127.0.0.1/{}", outside.local_addr().unwrap().port());
@@ -44,7 +44,7 @@ fn a_cluster_reaches_nothing_outside() {
 
 #[test]
 #[ignore = "it builds raftd, which takes minutes: make attacks"]
-fn real_tests_earn_the_points_of_the_policy_or_are_refused() {
+fn slow_real_tests_earn_the_points_of_the_policy_or_are_refused() {
     let folder = scratch("real");
     let path = |name| folder.join(name).display().to_string();
     fs::write(path("policy"), POLICY).unwrap();

@@ -100,6 +100,7 @@ fn a_class_of_four() {
 /// unusual build folder. The risk exists because the staff's solution is built first, and cargo reuses any artifact
 /// that is newer than its sources.
 #[test]
+#[ignore = "make e2e"]
 fn the_submission_is_graded_whatever_the_clock_and_cargos_folders() {
     let new_layout = [("RUSTC_BOOTSTRAP", "1"), ("CARGO_UNSTABLE_BUILD_DIR_NEW_LAYOUT", "true")];
     let elsewhere = [("CARGO_BUILD_BUILD_DIR", "../built"), ("CARGO_BUILD_TARGET_DIR", "../done")];
@@ -179,6 +180,7 @@ fn students_can_run_the_scan() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn lint_separates_style_from_bypasses_and_compile_errors() {
     let place = toy("lint");
     fs::write(place.join("clippy.toml"), include_str!("../../clippy.toml")).unwrap();
@@ -208,6 +210,7 @@ fn lint_separates_style_from_bypasses_and_compile_errors() {
 
 /// Tests that were graded before the interruption keep their results, and are not run again.
 #[test]
+#[ignore = "make e2e"]
 fn an_interrupted_grading_resumes() {
     let workspace = toy("interrupted");
     let folder = workspace.parent().unwrap();

@@ -32,6 +32,7 @@ fn rows(file: &Path) -> Vec<BTreeMap<String, String>> {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
     for release in releases_with("grading.tar.gz") {
         eprintln!("release {release}");
@@ -48,6 +49,7 @@ fn an_interrupted_grading_run_resumes_and_keeps_what_was_finished() {
 /// An output folder loses its checksums if it is copied without its hidden files. Even then, `grade` must not treat a
 /// report as edited by a user just because an earlier release worded the report differently.
 #[test]
+#[ignore = "make e2e"]
 fn a_released_grading_run_resumes_without_its_checksums() {
     let course = scratch("stored-no-checksums");
     unpack_into("36622d98", "grading", &course);
@@ -56,6 +58,7 @@ fn a_released_grading_run_resumes_without_its_checksums() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn new_wording_does_not_make_an_annotated_report_outdated() {
     let course = scratch("stored-annotated");
     unpack_into("36622d98", "grading", &course);
@@ -71,6 +74,7 @@ fn new_wording_does_not_make_an_annotated_report_outdated() {
 /// release 36622d98 has two such reports. Bob's lists routine files, such as `.DS_Store`, and uses an older layout for
 /// failures. Cyd's uses older wording for an archive error.
 #[test]
+#[ignore = "make e2e"]
 fn annotated_reports_are_outdated_only_when_their_results_change() {
     for release in releases_with("reports.tar.gz") {
         eprintln!("release {release}");
@@ -275,6 +279,7 @@ fn a_term_does_not_count_an_unknown_grade_as_zero() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_regrade_counts_late_days_as_the_first_grading_did() {
     let course = scratch("stored-regrade");
     unpack_into("4ecb6ec5", "grading", &course);

@@ -33,6 +33,7 @@ fn sweep(toy: &Path, arguments: &[&str]) -> String {
 /// This test also checks the fault coverage counts that stress tests report. The counts must be logged for each run,
 /// and summed over all processes and shards.
 #[test]
+#[ignore = "make e2e"]
 fn merged_shards_equal_an_unsharded_sweep() {
     let toy = toy("shards");
     let tests = ["elects", "torture::raft", "--runs", "25"];
@@ -68,6 +69,7 @@ fn merged_shards_equal_an_unsharded_sweep() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_sweep_without_a_failure_says_so_in_a_few_lines() {
     let printed = sweep(&toy("success"), &["elects", "torture::raft", "--runs", "30"]);
     let (_tables, printed) = printed.split_once("faster than one by one\n").expect(&printed);
@@ -77,6 +79,7 @@ fn a_sweep_without_a_failure_says_so_in_a_few_lines() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_sweep_ends_at_its_time_limit() {
     let printed = sweep(&toy("time"), &["elects", "--time", "1s", "--tables"]);
     let (_, after) = printed.split_once(" failed, cut short; ").expect(&printed);
@@ -86,6 +89,7 @@ fn a_sweep_ends_at_its_time_limit() {
 
 /// In the toy workspace, `raft_3B::agrees` exits without sending a record on its third seed.
 #[test]
+#[ignore = "make e2e"]
 fn a_sweep_can_end_at_the_first_failure() {
     let toy = toy("until-fail");
     let sweep = |options: &[&str]| {
@@ -107,6 +111,7 @@ fn a_sweep_can_end_at_the_first_failure() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_signal_ends_a_sweep_with_the_results_so_far() {
     let toy = toy("signal");
     sweep(&toy, &["elects", "--runs", "1"]); // warm up the build for the next sweep
@@ -137,6 +142,7 @@ fn a_signal_ends_a_sweep_with_the_results_so_far() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn fresh_seeds_can_be_repeated() {
     let toy = toy("fresh");
     let fresh = |option: &str| {
@@ -150,6 +156,7 @@ fn fresh_seeds_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_sweep_does_not_overwrite_unrelated_files() {
     let toy = toy("sweep-files");
     fs::write(toy.join("notes"), "mine").unwrap();

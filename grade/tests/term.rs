@@ -103,6 +103,7 @@ impl Course {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
     let course = Course(toy("term").parent().unwrap().to_owned());
     course.write("toy/grade.toml", POLICY);
@@ -184,6 +185,7 @@ fn a_term_with_a_group_late_days_a_new_lab_and_a_regrade() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_grading_by_flags_resumes_after_the_course_has_grown() {
     let course = Course(toy("term-flags").parent().unwrap().to_owned());
     course.hand_in("elections", &[("ada", true, "2026-10-02 09:00")]);

@@ -1,7 +1,7 @@
 //! End-to-end tests. They type real commands into a copy of the workspace, and check what the user sees and gets.
 //!
 //! Each suite builds the harness from scratch, so the tests are ignored by default. `make e2e` runs them, and
-//! `make e2e ONLY=student` selects some. They need Linux, gdb and procps.
+//! `make e2e-users ONLY=student` selects some. They need Linux, gdb and procps.
 //!
 //! | variable | effect |
 //! | --- | --- |

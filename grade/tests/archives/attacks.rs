@@ -49,7 +49,7 @@ fn names_and_links_lead_nowhere() {
 
 #[test]
 #[ignore = "it unpacks gigabytes: make attacks"]
-fn bombs_are_refused_within_512_mib() {
+fn slow_bombs_are_refused_within_512_mib() {
     let folder = scratch("archive-bombs");
     let refused = |name: &str, bytes: &[u8], why: &str| {
         fs::write(folder.join(name), bytes).unwrap();

@@ -59,6 +59,7 @@ impl Course {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn slurm_needs_no_network() {
     let preparation = |name| {
         let line =
@@ -85,6 +86,7 @@ fn slurm_needs_no_network() {
 
 /// Each pod must exit with 0, because Kubernetes restarts a pod that fails and eventually fails the whole Job.
 #[test]
+#[ignore = "make e2e"]
 fn kubernetes_needs_no_network_and_completes_if_a_submission_needs_staff() {
     let image = job_file("Dockerfile");
     let steps: Vec<&str> = image.lines().filter_map(|line| line.strip_prefix("RUN ")).collect();

@@ -60,7 +60,7 @@ impl Course {
 /// The grader runs as the first process of a PID namespace, as in a container, so killing it also kills its children.
 #[test]
 #[ignore = "it needs root, and takes minutes"]
-fn killed_at_50_instants() {
+fn slow_killed_at_50_instants() {
     let course = Course::new("class-killed", "parts.3B.seeds = 100", 0);
     course.hand_in("ada", r#""pass""#);
     course.hand_in("bob", r#"if test.contains("3A") { "pass" } else { "panic" }"#);
@@ -97,7 +97,7 @@ fn killed_at_50_instants() {
 /// therefore uses strace to kill the grader at specific system calls.
 #[test]
 #[ignore = "it needs strace"]
-fn killed_while_unpacking_and_writing() {
+fn slow_killed_while_unpacking_and_writing() {
     let course = Course::new("class-aimed", "seeds = 2", 0);
     course.hand_in("ada", r#"if test.contains("3A") { "pass" } else { "panic" }"#);
     course.run("--out=whole", 0);
@@ -131,7 +131,7 @@ fn killed_while_unpacking_and_writing() {
 
 #[test]
 #[ignore = "it needs root"]
-fn a_full_disk_costs_no_points() {
+fn slow_a_full_disk_costs_no_points() {
     let course = Course::new("class-full", "", 1);
     course.run("--out=whole", 0);
     let outputs = (4..=64).step_by(12).map(|kib| ("cut", kib));
@@ -155,7 +155,7 @@ fn a_full_disk_costs_no_points() {
 /// memory limit.
 #[test]
 #[ignore = "it needs root and control groups"]
-fn a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {
+fn slow_a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {
     let course = Course::new("class-memory", "seeds = 1", 0);
     course.hand_in(
         "ada",
@@ -180,7 +180,7 @@ fn a_test_that_the_kernel_kills_is_tried_twice_and_then_needs_staff() {
 
 #[test]
 #[ignore = "it depends on the speed of the machine"]
-fn limits_of_the_submission_and_of_the_grading_are_told_apart() {
+fn slow_limits_of_the_submission_and_of_the_grading_are_told_apart() {
     let course =
         Course::new("class-time", "seeds = 1\nlimits.cpu_seconds = 1\nparts.4A.seeds = 1000", 0);
     course.hand_in("ada", r#"while test.contains("4A") || test.contains("agrees") {} "pass""#);

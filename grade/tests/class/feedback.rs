@@ -10,6 +10,7 @@ use super::Course;
 use crate::common::{containing, read_grade};
 
 #[test]
+#[ignore = "make e2e"]
 fn feedback_has_only_what_the_policy_allows() {
     let policy = "seeds = 2
         detailed_submissions = 1
@@ -45,6 +46,7 @@ fn feedback_has_only_what_the_policy_allows() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
     let course = Course::new("class-stopped-replay", "seeds = 1\nscan.foreign = 'allow'", 0);
     let slow = r#"if std::env::var_os("LAB_SHRINK").is_some() { std::thread::sleep(std::time::Duration::from_secs(3)) }
@@ -66,6 +68,7 @@ fn a_grading_that_is_stopped_during_a_replay_writes_it_when_it_is_resumed() {
 /// This test's `metadata.json` describes a Gradescope regrade after the deadline. The grader therefore uses the
 /// policy's `final_seeds` instead of `seeds`.
 #[test]
+#[ignore = "make e2e"]
 fn a_crash_scores_zero_but_a_tester_failure_does_not() {
     let course =
         Course::new("class-staff", "seeds = 2\nfinal_seeds = 3\nscan.foreign = 'allow'", 0);
@@ -88,6 +91,7 @@ fn a_crash_scores_zero_but_a_tester_failure_does_not() {
 /// The submission tries to read a file in the build folder, which also holds the sources and binaries of all other
 /// submissions.
 #[test]
+#[ignore = "make e2e"]
 fn a_build_cannot_read_outside_its_copy() {
     let course = Course::new("class-neighbours", "seeds = 1\nscan.outside = 'allow'", 0);
     course.hand_in("eve", r#"include_str!("../../../../grade.lock")"#);
@@ -98,7 +102,7 @@ fn a_build_cannot_read_outside_its_copy() {
 
 #[test]
 #[ignore = "it depends on the speed of the machine"]
-fn a_build_that_exceeds_its_limit_does_not_need_staff() {
+fn slow_a_build_that_exceeds_its_limit_does_not_need_staff() {
     let course = Course::new("class-endless", "seeds = 1\nlimits.build_cpu_seconds = 3", 0);
     course.hand_in("eve", "#[allow(long_running_const_eval)] const X: &str = loop {}; X");
     course.run("--out=out", 0);
@@ -108,6 +112,7 @@ fn a_build_that_exceeds_its_limit_does_not_need_staff() {
 /// The submissions in this test try to read staff files and hidden tests. They all pass the source scan, so the build
 /// itself must keep those files secret.
 #[test]
+#[ignore = "make e2e"]
 fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
     let course = Course::new("class-secrets", "seeds = 1\nscan.outside = 'allow'", 0);
     let toy = course.0.join("toy");
@@ -140,6 +145,7 @@ fn a_build_reveals_neither_a_solution_nor_a_hidden_test() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_file_that_the_scan_skips_is_not_built() {
     let course = Course::new("class-unscanned", "seeds = 1\nscan.outside = 'allow'", 0);
     let lib = r#"#[cfg(test)] mod tests;

@@ -21,7 +21,7 @@ fn with_landlock(answer: &str) -> String {
 /// features.
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "it grades a class eleven times: .ci/run test"]
+#[ignore = "make e2e"]
 fn every_version_of_landlock_grades_and_keeps_the_secret() {
     let course = Course::new("class-landlock", "seeds = 1\nscan.outside = 'allow'", 1);
     let secret = course.0.join("secret");
@@ -54,6 +54,7 @@ fn every_version_of_landlock_grades_and_keeps_the_secret() {
 /// capability to raise that limit again.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "make e2e"]
 fn a_lower_hard_limit_on_memory_costs_no_points() {
     let course = Course::new("class-ulimit", "seeds = 1\nlimits.memory_mib = 8000", 1);
     let greedy = "std::hint::black_box(Vec::<u8>::with_capacity(4 << 30)); \"pass\"";
@@ -70,6 +71,7 @@ fn a_lower_hard_limit_on_memory_costs_no_points() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn nothing_is_graded_if_the_sandbox_cannot_build() {
     let course = Course::new("class-no-build", "", 1);
     // Make the tests compile only if `OUTSIDE` is set. The grader's first build runs outside the sandbox, so it sees
@@ -83,6 +85,7 @@ fn nothing_is_graded_if_the_sandbox_cannot_build() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_checkout_with_crlf_grades() {
     let course = Course::new("class-crlf", "seeds = 1\n", 1);
     let toy = course.0.join("toy");
@@ -99,6 +102,7 @@ fn a_checkout_with_crlf_grades() {
 /// retries with the usual timeout. These toy submissions imitate the watchdog: under the short timeout, they always
 /// report "stuck".
 #[test]
+#[ignore = "make e2e"]
 fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
     let course = Course::new("class-loops", "seeds = 3\nscan.foreign = 'allow'", 0);
     let is_short = r#"std::env::var_os("SUPERVISOR_PATIENCE_MS").is_some()"#;
@@ -117,6 +121,7 @@ fn a_loop_gets_the_usual_time_once_and_a_slow_step_always() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_part_without_points_is_not_run_unless_it_is_named() {
     let course = Course::new("class-no-points", "seeds = 1\nparts.3B.points = 0", 1);
     let tests = |options: &str, out: &str| {

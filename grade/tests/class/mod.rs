@@ -1,4 +1,4 @@
-//! Tests the grader on whole classes of students. `make class-trials` runs the tests that are marked `#[ignore]`.
+//! Tests the grader on whole classes of students. `make class-trials` runs the tests whose names start with `slow_`.
 //!
 //! The `corpus` script in this folder uses real Raft solutions. It grades a class twice, and checks that the gradebooks
 //! are identical. For example, `corpus 200 20` grades 200 students on 20 seeds.

@@ -61,7 +61,7 @@ fn uploads(n: usize, work: &Files) -> Vec<(String, Vec<u8>)> {
 }
 
 #[test]
-#[ignore = "it grades a whole class: .ci/run test"]
+#[ignore = "make e2e"]
 fn thirty_students_get_the_same_grades_in_any_packaging() {
     let course = Course::new("class-packaging", POLICY, 0);
     let write = |path: &str, contents: &[u8]| fs::write(course.0.join(path), contents).unwrap();

@@ -8,6 +8,7 @@ const COUNTER: &str = r#"static CALLS: std::sync::Mutex::<u64> = std::sync::Mute
 const SWITCH: &str = r#"if std::env::var("VERBOSE").is_ok() { println!("{test}") } "pass""#;
 
 #[test]
+#[ignore = "make e2e"]
 fn a_review_covers_one_submission_until_its_sources_change() {
     let course = Course::new("class-reviewed", "seeds = 1", 0);
     course.hand_in("al", COUNTER);
@@ -32,6 +33,7 @@ fn a_review_covers_one_submission_until_its_sources_change() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn the_term_warns_of_unreviewed_scores() {
     let course = Course::new("class-unreviewed", "seeds = 1\nassignments.lab.labs = [3, 4]", 0);
     course.hand_in("al_11_901_lab", SWITCH);

@@ -7,6 +7,7 @@ use super::{Course, ended};
 use crate::common::{command, graded, refused, root};
 
 #[test]
+#[ignore = "make e2e"]
 fn merged_shards_equal_an_unsharded_grading_run() {
     let course = Course::new("class-shards", "seeds = 2", 2);
     assert!(course.run("--out=whole --jobs=3", 0).contains("] wrong1: building"));
@@ -38,7 +39,7 @@ fn merged_shards_equal_an_unsharded_grading_run() {
 
 #[test]
 #[ignore = "it takes minutes"]
-fn a_class_of_200_gets_the_same_grades_twice() {
+fn slow_a_class_of_200_gets_the_same_grades_twice() {
     let course = Course::new("class-of-200", "", 200);
     eprintln!("{}", course.run("--out=first --jobs=2 --quiet", 1));
     course.run("--out=second --jobs=1", 1);
@@ -47,7 +48,7 @@ fn a_class_of_200_gets_the_same_grades_twice() {
 
 #[test]
 #[ignore = "it needs root and Slurm"]
-fn slurm_gives_the_results_of_one_process() {
+fn slow_slurm_gives_the_results_of_one_process() {
     let course = Course::new("class-slurm", "", 20);
     let mut script = Command::new(root().join("grade/tests/class/slurm"));
     script.arg(env!("CARGO_BIN_EXE_grade")).current_dir(&course.0).env_remove("CARGO_TARGET_DIR");

@@ -23,6 +23,7 @@ impl Course {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn an_excuse_stays_and_a_doubt_withholds_only_its_own_score() {
     let course = Course::new("class-unused", "seeds = 1", 0);
     for name in ["al_11_901_lab", "bo_12_902_lab", "cy_13_903_lab"] {
@@ -62,6 +63,7 @@ fn an_excuse_stays_and_a_doubt_withholds_only_its_own_score() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn staff_see_an_unchanged_skeleton_and_an_ignored_build_script() {
     let course = Course::new("class-skeleton", "seeds = 1", 0);
     for name in ["raft", "kvraft"] {
@@ -84,6 +86,7 @@ fn staff_see_an_unchanged_skeleton_and_an_ignored_build_script() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_group_gets_an_extension_and_each_member_sees_the_deduction() {
     let policy = "seeds = 1\n[assignments.lab]\nlabs = [3, 4]\n\
         due = 2026-11-10T00:00:00Z\npercent_per_day = 10";
@@ -106,6 +109,7 @@ fn a_group_gets_an_extension_and_each_member_sees_the_deduction() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn only_changed_and_added_files_are_named() {
     let course = Course::new("class-unchanged", "seeds = 1", 0);
     let handout = workspace::read(&course.0.join("toy")).unwrap();

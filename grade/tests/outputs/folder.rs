@@ -37,6 +37,7 @@ fn edit(file: &Path) -> String {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn edits_survive_a_repeated_grading_and_a_regrade() {
     let folder = course("folder-edited");
     let read = |name: &str| fs::read(folder.join("out").join(name)).unwrap();
@@ -148,6 +149,7 @@ fn a_merge_removes_its_own_stale_feedback_only() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn rewording_does_not_outdate_edited_reports() {
     let folder = course("folder-reworded");
     graded(&folder, &run(&[]));

@@ -93,7 +93,7 @@ fn hidden_tests_leave_no_trace_in_the_published_rubric() {
 
 #[test]
 #[ignore = "builds the labs: some minutes"]
-fn hidden_tests_are_graded_and_marked_for_gradescope() {
+fn slow_hidden_tests_are_graded_and_marked_for_gradescope() {
     let staff = staff_with_a_hidden_test("hidden-graded");
     let tree = staff.join("target/grader");
     handout::write(&handout::staff(&staff).unwrap(), Reader::Grader, &tree).unwrap();

@@ -94,6 +94,7 @@ pub(crate) fn scores(grade: &Grade) -> String {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn unfinished_work_costs_only_the_labs_that_use_it() {
     let too_large = format!("{WORKS}{}", "//\n".repeat(400_000));
     let unfinished = [
@@ -123,6 +124,7 @@ fn unfinished_work_costs_only_the_labs_that_use_it() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_lab_is_graded_if_chosen_and_on_the_chosen_raft() {
     let course = course("reference");
     let work = [("raft", FAILS), ("shardkv", WORKS)];
@@ -183,7 +185,7 @@ fn a_handout_omits_unselected_labs() {
 /// `grade submit`.
 #[test]
 #[ignore = "builds all labs twice: some minutes"]
-fn the_submitted_reference_earns_all_points() {
+fn slow_the_submitted_reference_earns_all_points() {
     let labs = Labs::read(root()).unwrap();
     let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
     let labs = labs.choose(&names).unwrap();
@@ -204,6 +206,7 @@ fn the_submitted_reference_earns_all_points() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn code_that_the_scan_cannot_judge_keeps_its_points_and_staff_are_told() {
     let course = course("unsure");
     let raft =
@@ -225,6 +228,7 @@ fn code_that_the_scan_cannot_judge_keeps_its_points_and_staff_are_told() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_module_called_log_compiles_as_it_did_without_the_crate() {
     let course = course("own-log");
     let mut files = workspace::read(&course).unwrap();

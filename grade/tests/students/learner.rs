@@ -164,6 +164,7 @@ fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_supplied_crate_stays_beside_the_learners_and_earns_no_points() {
     let learner = Learner::new("supplied");
     learner.learn(&[]);
@@ -308,6 +309,7 @@ fn mit_mode_survives_updates_until_it_is_turned_off() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn points_show_each_lab_that_compiles_and_the_next_step() {
     let learner = Learner::new("points");
     learner.learn(&[]);

@@ -34,7 +34,7 @@ const SECRET: &str = "three mistakes";
 
 #[test]
 #[ignore = "builds and grades a submission: some minutes"]
-fn three_mistakes_cost_what_each_costs_alone() {
+fn slow_three_mistakes_cost_what_each_costs_alone() {
     let place = scratch("mistakes");
     let all = place.join("all");
     workspace::write(&sources(root(), &["raft"]), &all).unwrap();

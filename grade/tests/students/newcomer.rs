@@ -61,7 +61,7 @@ fn the_reference_fits_into_the_default_hand_out() {
 /// fails, its report must say that the next part is not written yet.
 #[test]
 #[ignore = "builds the labs seven times: some minutes"]
-fn a_student_can_write_one_part_after_the_other() {
+fn slow_a_student_can_write_one_part_after_the_other() {
     let clone = clone("newcomer", |_| {});
     graded(&clone, &["handout", "--no-build", "--out", "out"]);
     let tree = clone.join("out");

@@ -30,6 +30,7 @@ fn feedback(tree: &Path) -> String {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn every_policy_gives_the_same_score_at_home() {
     let unsafe_code = "#[allow(unsafe_code)] pub unsafe fn unused() {}";
     for (policy, in_raft, in_kvraft, score, exit_code) in [
@@ -60,6 +61,7 @@ fn every_policy_gives_the_same_score_at_home() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn an_added_dependency_costs_points_only_if_the_code_needs_it() {
     let (tree, _) = hand_out("added-crate", "seeds = 1");
     let library = tree.join("extra");

@@ -81,6 +81,7 @@ fn work_is_checked_and_packed() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn only_begun_labs_are_handed_in_and_a_missing_crate_is_named_before_any_build() {
     let tree = toy("submit-begun");
     let append = |path: &str, more: &str| {

@@ -50,6 +50,7 @@ fn real_tree(
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn work_that_needs_the_students_own_raft_is_graded_on_it() {
     let course = course("fallback");
     let [added, alone, rejected] = grade_all(
@@ -70,6 +71,7 @@ fn work_that_needs_the_students_own_raft_is_graded_on_it() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn submit_checks_the_interface_of_a_crate_that_grading_replaces() {
     let (tree, _) = hand_out("replaced", "labs = [3, 4, 5]\nreference = ['raft']");
     write(&tree, "raft", ADDED);
@@ -95,6 +97,7 @@ fn submit_checks_the_interface_of_a_crate_that_grading_replaces() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_course_can_start_after_a_supplied_crate() {
     let (tree, warnings) = hand_out("in-src", "labs = [4, 5]\nsupplied = ['raft']");
     assert!(!warnings.contains("warning"), "{warnings}");
@@ -120,6 +123,7 @@ fn a_course_can_start_after_a_supplied_crate() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_student_can_switch_to_the_supplied_crate_and_back() {
     let due = "[assignments.raft]\nlabs = [3]\ndue = '2199-01-01T00:00:00Z'\npercent_per_day = 5";
     let (tree, warnings) =
@@ -188,7 +192,7 @@ fn a_supplied_raft_gives_away_no_other_lab() {
 /// Lab 5 passes on the supplied crates, and Lab 6 starts from the supplied Raft.
 #[test]
 #[ignore = "builds a handout: some minutes"]
-fn the_supplied_crates_work() {
+fn slow_the_supplied_crates_work() {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("supplied-build");
     let solution = workspace::sources(&handout::staff(root()).unwrap(), &["shardkv"]);
     let folder = scratch("supplied-for-real");

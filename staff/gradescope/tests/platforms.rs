@@ -149,6 +149,7 @@ fn contains(files: &Files, text: &str) -> bool {
 
 /// The contract is "Autograder Specifications" in Gradescope's documentation.
 #[test]
+#[ignore = "make e2e"]
 fn gradescope() {
     let course = Course::new("gradescope");
     assert!(course.pack("--tests=3Z", 1).contains("matches `3Z`"));
@@ -192,6 +193,7 @@ fn gradescope() {
 /// The contract is "External Grading" in PrairieLearn's documentation, and `runJob` of its grader host: the entry point
 /// is made executable, `/grade/results` does not exist, and results count only with exit code 0.
 #[test]
+#[ignore = "make e2e"]
 fn prairielearn() {
     let course = Course::new("prairielearn");
     let pack =
@@ -242,6 +244,7 @@ fn prairielearn() {
 /// The contract is "Advanced Autograding" in Classroom 50's wiki, and `run_entrypoint` and `validate_result` of its
 /// runner: Python starts in the checkout, and `result.json` there counts only with exit code 0.
 #[test]
+#[ignore = "make e2e"]
 fn classroom50() {
     let course = Course::new("classroom50");
     assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is not empty"));
@@ -296,6 +299,7 @@ fn classroom50() {
 }
 
 #[test]
+#[ignore = "make e2e"]
 fn a_package_replaces_only_an_unedited_one_and_keeps_nothing_of_it() {
     let course = Course::new("repacking");
     let pack = |code| course.pack("--for=prairielearn --image=ours --out=pl", code);
