@@ -39,9 +39,9 @@ pub trait Kit: Debug + Sync {
         &()
     }
 
-    /// Returns `true` if a run's remarks are printed when it passes. A failure report always includes them.
+    /// Returns `true` if this remark is printed even if its run passes. A failure report includes every remark.
     #[doc(hidden)]
-    fn remarks_on_passes(&self) -> bool {
+    fn shows_on_a_pass(&self, _remark: &str) -> bool {
         true
     }
 

@@ -30,7 +30,7 @@ pub struct Measures {
     pub operations: AtomicU64,
     /// The number of times that any server was started, including restarts.
     pub lives: AtomicU64,
-    /// Warnings for the report. Except in tests of Raft, they are printed even if the run passes.
+    /// Warnings for the report. They are printed even if the run passes, except for the one about a missing `view`.
     pub remarks: Mutex<Vec<String>>,
     /// The `(usage, limit)` of each budget, keyed by name. If a budget is checked several times, the check that came
     /// closest to the limit is kept.

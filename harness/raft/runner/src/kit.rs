@@ -54,10 +54,9 @@ impl Kit for RaftKit {
         &timeline::Raft
     }
 
-    /// The tester's remarks say that `view` is missing or unusable. It is optional, so that matters only to someone who
-    /// has a failure to understand.
-    fn remarks_on_passes(&self) -> bool {
-        false
+    /// `view` is optional, so its absence matters only to someone who has a failure to understand.
+    fn shows_on_a_pass(&self, remark: &str) -> bool {
+        remark != labtester::Views::MISSING
     }
 
     fn check(&self, recording: &Run) -> Conformance {
@@ -223,5 +222,18 @@ impl Analysis for Analysed {
             record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());
         }
         timeline::page(&recording, &postmortem)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_missing_view_waits_for_a_failure() {
+        let mut views = labtester::Views::new(1);
+        views.nothing();
+        assert!(!RaftKit.shows_on_a_pass(&views.remarks()[0]));
+        assert!(RaftKit.shows_on_a_pass("view() contradicts get_state()"));
     }
 }

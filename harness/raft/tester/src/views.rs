@@ -94,6 +94,12 @@ pub struct Seen {
 }
 
 impl Views {
+    /// The remark for a server that returns no view.
+    #[doc(hidden)]
+    pub const MISSING: &str = "view() returns None or is ignored, so these were not checked: Leader \
+        Append-Only, Log Matching, Leader Completeness, commit indexes, and whether votes and \
+        entries are saved before the reply";
+
     /// Creates an empty history for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Views {
         Views { servers: vec![Shown::default(); servers], ..Views::default() }
@@ -165,11 +171,7 @@ impl Views {
 
     /// Records that a server returned no view.
     pub fn nothing(&mut self) {
-        self.remarks.insert(String::from(
-            "view() returns None or is ignored, so these were not checked: Leader \
-             Append-Only, Log Matching, Leader Completeness, commit indexes, and whether votes and \
-             entries are saved before the reply",
-        ));
+        self.remarks.insert(Self::MISSING.to_owned());
     }
 
     /// Returns the warnings for the report.

@@ -16,8 +16,8 @@ use crate::run::TestCase;
 pub(super) fn print(case: &TestCase, measures: &Measures, rerun: impl Fn() -> String) {
     let test = &case.name;
     let line = |text: &str| wrap(&format!("  {test}: {text}"), 4) + "\n";
-    if case.test.kit.remarks_on_passes() {
-        for remark in measures.remarks.lock().iter() {
+    for remark in measures.remarks.lock().iter() {
+        if case.test.kit.shows_on_a_pass(remark) {
             say(&line(remark), Some(remark));
         }
     }
