@@ -81,12 +81,16 @@ fn points_follow_the_last_test() {
 }
 
 #[test]
-fn only_graded_tests_compare_their_cpu_time_with_the_references() {
-    for (test, is_compared) in [("3A::re_election", true), ("a_large_snapshot_over", false)] {
+fn cpu_time_is_recorded_but_only_graded_tests_warn_of_it() {
+    for (test, warns) in [("3A::re_election", true), ("a_large_snapshot_over", false)] {
         let file = testkit::scratch!("cpu").join("records.jsonl");
         let mut tests = crate::child::GRADED.command();
         tests.args([test, "LAB_RUNS=1"]).env("LAB_RECORDS", &file).output().unwrap();
         let record: Record = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
-        assert_eq!(record.cpu.is_some(), is_compared, "{test}");
+        assert!(record.cpu.is_some(), "{test}");
+
+        let mut slow = Passes::default();
+        slow.add(Record { cpu: Some((900_000, 100_000)), ..record });
+        assert_eq!(slow.effort().is_some(), warns, "{test}");
     }
 }

@@ -171,12 +171,14 @@ impl Sweep {
         text + &self.problems() + &coverage::table(counted)
     }
 
-    /// Lists the tests with high CPU usage, and each kind of failure with a command that reproduces it.
+    /// Lists the graded tests with high CPU usage, and each kind of failure with a command that reproduces it.
     pub(crate) fn problems(&self) -> String {
         let tests = self.by_part();
         let mut text = String::new();
         for (name, tally) in &tests {
-            if let Some(line) = effort_line([tally.cpu]) {
+            if tally.about.points > 0
+                && let Some(line) = effort_line([tally.cpu])
+            {
                 let _ = writeln!(text, "\n{name}: {line}");
             }
         }

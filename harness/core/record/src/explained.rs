@@ -125,10 +125,10 @@ impl RunRecord {
                 None => warnings.push(warning.clone()),
             }
         }
-        // Warn about high CPU use, except in two cases. If the run was shrunk, the CPU time belongs to the original
-        // run, not the shrunk one. If the run ended abnormally, the CPU time says nothing about the servers.
+        // Warn about high CPU use in a graded test, except in two cases. If the run was shrunk, the CPU time belongs to
+        // the original run. If the run ended abnormally, the CPU time says nothing about the servers.
         let early = [Verdict::Panic, Verdict::Deadlock, Verdict::Stuck, Verdict::Tester];
-        if self.shrunk.is_none() && !early.contains(&self.verdict) {
+        if self.points > 0 && self.shrunk.is_none() && !early.contains(&self.verdict) {
             warnings.extend(effort_line(self.cpu));
         }
         warnings.iter().map(|warning| labelled_line("warning", warning)).collect()

@@ -84,6 +84,9 @@ impl Passes {
 
     /// Returns a warning if the runs' CPU time is unusually high.
     pub fn effort(&self) -> Option<String> {
+        // The estimate is fitted to the graded tests. In a stress test, the tester's own work can take several times as
+        // long as the servers'.
+        self.sums.as_ref().filter(|sums| sums.points > 0)?;
         effort_line([self.cpu])
     }
 }

@@ -178,7 +178,9 @@ impl TestCase {
             environment: measures.environment.lock().clone(),
             coverage: run.situations.clone(),
             budgets: measures.budgets.lock().clone(),
-            cpu: self.cpu(run),
+            // Omit the CPU time for a systematic exploration or a hunt. In those modes, choosing faults takes more time
+            // than running the servers.
+            cpu: self.cpu(run).filter(|_| self.test.method == Method::Seeds),
             ..record.base
         };
         record.is_generated = self.test.runs_per_seed > 1 || record.environment.is_some();
@@ -188,11 +190,6 @@ impl TestCase {
 
     /// Returns the run's CPU time and the reference solution's estimated CPU time, in microseconds.
     fn cpu(&self, run: &Run) -> Option<(u64, u64)> {
-        // The estimate is fitted to the graded tests. In a stress test, an exploration or a hunt, the tester's own work
-        // can take several times as long as the servers'.
-        if self.test.points == 0 || self.test.method != Method::Seeds {
-            return None;
-        }
         // Check `run.cpu` first. Computing the estimate needs threads, and a stuck run may have left none available.
         // `run.cpu` is `None` for a stuck run, so the estimate is skipped.
         let spent = run.cpu?;
