@@ -94,3 +94,16 @@ fn cpu_time_is_recorded_but_only_graded_tests_warn_of_it() {
         assert_eq!(slow.effort().is_some(), warns, "{test}");
     }
 }
+
+#[test]
+fn a_batch_records_the_cluster_size_of_its_first_run() {
+    let servers = |timelines: Option<&str>| {
+        let file = testkit::scratch!("batch-servers").join("records.jsonl");
+        let mut tests = crate::child::GRADED.command();
+        tests.args(["3A::generated_runs", "LAB_RUNS=1"]).args(timelines);
+        tests.env("LAB_RECORDS", &file).output().unwrap();
+        serde_json::from_slice::<Record>(&std::fs::read(file).unwrap()).unwrap().servers
+    };
+    // With a timeline, the record describes only the first run.
+    assert_eq!(servers(None), servers(Some("LAB_TRACE=always")));
+}

@@ -66,9 +66,7 @@ impl TestCase {
                 total.add(run);
             }
         }
-        // Generated runs differ in their cluster size, so report the rounded mean.
-        let mean = (sizes.iter().sum::<usize>() + sizes.len() / 2) / sizes.len();
-        total.measures.servers.store(mean, Ordering::Relaxed);
+        total.mean_servers = Some((sizes.iter().sum::<usize>() + sizes.len() / 2) / sizes.len());
         if runs > planned {
             total.situations.insert(FURTHER.to_owned(), runs - planned);
         }
