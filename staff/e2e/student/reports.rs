@@ -1,7 +1,7 @@
 //! Complete failure reports on an 80-column terminal, so that any change to them shows up in review.
 //!
 //! All bugs share one build, and the variable `BUG` selects one. To update the snapshots, run
-//! `SNAPSHOTS=overwrite make e2e ONLY=reports`, and check that each report still points at its bug.
+//! `SNAPSHOTS=overwrite make e2e-users ONLY=reports`, and check that each report still points at its bug.
 
 use std::ffi::OsStr;
 use std::panic::catch_unwind;
