@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::blame;
 use crate::kernel::{self, Kernel};
+use crate::mode::{Mode, mode};
 use crate::place;
 use crate::task;
 
@@ -33,7 +34,7 @@ pub struct Opening {
     pub is_wakeup: bool,
 }
 
-/// A point at which a task can be paused: the start of the task, or an [`Opening`] (a gap or a wake-up).
+/// A point at which a task can be paused: the start of the task, an [`Opening`] (a gap or a wake-up), or an unlock.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -44,13 +45,23 @@ pub struct PausePoint {
     /// The point where the task is: the end of a gap, or a wake-up. `None` if the task is about to run for the first
     /// time.
     pub opening: Option<Opening>,
+    /// `true` if the task has just released a lock. Both ends of the gap are then the place where it was acquired.
+    pub is_unlock: bool,
+}
+
+/// The points at which a hook is called. Each variant includes the ones before it.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Points {
+    Gaps,
+    /// A task's first lock or channel operation after it starts or wakes up.
+    Wakeups,
+    /// See [`at_every_pause_point`].
+    All,
 }
 
 pub(crate) struct Hook {
     folder: &'static str,
-    /// `true` if the hook is called not only at gaps, but also before a task's first lock or channel operation after it
-    /// starts or wakes up.
-    after_waits: bool,
+    points: Points,
     call: Arc<dyn Fn(PausePoint) + Send + Sync>,
 }
 
@@ -61,7 +72,7 @@ pub(crate) struct Hook {
 pub fn at_gaps(folder: &'static str, hook: impl Fn(Gap) + Send + Sync + 'static) {
     crate::harness_only!("sim::at_gaps");
     let call = Arc::new(only_openings(move |opening| hook(opening.gap)));
-    install(Some(Hook { folder, after_waits: false, call }));
+    install(Some(Hook { folder, points: Points::Gaps, call }));
 }
 
 /// Like [`at_gaps`], but also calls `hook` before a task's first operation after it starts or wakes up.
@@ -87,7 +98,35 @@ pub fn at_openings(folder: &'static str, hook: impl Fn(Opening) + Send + Sync + 
 #[track_caller]
 pub fn at_pause_points(folder: &'static str, hook: impl Fn(PausePoint) + Send + Sync + 'static) {
     crate::harness_only!("sim::at_pause_points");
-    install(Some(Hook { folder, after_waits: true, call: Arc::new(hook) }));
+    install(Some(Hook { folder, points: Points::Wakeups, call: Arc::new(hook) }));
+}
+
+/// Like [`at_pause_points`], with three additions:
+///
+/// - `hook` is called right after a task releases a lock, since it may go on to read shared state that labrt cannot
+///   see, such as an atomic. As with wake-ups, a task that visits another node with `Node::run` is skipped.
+/// - A call to [`before_shared_access`] ends a gap.
+/// - The task may hold locks that no other task has used. One may still ask for them, so `hook` must limit its pauses.
+#[doc(hidden)]
+#[track_caller]
+pub fn at_every_pause_point(
+    folder: &'static str,
+    hook: impl Fn(PausePoint) + Send + Sync + 'static,
+) {
+    crate::harness_only!("sim::at_every_pause_point");
+    install(Some(Hook { folder, points: Points::All, call: Arc::new(hook) }));
+}
+
+/// Marks a pause point before an access to shared state that has no labrt lock, such as a simulated disk.
+#[doc(hidden)]
+#[track_caller]
+pub fn before_shared_access() {
+    let is_wanted = |kernel: &mut Kernel| {
+        kernel.gap_hook.as_ref().is_some_and(|hook| hook.points == Points::All)
+    };
+    if mode() == Mode::Simulated && kernel::with(is_wanted) {
+        offer(Location::caller());
+    }
 }
 
 /// Removes the current gap hook. Tasks that are already blocked inside the hook stay blocked.
@@ -117,7 +156,12 @@ pub(crate) fn offer_start() {
     let find = |kernel: &mut Kernel| {
         let hook = kernel.gap_hook.as_ref()?;
         let task = kernel.task(kernel.current?);
-        let point = PausePoint { task: task.serial, spawned_at: task.spawned_at, opening: None };
+        let point = PausePoint {
+            task: task.serial,
+            spawned_at: task.spawned_at,
+            opening: None,
+            is_unlock: false,
+        };
         place::is_in(task.spawned_at, hook.folder).then(|| (Arc::clone(&hook.call), point))
     };
     if let Some((hook, point)) = kernel::try_with(find).flatten() {
@@ -130,19 +174,49 @@ pub(crate) fn offer_start() {
 #[cold]
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
-        let Hook { folder, after_waits, .. } = *kernel.gap_hook.as_ref()?;
-        let slot = kernel.current.filter(|slot| !kernel.holds_a_lock(*slot))?;
+        let Hook { folder, points, .. } = *kernel.gap_hook.as_ref()?;
+        let slot = kernel.current.filter(|&slot| match points {
+            Points::All => kernel.holds_only_private_locks(slot, folder),
+            _ => !kernel.holds_a_lock(slot),
+        })?;
         let inside = |at: &Location<'_>| place::is_in(at, folder);
         let task = kernel.task_mut(slot);
-        let has_woken = after_waits && task.released.is_none() && task.nodes.len() == 1;
+        let has_woken =
+            points >= Points::Wakeups && task.released.is_none() && task.nodes.len() == 1;
         let after = if has_woken {
             Some(before).filter(|before| inside(before))?
         } else {
             task.released.take_if(|after| inside(before) && inside(after))?
         };
         let opening = Some(Opening { gap: Gap { after, before }, is_wakeup: has_woken });
-        let point = PausePoint { task: task.serial, spawned_at: task.spawned_at, opening };
+        let point = PausePoint {
+            task: task.serial,
+            spawned_at: task.spawned_at,
+            opening,
+            is_unlock: false,
+        };
         Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), point))
+    };
+    if let Some((hook, point)) = kernel::with(find)
+        && !task::must_not_block()
+    {
+        blame::on_the_harness(|| hook(point));
+    }
+}
+
+/// Calls the hook for the running task, which has just released a lock.
+pub(crate) fn offer_unlock() {
+    let find = |kernel: &mut Kernel| {
+        let hook = kernel.gap_hook.as_ref().filter(|hook| hook.points == Points::All)?;
+        let slot =
+            kernel.current.filter(|&slot| kernel.holds_only_private_locks(slot, hook.folder))?;
+        let task = kernel.task(slot);
+        let is_at_home = task.node() == task.nodes[0];
+        let after = task.released.filter(|after| is_at_home && place::is_in(after, hook.folder))?;
+        let opening = Some(Opening { gap: Gap { after, before: after }, is_wakeup: false });
+        let point =
+            PausePoint { task: task.serial, spawned_at: task.spawned_at, opening, is_unlock: true };
+        Some((Arc::clone(&hook.call), point))
     };
     if let Some((hook, point)) = kernel::with(find)
         && !task::must_not_block()
@@ -155,7 +229,7 @@ pub(crate) fn offer(before: &'static Location<'static>) {
 mod tests {
     use super::*;
     use crate::sim::{self, Config};
-    use crate::sync::Mutex;
+    use crate::sync::{Mutex, RwLock};
     use crate::time::{Duration, sleep};
 
     #[test]
@@ -194,6 +268,55 @@ mod tests {
             sim::elapsed().as_secs()
         });
         assert_eq!(run.result.unwrap(), 12);
+    }
+
+    /// Counts the unlocks at which `body` could be paused.
+    fn unlocks(body: fn()) -> u64 {
+        let run = sim::run(Config::default(), move || {
+            at_every_pause_point("labrt/src/gap.rs", |point| {
+                if point.is_unlock {
+                    sleep(Duration::from_secs(1));
+                }
+            });
+            body();
+            sim::elapsed().as_secs()
+        });
+        run.result.unwrap()
+    }
+
+    #[test]
+    fn a_task_can_be_paused_after_releasing_any_lock() {
+        assert_eq!(unlocks(|| drop(Mutex::new(()).lock())), 1);
+        assert_eq!(unlocks(|| drop(Mutex::new(()).try_lock())), 1);
+        assert_eq!(unlocks(|| drop(RwLock::new(()).read())), 1);
+        assert_eq!(unlocks(|| drop(RwLock::new(()).write())), 1);
+    }
+
+    #[test]
+    fn only_a_lock_that_another_task_has_used_in_this_run_prevents_a_pause() {
+        static OUTER: Mutex<()> = Mutex::new(());
+        fn nested() {
+            let _outer = OUTER.lock();
+            drop(Mutex::new(()).lock());
+        }
+        let in_two_tasks = || (0..2).for_each(|_| crate::thread::spawn(nested).join().unwrap());
+        assert_eq!(unlocks(in_two_tasks), 2 + 1);
+        assert_eq!(unlocks(nested), 2);
+    }
+
+    #[test]
+    fn the_other_hooks_see_neither_unlocks_nor_shared_accesses() {
+        let points = |install: fn(fn(PausePoint))| {
+            let run = sim::run(Config::default(), move || {
+                install(|_| sleep(Duration::from_secs(1)));
+                drop(Mutex::new(()).lock());
+                before_shared_access();
+                sim::elapsed().as_secs()
+            });
+            run.result.unwrap()
+        };
+        assert_eq!(points(|hook| at_pause_points("labrt/src/gap.rs", hook)), 1);
+        assert_eq!(points(|hook| at_every_pause_point("labrt/src/gap.rs", hook)), 3);
     }
 
     #[test]

@@ -2,9 +2,11 @@
 //! deadlocks, and to detect the gaps between critical sections (see `gap.rs`).
 
 use std::panic::Location;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::tasks::Waiting;
 use super::{Kernel, Key, MAX_OPERATIONS};
+use crate::place;
 
 /// Whether a task shares a lock with other readers. A mutex is always exclusive.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -13,11 +15,48 @@ pub(crate) enum Access {
     Exclusive,
 }
 
+/// Remembers whether more than one task has acquired a lock. It is stored in the lock itself, because a [`Key`] is an
+/// address, which a later lock may reuse.
+///
+/// The upper half identifies the run, since a static lock outlives it. The lower half is the serial number of the only
+/// user, or all ones if there are several.
+#[derive(Default)]
+pub(crate) struct Users(AtomicU64);
+
+impl Users {
+    const SEVERAL: u64 = u32::MAX as u64;
+
+    pub(crate) const fn new() -> Users {
+        Users(AtomicU64::new(0))
+    }
+
+    /// Returns the value that stands for "several users" in a new run.
+    pub(super) fn several_in_a_new_run() -> u64 {
+        static RUNS: AtomicU64 = AtomicU64::new(1);
+        RUNS.fetch_add(1, Relaxed) << 32 | Users::SEVERAL
+    }
+
+    /// Adds a task, and returns `true` if it is the only user in this run.
+    #[inline]
+    fn add(&self, several: u64, task: impl FnOnce() -> u64) -> bool {
+        let before = self.0.load(Relaxed);
+        if before == several {
+            return false;
+        }
+        let alone = several & !Users::SEVERAL | task();
+        let is_alone = before == alone || before | Users::SEVERAL != several;
+        self.0.store(if is_alone { alone } else { several }, Relaxed);
+        is_alone
+    }
+}
+
 pub(super) struct Held {
     /// The task that holds the lock.
     slot: u32,
     pub(super) lock: Key,
     access: Access,
+    /// `true` if no other task had acquired the lock before.
+    is_private: bool,
     pub(super) taken_at: &'static Location<'static>,
 }
 
@@ -41,9 +80,16 @@ pub(super) struct Blocker {
 impl Kernel {
     /// Records that the running task has acquired a lock.
     #[inline]
-    pub(crate) fn hold(&mut self, lock: Key, access: Access, taken_at: &'static Location<'static>) {
+    pub(crate) fn hold(
+        &mut self,
+        lock: Key,
+        users: &Users,
+        access: Access,
+        taken_at: &'static Location<'static>,
+    ) {
         if let Some(slot) = self.current {
-            self.held.push(Held { slot, lock, access, taken_at });
+            let is_private = users.add(self.several_users, || self.task(slot).serial);
+            self.held.push(Held { slot, lock, access, is_private, taken_at });
         }
     }
 
@@ -55,6 +101,7 @@ impl Kernel {
     pub(crate) fn hold_if_undisturbed(
         &mut self,
         lock: Key,
+        users: &Users,
         taken_at: &'static Location<'static>,
     ) -> bool {
         let is_undisturbed = self.calls < MAX_OPERATIONS
@@ -62,7 +109,7 @@ impl Kernel {
             && !self.chooser.may_preempt(&self.queue)
             && self.held.len() < self.held.capacity();
         if is_undisturbed {
-            self.hold(lock, Access::Exclusive, taken_at);
+            self.hold(lock, users, Access::Exclusive, taken_at);
             self.polls(taken_at);
         }
         is_undisturbed
@@ -152,6 +199,13 @@ impl Kernel {
 
     pub(crate) fn holds_a_lock(&self, slot: u32) -> bool {
         self.held_by(slot).next().is_some()
+    }
+
+    /// Returns `true` if every lock that the task holds was acquired in `folder`, and no other task has asked for it.
+    pub(crate) fn holds_only_private_locks(&self, slot: u32, folder: &str) -> bool {
+        self.held_by(slot).all(|held| {
+            held.is_private && !self.is_waited_for(held.lock) && place::is_in(held.taken_at, folder)
+        })
     }
 
     /// Returns the location of the task's last condition variable wait, if the task has held the lock ever since.

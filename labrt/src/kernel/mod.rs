@@ -41,7 +41,7 @@ use crate::sim::{Config, Failure, FailureKind, OutOfThreads, Summary, TaskInfo};
 use crate::watchdog::Progress;
 
 pub(crate) use clock::{Rate, to_nanos};
-pub(crate) use locks::Access;
+pub(crate) use locks::{Access, Users};
 pub(crate) use nodes::{MAIN_NODE, NodeId};
 pub(crate) use tasks::{State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;
@@ -163,6 +163,8 @@ pub(crate) struct Kernel {
     calls: u32,
     /// The locks that tasks hold, in the order in which they were acquired.
     held: Vec<Held>,
+    /// The value of [`Users`] for a lock that several tasks of this run have acquired.
+    several_users: u64,
     /// The tasks that are queued for any `RwLock`, in order of arrival. Each task appears at most once.
     requests: Vec<Request>,
     queue: Vec<Runnable>,
@@ -224,6 +226,7 @@ impl Kernel {
             node: MAIN_NODE,
             calls: 0,
             held: Vec::new(),
+            several_users: Users::several_in_a_new_run(),
             requests: Vec::new(),
             queue: Vec::new(),
             timers: Timers::default(),
@@ -417,9 +420,13 @@ impl Kernel {
         &mut self,
         location: &'static Location<'static>,
     ) -> Option<Interruption> {
-        if self.polls(location) {
-            Some(Interruption::Polls)
-        } else if self.preempts() {
+        if self.polls(location) { Some(Interruption::Polls) } else { self.preemption_or_gap() }
+    }
+
+    /// Like [`interruption`](Self::interruption), but does not count an operation.
+    #[inline(always)]
+    pub(crate) fn preemption_or_gap(&mut self) -> Option<Interruption> {
+        if self.preempts() {
             Some(Interruption::Preempted)
         } else {
             self.gap_hook.as_ref().map(|_| Interruption::Gap)

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::debugger;
 use crate::foreign;
-use crate::kernel::{self, Access, Key};
+use crate::gap;
+use crate::kernel::{self, Access, Interruption, Key, Users};
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::place::file_line;
@@ -21,26 +22,27 @@ use crate::task::{self, Woken, park};
 #[track_caller]
 pub(super) fn acquire<G>(
     lock: Key,
+    users: &Users,
     what: &'static str,
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
 ) -> G {
     if mode() == Mode::Simulated
         && let Some(guard) = try_take()
-        && hold_if_undisturbed(lock)
+        && hold_if_undisturbed(lock, users)
     {
         debugger::point();
         return guard;
     }
-    wait(lock, what, try_take, try_take_for)
+    wait(lock, users, what, try_take, try_take_for)
 }
 
 /// The fast path of `acquire`: records that the running task has acquired a free mutex, and returns `true`. Records
 /// nothing and returns `false` if the slow path is needed, for example because the task might be preempted first.
 #[track_caller]
-fn hold_if_undisturbed(lock: Key) -> bool {
+fn hold_if_undisturbed(lock: Key, users: &Users) -> bool {
     let taken_at = Location::caller();
-    kernel::with(|kernel| kernel.hold_if_undisturbed(lock, taken_at))
+    kernel::with(|kernel| kernel.hold_if_undisturbed(lock, users, taken_at))
 }
 
 /// The slow path of [`acquire`].
@@ -48,6 +50,7 @@ fn hold_if_undisturbed(lock: Key) -> bool {
 #[track_caller]
 fn wait<G>(
     lock: Key,
+    users: &Users,
     what: &'static str,
     try_take: impl Fn() -> Option<G>,
     try_take_for: impl Fn(Duration) -> Option<G>,
@@ -59,7 +62,7 @@ fn wait<G>(
     }
     loop {
         if let Some(guard) = try_take() {
-            note(lock, Access::Exclusive);
+            note(lock, users, Access::Exclusive);
             return guard;
         }
         wait_for(lock, what);
@@ -120,25 +123,35 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
 
 /// Records that the running task now holds `lock`. Also records the caller's source location.
 #[track_caller]
-pub(super) fn note(lock: Key, access: Access) {
+pub(super) fn note(lock: Key, users: &Users, access: Access) {
     let taken_at = Location::caller();
-    kernel::with(|kernel| kernel.hold(lock, access, taken_at));
+    kernel::with(|kernel| kernel.hold(lock, users, access, taken_at));
     debugger::point();
 }
 
 /// Records that a mutex was released, and wakes a waiting task, which may run before this returns.
 #[inline]
 pub(super) fn released(lock: Key) {
-    if mode() == Mode::Simulated && release(lock) {
-        task::preempt();
+    if mode() == Mode::Simulated
+        && let Some(interruption) = release(lock)
+    {
+        interrupt_after_unlock(interruption);
     }
 }
 
-/// Like [`released`], but never yields. Returns `true` if the scheduler wants to preempt the running task.
-pub(super) fn release(lock: Key) -> bool {
+/// Like [`released`], but never yields. Returns the reason to interrupt the running task, if there is one.
+pub(super) fn release(lock: Key) -> Option<Interruption> {
     kernel::with(|kernel| {
         kernel.release(lock);
         kernel.wake_one(lock);
-        kernel.preempts()
+        kernel.preemption_or_gap()
     })
+}
+
+#[inline(never)]
+pub(super) fn interrupt_after_unlock(interruption: Interruption) {
+    if matches!(interruption, Interruption::Preempted) {
+        task::preempt();
+    }
+    gap::offer_unlock();
 }

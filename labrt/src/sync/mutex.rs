@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 
 use super::held;
-use crate::kernel::{Access, Key, Kind, Waiting};
+use crate::kernel::{Access, Key, Kind, Users, Waiting};
 use crate::mode::{Mode, mode};
 use crate::task::preemption_point;
 
@@ -22,13 +22,14 @@ use crate::task::preemption_point;
 /// ```
 #[derive(Default)]
 pub struct Mutex<T: ?Sized> {
+    users: Users,
     inner: parking_lot::Mutex<T>,
 }
 
 impl<T> Mutex<T> {
     /// Creates an unlocked mutex.
     pub const fn new(value: T) -> Self {
-        Mutex { inner: parking_lot::Mutex::new(value) }
+        Mutex { users: Users::new(), inner: parking_lot::Mutex::new(value) }
     }
 
     /// Consumes the mutex and returns the value.
@@ -58,7 +59,7 @@ impl<T: ?Sized> Mutex<T> {
         }
         let inner = self.inner.try_lock()?;
         if mode() == Mode::Simulated {
-            held::note(self.key(), Access::Exclusive);
+            held::note(self.key(), &self.users, Access::Exclusive);
         }
         Some(MutexGuard { lock: self, inner: Some(inner) })
     }
@@ -78,6 +79,7 @@ impl<T: ?Sized> Mutex<T> {
     fn take(&self, what: &'static str) -> parking_lot::MutexGuard<'_, T> {
         held::acquire(
             self.key(),
+            &self.users,
             what,
             || self.inner.try_lock(),
             |time| self.inner.try_lock_for(time),

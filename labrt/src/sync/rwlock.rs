@@ -5,7 +5,7 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
 use super::held;
-use crate::kernel::{self, Access, Key, Kind};
+use crate::kernel::{self, Access, Key, Kind, Users};
 use crate::mode::{Mode, mode};
 use crate::task;
 
@@ -31,13 +31,18 @@ pub struct RwLock<T: ?Sized> {
     /// waits, and each reader must briefly acquire it first. `inner` alone is not enough, because the writer regularly
     /// stops waiting to check whether it has been killed, and `inner` would admit new readers at those moments.
     turnstile: parking_lot::Mutex<()>,
+    users: Users,
     inner: parking_lot::RwLock<T>,
 }
 
 impl<T> RwLock<T> {
     /// Creates an unlocked reader-writer lock.
     pub const fn new(value: T) -> Self {
-        RwLock { turnstile: parking_lot::Mutex::new(()), inner: parking_lot::RwLock::new(value) }
+        RwLock {
+            turnstile: parking_lot::Mutex::new(()),
+            users: Users::new(),
+            inner: parking_lot::RwLock::new(value),
+        }
     }
 
     /// Consumes the lock and returns the value.
@@ -91,7 +96,7 @@ impl<T: ?Sized> RwLock<T> {
         try_take_for: impl Fn(Duration) -> Option<G>,
     ) -> G {
         match mode() {
-            Mode::Simulated => take_in_turn(self.key(), access, try_take),
+            Mode::Simulated => take_in_turn(self.key(), &self.users, access, try_take),
             Mode::Observing => held::observed(try_take()),
             Mode::Real | Mode::Outside => {
                 let turnstile = held::block_thread(|time| self.turnstile.try_lock_for(time));
@@ -110,7 +115,12 @@ impl<T: ?Sized> RwLock<T> {
 ///
 /// Callbacks that the scheduler runs (`event::after`) and unwinding tasks must not block, so they skip the queue.
 #[track_caller]
-fn take_in_turn<G>(lock: Key, access: Access, try_take: impl Fn() -> Option<G>) -> G {
+fn take_in_turn<G>(
+    lock: Key,
+    users: &Users,
+    access: Access,
+    try_take: impl Fn() -> Option<G>,
+) -> G {
     let what = match access {
         Access::Shared => "a rwlock (to read)",
         Access::Exclusive => "a rwlock (to write)",
@@ -121,7 +131,7 @@ fn take_in_turn<G>(lock: Key, access: Access, try_take: impl Fn() -> Option<G>) 
         if !kernel::with(|kernel| kernel.must_wait_in_queue(lock))
             && let Some(guard) = try_take()
         {
-            held::note(lock, access);
+            held::note(lock, users, access);
             drop(queued);
             return guard;
         }
@@ -196,13 +206,13 @@ impl Drop for Released {
         if mode() != Mode::Simulated {
             return;
         }
-        let is_preempted = kernel::with(|kernel| {
+        let interruption = kernel::with(|kernel| {
             kernel.release(self.0);
             kernel.wake_unblocked(self.0);
-            kernel.preempts()
+            kernel.preemption_or_gap()
         });
-        if is_preempted {
-            task::preempt();
+        if let Some(interruption) = interruption {
+            held::interrupt_after_unlock(interruption);
         }
     }
 }

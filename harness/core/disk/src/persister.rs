@@ -7,6 +7,7 @@ use std::{fmt, panic::Location, sync::Arc};
 
 use labgob::Bytes;
 use labrt::blame::on_the_harness;
+use labrt::sim::before_shared_access;
 use parking_lot::Mutex;
 
 use crate::harness::Write;
@@ -116,6 +117,7 @@ impl Persister {
     /// Panics if the Raft state has fewer than `replaced` bytes.
     #[track_caller]
     pub fn save_appended(&self, replaced: usize, head: &[u8], tail: &[u8]) {
+        before_shared_access();
         self.begin_save();
         let (size, is_closed) = {
             let saved = self.saved.lock();
@@ -147,6 +149,7 @@ impl Persister {
 
     #[track_caller]
     fn save_whole(&self, raft_state: Vec<u8>, snapshot: Option<Arc<Vec<u8>>>) {
+        before_shared_access();
         labrt::budget::saved(raft_state.len(), Location::caller());
         self.begin_save();
         let raft_state = Arc::new(raft_state);
@@ -200,17 +203,23 @@ impl Persister {
     }
 
     /// Returns the last saved Raft state, which is empty if there is none.
+    #[track_caller]
     pub fn read_raft_state(&self) -> Vec<u8> {
+        before_shared_access();
         self.saved.lock().raft_state.to_vec()
     }
 
     /// Returns the last saved snapshot, which is empty if there is none.
+    #[track_caller]
     pub fn read_snapshot(&self) -> Vec<u8> {
+        before_shared_access();
         self.saved.lock().snapshot.to_vec()
     }
 
     /// Returns the last saved snapshot without copying it.
+    #[track_caller]
     pub fn shared_snapshot(&self) -> Bytes {
+        before_shared_access();
         Bytes::from(Arc::clone(&self.saved.lock().snapshot))
     }
 
