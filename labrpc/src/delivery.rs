@@ -32,6 +32,9 @@ use crate::{
     watch::Watch,
 };
 
+/// How much of the latest request the network keeps for its observers.
+const KEPT_BYTES: usize = 128;
+
 /// The state shared by a network's handles, client ends and messages.
 #[derive(Default)]
 pub(crate) struct Shared {
@@ -117,6 +120,10 @@ impl Message {
         let mut state = self.network.state.lock();
         self.number = state.stats.requests;
         state.stats.requests += 1;
+        state.last_request.clear();
+        state
+            .last_request
+            .extend_from_slice(&self.body.bytes[..self.body.bytes.len().min(KEPT_BYTES)]);
         state.stats.bytes += self.body.bytes.len() as u64;
         let (request, mut fate) = state.next_message(&self.route, kind, self.body.bytes.len());
         fate.decide(decision);

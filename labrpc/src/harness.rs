@@ -70,6 +70,14 @@ pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }
 
+/// Returns the first 128 bytes of a request, by which an observer of `RequestSent` can recognize a retry. Returns `None`
+/// if another request has been sent since.
+#[doc(hidden)]
+pub fn start_of_request(network: &Network, call: u64) -> Option<Vec<u8>> {
+    let state = network.shared.state.lock();
+    (state.stats.requests == call + 1).then(|| state.last_request.clone())
+}
+
 /// Reschedules the late messages and the duplicates that are in flight. Returns how many were rescheduled.
 ///
 /// `delay_of` is called for each message. If it returns a delay, the message arrives after that delay, counted from

@@ -3,7 +3,12 @@
 //! The check does not decode messages. It treats a reply as a reply to the leader only if both servers are in the same
 //! term when the reply is sent, and the caller was that term's leader from the call until the reply.
 //!
+//! A vote request counts only if its contents are new. A server may retry a call long after its election has ended.
+//!
 //! Like [`crate::elections`], this module only processes the observations that callers pass to it.
+
+use std::collections::VecDeque;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use labrecord::raft::hints;
 use labrt::time::Duration;
@@ -20,10 +25,16 @@ const DECIDED: Duration = Duration::from_millis(20);
 /// How long an observation of a server's term is cached before the server is observed again.
 const AGAIN: Duration = Duration::from_millis(10);
 
+/// The number of distinct vote requests that are remembered for each server. An isolated server needs minutes for this
+/// many elections.
+const REMEMBERED: usize = 1024;
+
 /// Tracks which servers have made calls as leader, and which leader each server last replied to.
 #[derive(Debug, Clone)]
 pub struct Following {
     servers: Vec<Server>,
+    /// The call number of the latest vote request that repeated an earlier one.
+    last_repeat: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -37,6 +48,8 @@ struct Server {
     last_answer: Option<Answer>,
     /// The newest term in which the server requested votes.
     campaigned_in: Option<Term>,
+    /// Hashes of the server's distinct vote requests, newest first.
+    vote_requests: VecDeque<u64>,
 }
 
 /// A term that a server was seen to lead.
@@ -59,7 +72,7 @@ struct Answer {
 impl Following {
     /// Creates an empty tracker for a cluster with the given number of servers.
     pub fn new(servers: usize) -> Following {
-        Following { servers: vec![Server::default(); servers] }
+        Following { servers: vec![Server::default(); servers], last_repeat: None }
     }
 
     /// Forgets a server's last reply to its leader, so that the server may start an election immediately without
@@ -123,6 +136,24 @@ impl Following {
         if state(server) == Some((term, false)) && state(leader) == Some((term, true)) {
             follower.last_answer = Some(Answer { term, leader, at: now });
         }
+    }
+
+    /// Records the contents of a vote request that `server` is sending.
+    pub(crate) fn on_vote_sent(&mut self, server: ServerId, call: u64, contents: &[u8]) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(contents);
+        let earlier = &mut self.servers[server.0].vote_requests;
+        if earlier.contains(&hash) {
+            self.last_repeat = Some(call);
+        } else {
+            earlier.truncate(REMEMBERED - 1);
+            earlier.push_front(hash);
+        }
+    }
+
+    /// Returns `true` if the sender of the vote request that is being sent has sent the same contents before, to any
+    /// server. Such a request says nothing about the sender's present state.
+    pub(crate) fn is_repeat(&self, call: u64) -> bool {
+        self.last_repeat == Some(call)
     }
 
     /// Records that `server` requests votes. `term` is the server's current term, or `None` if it cannot be observed.

@@ -158,6 +158,13 @@ fn check_election_timer(
             _,
         ) => following.on_request_handled(to, event.at),
         (NetEventKind::RequestSent, Purpose::Vote) => {
+            if let Some(contents) = labrpc::harness::start_of_request(cluster.network(), event.call)
+            {
+                following.on_vote_sent(from, event.call, &contents);
+            }
+            if following.is_repeat(event.call) {
+                return Ok(());
+            }
             // Exempt a server that has only just resumed from a pause. The server may have decided on this election
             // before it replied to its leader. The pause may then have delayed its vote requests.
             let was_paused =
@@ -200,7 +207,9 @@ fn check_votes(
     }
     let Some(from) = server(event.from).filter(|_| is_vote) else { return Ok(()) };
     match (event.kind, seen) {
-        (NetEventKind::RequestSent, Some(seen)) => votes.asks(&seen)?,
+        (NetEventKind::RequestSent, Some(seen)) if !cluster.following().is_repeat(event.call) => {
+            votes.asks(&seen)?
+        }
         (NetEventKind::RequestDelivered, seen) => {
             votes.asked((who, incarnation), event.call, seen.as_ref().map(|seen| &seen.view));
         }

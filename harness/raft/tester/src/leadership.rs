@@ -273,7 +273,11 @@ impl Cluster {
             let is_answer = !is_vote && (from, to) == (Some(leader), Some(follower));
             match event.kind {
                 NetEventKind::ReplySent if is_answer => shared.lock().answered_at.push(event.at),
-                NetEventKind::RequestSent if is_vote && from == Some(follower) => {
+                NetEventKind::RequestSent
+                    if is_vote
+                        && from == Some(follower)
+                        && !cluster.following().is_repeat(event.call) =>
+                {
                     shared.lock().on_vote_requested(event.at);
                 }
                 _ => {}
