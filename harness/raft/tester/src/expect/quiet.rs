@@ -7,6 +7,7 @@ use labrt::time::Duration;
 use raftapi::{LogIndex, ServerId, Term};
 
 use super::{PROGRESS, describe};
+use crate::applied::Applied;
 use crate::cluster::Cluster;
 use crate::report::Failure;
 use crate::text::{at, list, seconds, span};
@@ -48,21 +49,29 @@ impl Cluster {
     /// - Every entry that the leader has accepted in this term.
     ///
     /// Other entries need not be applied, because a leader cannot commit them without an entry from its own term (Raft
-    /// 5.4.2).
+    /// 5.4.2). That includes entries which the leader got only in a snapshot, since Figure 13 does not raise
+    /// `commitIndex`: this method waits for the followers to apply them, but does not fail if they never do.
     pub fn expect_quiet_recovery(&self) -> ServerId {
         let _checking = self.recorder().check("recovery without a command");
         let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
         loop {
             let states = self.states();
-            match self.leader_at_rest(&states) {
+            let is_late = sim::elapsed() >= began + patience;
+            let goal = if is_late { Applied::last_command } else { Applied::delivered };
+            match self.leader_at_rest(&states, goal) {
                 Ok(leader) => return leader,
-                Err(_) if sim::elapsed() < began + patience => self.sleep(LOOK),
+                Err(_) if !is_late => self.sleep(LOOK),
                 Err(unrest) => self.not_at_rest(&unrest, &states, began, patience).raise(),
             }
         }
     }
 
-    fn leader_at_rest(&self, states: &[(ServerId, Term, bool)]) -> Result<ServerId, Unrest> {
+    /// `goal` returns the index up to which the followers of a leader must have applied the log.
+    fn leader_at_rest(
+        &self,
+        states: &[(ServerId, Term, bool)],
+        goal: fn(&Applied, ServerId) -> LogIndex,
+    ) -> Result<ServerId, Unrest> {
         let leaders = states.iter().filter(|(.., leads)| *leads);
         let &(leader, term, _) =
             leaders.max_by_key(|(_, term, _)| *term).ok_or(Unrest::NoLeader)?;
@@ -71,7 +80,7 @@ impl Cluster {
         }
         self.checker().ask(|history| {
             let applied = &history.applied;
-            let index = applied.delivered(leader);
+            let index = goal(applied, leader);
             // A leader may restart and remain leader in the same term. Its snapshot may then cover commands accepted
             // before the restart. Those commands never appear on the new apply channel, so count them as applied.
             let done = applied.known_progress(leader).unwrap_or(applied.highest());
