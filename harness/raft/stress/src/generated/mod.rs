@@ -22,7 +22,6 @@ mod chain;
 mod clients;
 mod clocks;
 mod commands;
-mod election;
 mod ending;
 mod interruption;
 mod kind;

@@ -10,10 +10,10 @@ use labtester::coverage::Situation;
 use rand::RngExt as _;
 use rand::rngs::Xoshiro256PlusPlus as Rng;
 
-use super::election::Scenario;
 use super::kind::{Kind, OtherFaults};
 use super::scenes::Scene;
 use super::stepped::Case;
+use super::stepped::election::Scenario;
 use crate::torture::environment::{Environment, KV, RAFT};
 use crate::torture::injector::Lateness;
 

@@ -12,9 +12,9 @@ use rand::RngExt as _;
 
 pub(super) use self::comeback::comeback;
 use super::chain::{Chain, Means};
-use super::election::Scenario;
 use super::interruption::Interruption;
 use super::stage::Stage;
+use super::stepped::election::Scenario;
 use super::stepped::{self, Case, short_reigns};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,6 +14,7 @@
 
 pub(super) mod breakpoints;
 mod director;
+pub(super) mod election;
 pub(super) mod network;
 mod reigns;
 mod rules;

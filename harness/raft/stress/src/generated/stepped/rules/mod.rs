@@ -35,8 +35,8 @@ use self::Condition::{Compacted, EarlierTerm, Restart, SameCandidate};
 use self::Path::{Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
 use super::director::{Content, Director, Others};
 use super::network::Delayed;
-use crate::generated::election::Scenario;
 use crate::generated::setting::{Part, pick};
+use crate::generated::stepped::election::Scenario;
 
 /// The coverage condition of the directed scenarios: at least one scenario must reach the step that tests its rule.
 ///

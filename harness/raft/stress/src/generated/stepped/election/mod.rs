@@ -14,10 +14,10 @@ use labrt::rand::Rng;
 use labtester::Cluster;
 
 use self::race::{Activity, Interference};
-use super::stepped::network::SteppedNetwork;
+use super::network::SteppedNetwork;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scenario {
+pub(in crate::generated) enum Scenario {
     Race { servers: usize, activity: Activity, interference: Interference },
     Defeat,
 }
@@ -50,23 +50,23 @@ impl Scenario {
         ])
     }
 
-    pub(super) fn count() -> u64 {
+    pub(in crate::generated) fn count() -> u64 {
         Scenario::all().count() as u64
     }
 
     /// Returns the scenario that a seed selects, or `None` if the seed belongs to another kind of run.
-    pub(super) fn of(seed: u64) -> Option<Scenario> {
+    pub(in crate::generated) fn of(seed: u64) -> Option<Scenario> {
         Scenario::all().nth(usize::try_from(Seed(seed).case()?).ok()?)
     }
 
-    pub(super) fn servers(self) -> usize {
+    pub(in crate::generated) fn servers(self) -> usize {
         match self {
             Scenario::Race { servers, .. } => servers,
             Scenario::Defeat => 3,
         }
     }
 
-    pub(super) fn run(self, cluster: &Cluster, rng: &mut Rng) {
+    pub(in crate::generated) fn run(self, cluster: &Cluster, rng: &mut Rng) {
         let network = SteppedNetwork::new(cluster);
         let servers = cluster.shuffled(rng);
         match self {
