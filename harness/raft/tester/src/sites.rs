@@ -24,6 +24,7 @@ pub struct Sites {
 #[derive(Debug)]
 struct Site {
     opening: Opening,
+    is_unlock: bool,
     /// Whether this run may suspend tasks at this gap. Each run excludes some gaps, so that tasks can reach the
     /// remaining gaps without being suspended on the way.
     is_chosen: bool,
@@ -42,14 +43,17 @@ impl Sites {
     ///
     /// The probability falls with each visit to the gap. A rarely reached gap, such as one in election code, therefore
     /// gets about as many suspensions as a frequently reached one in heartbeat code.
-    pub fn draw_stop(&self, opening: Opening) -> Option<Rng> {
+    pub fn draw_stop(&self, opening: Opening, is_unlock: bool) -> Option<Rng> {
         let mut sites = self.known.lock();
         let line = opening.gap.after.line();
-        let is_same =
-            |site: &Site| site.opening.gap.after.line() == line && site.opening == opening;
+        let is_same = |site: &Site| {
+            site.opening.gap.after.line() == line
+                && site.is_unlock == is_unlock
+                && site.opening == opening
+        };
         let number = sites.iter().position(is_same).unwrap_or_else(|| {
             let is_chosen = self.fate.at(sites.len() as u64).random_bool(self.share);
-            sites.push(Site { opening, is_chosen, visits: 0 });
+            sites.push(Site { opening, is_unlock, is_chosen, visits: 0 });
             sites.len() - 1
         });
         let site = &mut sites[number];

@@ -15,7 +15,7 @@
 //! exchange messages or use locks. Its faults involve only features from this [`Part`] and from earlier parts.
 //!
 //! Some Lab 3 runs come from a fixed list instead of being chosen at random. These are the election races of 3A
-//! (`election`), and the *directed scenarios*, each of which tests one safety rule (`stepped/rules`).
+//! (`stepped/election`), and the *directed scenarios*, each of which tests one safety rule (`stepped/rules`).
 
 mod background;
 mod chain;

@@ -198,6 +198,7 @@ impl Setting {
                 environment.slow_snapshots = 0.8;
             }
         }
+        environment.has_every_pause_point = !part.is_service();
         if scenes.contains(&Scene::Interruption) {
             suit_interruptions(&mut environment, kind, rng);
         }
@@ -458,7 +459,7 @@ impl fmt::Display for Setting {
             write!(f, "; clocks jump ahead, so timeouts expire early")?;
         }
         if environment.stopping_gaps > 0.0 {
-            write!(f, "; tasks are stopped before they take a lock")?;
+            write!(f, "; tasks are paused between critical sections")?;
         }
         Ok(())
     }

@@ -59,7 +59,9 @@ impl Scene {
                 Interruption::play(&stage.cluster.clone(), means, stage, rng);
             }
             Scene::Outage => comeback(stage, anybody, minutes, rng),
-            Scene::Election(scenario) => scenario.run(&stage.cluster, rng),
+            Scene::Election(scenario) => {
+                stepped::play(stage, rng, |director| scenario.run(director))
+            }
             Scene::ShortReigns => stepped::play(stage, rng, short_reigns),
             Scene::Rules(case) => stepped::play(stage, rng, |director| case.play(director)),
             Scene::Idle => idle(stage, minutes, rng),

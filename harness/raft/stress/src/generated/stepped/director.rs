@@ -3,23 +3,28 @@
 //! A step returns `None` if the servers did not behave as the scenario needs. That ends the scenario, but does not fail
 //! the test.
 
+mod elections;
+
 use std::cell::{Cell, RefCell};
 use std::cmp::Reverse;
 use std::ops::Range;
+use std::sync::Arc;
 
 use labrpc::MessageKind;
 use labrpc::harness::LateAction;
 use labrt::rand::Rng;
+use labrt::sim;
+use labrt::time::Duration;
 use labtester::elections::SURELY_SAVED;
-use labtester::text::list;
 use labtester::{Cluster, marks, topic};
-use raftapi::{EntryId, LogIndex, ServerId, Term};
+use raftapi::{EntryId, LogIndex, ServerId};
 use rand::RngExt as _;
 
-use super::network::{DELIVER, HANDLING, Pending, SteppedNetwork};
-use crate::generated::clocks::{hurry, jump};
+use super::network::{DELIVER, Delayed, HANDLING, Pending, SteppedNetwork};
+use crate::generated::clocks::{LONGEST_JUMP, jump};
+use crate::generated::links::HEARTBEAT;
 use crate::generated::setting::Part;
-use crate::generated::stage::{Stage, TIMEOUT};
+use crate::generated::stage::Stage;
 use crate::torture::injector::Shared;
 
 /// The maximum number of rounds of message delivery in one exchange. This is enough for a leader to move `nextIndex`
@@ -70,6 +75,8 @@ pub(in crate::generated) struct Director<'a> {
     /// It is measured only if commands cannot be recognized inside messages, for example because the solution
     /// compresses them. Any request larger than a heartbeat is then assumed to carry entries or a snapshot.
     heartbeat_size: Cell<Option<usize>>,
+    /// `true` once a server has kept its term through several election timeouts.
+    has_pre_vote: Cell<bool>,
 }
 
 impl<'a> Director<'a> {
@@ -80,8 +87,9 @@ impl<'a> Director<'a> {
             faults.suspects.watch(cluster, &faults.coverage);
         }
         let network = SteppedNetwork::new(cluster);
-        let (rng, (commands, heartbeat_size)) = (RefCell::new(rng), Default::default());
-        Director { cluster, network, part, faults, rng, commands, heartbeat_size }
+        let (rng, (commands, heartbeat_size, has_pre_vote)) =
+            (RefCell::new(rng), Default::default());
+        Director { cluster, network, part, faults, rng, commands, heartbeat_size, has_pre_vote }
     }
 
     pub(super) fn chance(&self, probability: f64) -> bool {
@@ -90,6 +98,11 @@ impl<'a> Director<'a> {
 
     pub(super) fn draw(&self, range: Range<usize>) -> usize {
         self.rng.borrow_mut().random_range(range)
+    }
+
+    /// Returns `true` if this run replays its scenario with paused tasks.
+    pub(super) fn is_racing(&self) -> bool {
+        self.network.sweep.borrow().is_some()
     }
 
     pub(super) fn shuffled(&self) -> Vec<ServerId> {
@@ -104,87 +117,20 @@ impl<'a> Director<'a> {
         self.cluster.quorum().needed()
     }
 
-    /// Returns one more than the highest term that any of these servers is in.
-    pub(super) fn next_term(&self, servers: &[ServerId]) -> Term {
-        let newest = servers.iter().map(|server| self.network.term(*server)).max();
-        Term(newest.unwrap_or_default().0.saturating_add(1))
-    }
-
     /// Advances a server's clock until it sends a request.
     pub(super) fn time_out(&self, server: ServerId) {
-        // `hurry` advances the clock to the server's next timer. A task that has just woken may not have set its timer
+        self.await_call(server, LONGEST_JUMP);
+    }
+
+    /// Advances a server's clock by at most `limit`, and returns `true` as soon as it has sent a request.
+    fn await_call(&self, server: ServerId, limit: Duration) -> bool {
+        // `jump` advances the clock to the server's next timer. A task that has just woken may not have set its timer
         // yet, and the clock would then jump by seconds. Sleep first, so that the task can set the timer.
         self.cluster.sleep(HANDLING / 10);
-        hurry(self.cluster, server);
-    }
-
-    /// Makes a server a candidate in `term`, and leaves its vote requests pending. If it sends pre-vote requests first,
-    /// those are delivered to `voters`.
-    pub(super) fn nominate(
-        &self,
-        candidate: ServerId,
-        term: Term,
-        voters: &[ServerId],
-    ) -> Option<()> {
-        let network = &self.network;
-        // The candidate may need several timeouts to reach `term`. Drop its messages before each one, so that only the
-        // last timeout's requests stay pending.
-        for _ in 0..term.0.saturating_sub(network.term(candidate).0).min(4) {
-            let (before, false) = self.cluster.look(candidate)? else { return None };
-            network.lose(|message| message.from == candidate);
-            self.time_out(candidate);
-            if network.term(candidate) == before {
-                // The candidate's term is unchanged, so the solution uses pre-vote. The voters grant a pre-vote only
-                // after they have timed out themselves.
-                let mut voters = without(voters, candidate);
-                voters.retain(|voter| network.term(*voter) < term);
-                self.expire(&voters);
-                network.exchange_until(candidate, &voters, || network.term(candidate) > before);
-            }
-        }
-        (network.term(candidate) == term).then_some(())
-    }
-
-    /// Makes `servers` time out, and drops the messages that they send. Afterwards, none of them will refuse a vote on
-    /// the grounds that it has recently heard from a leader.
-    ///
-    /// If one of them is a leader and the solution implements check-quorum, that leader steps down.
-    pub(super) fn expire(&self, servers: &[ServerId]) {
-        for &server in servers {
-            if self.cluster.leads(server) {
-                jump(self.cluster, server, TIMEOUT, || !self.cluster.leads(server));
-            } else {
-                self.time_out(server);
-            }
-        }
-        self.network.lose(|message| servers.contains(&message.from));
-    }
-
-    /// Makes a leader step down by delivering a reply with a newer term from one of the `others`.
-    pub(super) fn depose(&self, leader: ServerId, others: &[ServerId]) -> Option<()> {
-        let Some((term, true)) = self.cluster.look(leader) else { return Some(()) };
-        let others = without(others, leader);
-        let messenger = *others.iter().max_by_key(|server| self.network.term(**server))?;
-        if self.network.term(messenger) <= term {
-            self.nominate(messenger, self.next_term(&[leader]), &self.all_but(&[]))?;
-        }
-        self.network.lose(|_| true);
-        self.exchange_until(leader, &[messenger], || !self.cluster.leads(leader))
-    }
-
-    /// Lets a server ask these voters for their votes in a new term. If it wins, its first heartbeats stay pending.
-    pub(super) fn elect(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
-        self.depose(candidate, voters)?;
-        self.network.lose(|_| true);
-        self.nominate(candidate, self.next_term(&[voters, &[candidate]].concat()), voters)?;
-        self.collect_votes(candidate, voters)
-    }
-
-    /// Delivers a candidate's vote requests to `voters`, and delivers their replies. Returns `None` if the candidate
-    /// does not win.
-    pub(super) fn collect_votes(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
-        self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
-        self.cluster.leads(candidate).then_some(())
+        let since = sim::elapsed();
+        let has_called = || self.cluster.has_called_since(server, since);
+        jump(self.cluster, server, limit, || has_called() || self.network.is_interrupted());
+        has_called()
     }
 
     /// Submits `commands` new commands to a leader, and returns the entry for the last one. Submits nothing in part 3A,
@@ -198,6 +144,22 @@ impl<'a> Director<'a> {
             last = Some(Entry { id, mark });
         }
         last
+    }
+
+    /// Submits a command from a separate task, which a race may pause inside `start`.
+    #[track_caller]
+    pub(super) fn start_concurrently(&self, leader: ServerId) -> Delayed {
+        self.network.delay_reaction(leader, || {
+            let Some(node) = self.cluster.node_if_up(leader) else { return };
+            let mark = self.commands.replace(self.commands.get() + 1);
+            let (cluster, suspects) = (self.cluster.clone(), Arc::clone(&self.faults.suspects));
+            drop(node.spawn(move || {
+                if let Some(id) = cluster.start(leader, &marks::command(mark)) {
+                    suspects.on_accepted(mark, id);
+                }
+            }));
+            self.cluster.sleep(HANDLING);
+        })
     }
 
     /// Delivers a leader's requests to these peers, and their replies, until `is_done` returns `true`.
@@ -222,7 +184,15 @@ impl<'a> Director<'a> {
 
     /// Lets a leader send its next heartbeats, which stay pending.
     pub(super) fn heartbeat(&self, leader: ServerId) -> Option<()> {
-        self.cluster.leads(leader).then(|| self.time_out(leader))
+        if self.network.is_interrupted() || !self.cluster.leads(leader) {
+            return None;
+        }
+        if self.network.paused_server() == Some(leader) {
+            // The paused task may be the one that sends, and waiting for it would only waste time.
+            return self.await_call(leader, HEARTBEAT).then_some(());
+        }
+        self.time_out(leader);
+        Some(())
     }
 
     /// Submits a new command to a leader, and lets it replicate the command to `peers`. Returns as soon as the leader
@@ -307,10 +277,21 @@ impl<'a> Director<'a> {
         None
     }
 
+    /// Like [`await_request`](Self::await_request), but also delays the request.
+    #[track_caller]
+    pub(super) fn delay_request(
+        &self,
+        link: (ServerId, ServerId),
+        content: Content,
+        others: Others,
+    ) -> Option<Delayed> {
+        self.network.delay_prompted(link.0, &[link.1], || self.await_request(link, content, others))
+    }
+
     /// Delivers the pending messages from `senders` to `receivers`. If there are none, waits briefly for one, and
     /// returns `None` if none is sent.
     pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
-        self.network.release(self.network.delay(senders, receivers)?)
+        self.network.deliver_soon(|message| message.goes(senders, receivers))
     }
 
     /// Delivers `server`'s replies to `caller`. Unlike [`deliver`](Self::deliver), this leaves `server`'s requests to
@@ -322,7 +303,7 @@ impl<'a> Director<'a> {
             message.goes(&[server], &[caller])
                 && (message.kind == MessageKind::Reply || self.cluster.answers_are_calls())
         };
-        (self.network.is_pending(is_answer) && self.network.deliver(is_answer)).then_some(())
+        self.network.deliver_soon(is_answer)
     }
 
     /// Waits briefly for these servers to reply to `caller`, and drops the replies.
@@ -354,7 +335,9 @@ impl<'a> Director<'a> {
 
     /// Crashes and restarts these servers. Half of the time, it first waits long enough for them to save their terms.
     pub(super) fn restart(&self, servers: &[ServerId]) {
-        let waits = self.chance(0.5);
+        // A paused task may be about to save, so give it the time that any other would have had.
+        self.network.resume();
+        let waits = self.chance(0.5) || self.is_racing();
         if waits {
             self.cluster.sleep(SURELY_SAVED);
         }
@@ -370,18 +353,11 @@ impl<'a> Director<'a> {
         }
     }
 
-    /// Makes these servers campaign one by one until one wins, and returns the winner. If the winner wrongly lacks a
-    /// committed entry, its next command will overwrite that entry.
-    pub(super) fn elect_among(&self, group: &[ServerId]) -> Option<ServerId> {
-        tracing::info!(target: topic::TEST, "scene: {} try to take over", list(group));
-        group.iter().copied().find(|server| self.elect(*server, group).is_some())
-    }
-
     /// Drops all messages, and has a leader commit a command that all servers apply. Returns that leader.
     ///
     /// The servers get only that one command, and take no snapshots. This therefore also checks that a lagging server
     /// can catch up without further commands or a new snapshot.
-    pub(super) fn synchronize(&mut self) -> Option<ServerId> {
+    pub(super) fn synchronize(&self) -> Option<ServerId> {
         self.network.clear();
         let all = self.shuffled();
         let newest =

@@ -2,20 +2,22 @@
 //!
 //! On a normal network, a server that makes a mistake is nearly always outvoted, or corrected by the next message.
 //! These scenes let only a minimal majority communicate at a time, and disconnect that majority at the worst moment.
-//! Messages are delivered in rounds called *hops*: a request takes one hop, and its reply takes another. There are two
+//! Messages are delivered in rounds called *hops*: a request takes one hop, and its reply takes another. There are three
 //! stepped scenes:
 //!
 //! - [`short_reigns`] is a random sequence of leaders. Each leader lasts for only a few hops.
 //! - [`rules`] has a directed scenario for each safety rule. The scenario runs in each situation where the rule
-//!   applies.
+//!   applies, and is replayed with paused tasks to look for [`races`].
+//! - [`election`] pauses a server's tasks at each point of an election.
 //!
-//! Neither scene expects a particular outcome, so no solution is penalized merely for behaving differently. Instead,
+//! No scene requires the servers to follow its script, so none is penalized merely for behaving differently. Instead,
 //! the checker and the [disk probes](crate::torture::durability) catch bugs by examining applied entries and leaders.
 
-pub(super) mod breakpoints;
+mod breakpoints;
 mod director;
 pub(super) mod election;
-pub(super) mod network;
+mod network;
+mod races;
 mod reigns;
 mod rules;
 

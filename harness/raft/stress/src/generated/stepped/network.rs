@@ -1,5 +1,7 @@
 //! A network on which a scenario delivers every message itself. Each round of deliveries is called a *hop*.
 
+mod delays;
+
 use std::cell::{Cell, RefCell};
 
 use labrpc::MessageKind;
@@ -10,12 +12,14 @@ use labtester::{Cluster, marks};
 use labworld::names;
 use raftapi::{ServerId, Term};
 
-use crate::generated::clocks::hurry;
+pub(super) use self::delays::Delayed;
+use super::breakpoints::Tracer;
+use super::races::Sweep;
 use crate::generated::links::{HELD, MOMENT, deliver_early, links};
 
 /// The number of hops needed for an election and its first heartbeat: pre-vote requests, vote requests and heartbeats,
 /// each followed by its replies.
-pub(in crate::generated) const HOPS: usize = 6;
+pub(super) const HOPS: usize = 6;
 
 /// The time that a server is given to handle a message. A server that polls for work may need longer.
 pub(super) const HANDLING: Duration = Duration::from_micros(500);
@@ -39,45 +43,49 @@ impl Pending<'_> {
     }
 }
 
-/// The call IDs of messages that a scenario has set aside. The network does not treat these messages as pending until
-/// they are released.
-#[must_use = "these messages never arrive unless they are released"]
-pub(super) struct Delayed(Vec<u64>);
-
 /// A network that holds back every message until the scenario delivers it.
-pub(in crate::generated) struct SteppedNetwork<'a> {
-    pub(in crate::generated) cluster: &'a Cluster,
-    held: Option<LinkConditions>,
+pub(super) struct SteppedNetwork<'a> {
+    pub(super) cluster: &'a Cluster,
+    held: Cell<Option<LinkConditions>>,
     /// The IDs of the calls whose messages have been set aside as [`Delayed`].
     delayed: RefCell<Vec<u64>>,
+    /// Decides which delayed message waits in a task instead. `None` if all of them wait in the network.
+    pub(super) sweep: RefCell<Option<Sweep>>,
+    /// The tracer that may pause tasks during the current step.
+    watched: RefCell<Option<Tracer>>,
+    /// The tracer of an earlier step, whose tasks are still paused.
+    paused: RefCell<Option<Tracer>>,
     /// `true` once a message has contained a [marked command](marks).
     pub(super) has_seen_marks: Cell<bool>,
 }
 
 impl<'a> SteppedNetwork<'a> {
-    pub(in crate::generated) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
+    pub(super) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
         SteppedNetwork {
             cluster,
-            held: Some(cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD)),
+            held: Cell::new(Some(cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD))),
             delayed: RefCell::default(),
+            sweep: RefCell::default(),
+            watched: RefCell::default(),
+            paused: RefCell::default(),
             has_seen_marks: Cell::new(false),
         }
     }
 
     /// Restores the links, and delivers the remaining messages.
-    pub(in crate::generated) fn finish(self) {
+    pub(super) fn finish(self) {
         drop(self.held);
         deliver_early(self.cluster, |_, _, _| true);
     }
 
     /// Returns a server's term. This may block while one of its tasks is paused.
-    pub(in crate::generated) fn term(&self, server: ServerId) -> Term {
+    pub(super) fn term(&self, server: ServerId) -> Term {
         self.cluster.look(server).unwrap_or_default().0
     }
 
     /// Delivers one hop: the pending requests from `caller` to `peers`, and the pending replies from `peers` to
     /// `caller`. Returns `false` if there are none.
-    pub(in crate::generated) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
+    pub(super) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
         let answers_are_calls = self.cluster.answers_are_calls();
         let deliver = || {
             self.deliver(|message| {
@@ -95,7 +103,7 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Delivers hops until `is_done` returns `true` or nothing is pending.
-    pub(in crate::generated) fn exchange_until(
+    pub(super) fn exchange_until(
         &self,
         caller: ServerId,
         peers: &[ServerId],
@@ -108,63 +116,8 @@ impl<'a> SteppedNetwork<'a> {
         }
     }
 
-    pub(in crate::generated) fn exchange(&self, caller: ServerId, peers: &[ServerId]) {
+    pub(super) fn exchange(&self, caller: ServerId, peers: &[ServerId]) {
         self.exchange_until(caller, peers, || false);
-    }
-
-    /// Expires a server's election timer repeatedly until the server is in `term`. Its vote requests stay pending, but
-    /// any pre-vote requests are delivered to `voters`.
-    pub(in crate::generated) fn nominate(
-        &self,
-        candidate: ServerId,
-        term: Term,
-        voters: &[ServerId],
-    ) {
-        // Four timeouts are enough, because no scenario leaves a server more than four terms behind.
-        for _ in 0..4 {
-            let Some((before, false)) = self.cluster.look(candidate) else { return };
-            if before >= term {
-                return;
-            }
-            hurry(self.cluster, candidate);
-            self.exchange_until(candidate, voters, || self.term(candidate) > before);
-        }
-    }
-
-    /// Lets a server ask for votes in `term`. If it wins, its heartbeats stay pending.
-    pub(in crate::generated) fn campaign(
-        &self,
-        candidate: ServerId,
-        term: Term,
-        voters: &[ServerId],
-    ) {
-        self.nominate(candidate, term, voters);
-        self.exchange_until(candidate, voters, || self.cluster.leads(candidate));
-    }
-
-    /// Tries to make `leader` win an election and be accepted by all the other servers. No messages are pending
-    /// afterwards. Returns the term that `leader` ends up in.
-    pub(in crate::generated) fn install_leader(&self, leader: ServerId) -> Term {
-        let others = self.cluster.all_but(&[leader]);
-        self.drop_pending();
-        // Try several times. If the server's term is stale, its first attempts may fail and just teach it a newer term.
-        for _ in 0..3 {
-            hurry(self.cluster, leader);
-            self.exchange(leader, &others);
-            if self.cluster.leads(leader) {
-                break;
-            }
-        }
-        self.term(leader)
-    }
-
-    /// Drops all pending messages.
-    pub(in crate::generated) fn drop_pending(&self) {
-        if deliver_early(self.cluster, |_, _, _| true) > 0 {
-            self.cluster.partition(|server| server.0);
-            self.cluster.sleep(HANDLING);
-            self.cluster.heal();
-        }
     }
 
     /// Applies `action_for` to each pending message. If any is delivered, waits for it to be handled and returns
@@ -224,41 +177,26 @@ impl<'a> SteppedNetwork<'a> {
         !self.await_calls(is_chosen).is_empty()
     }
 
-    /// Sets the messages from `senders` to `receivers` aside. Returns `None` if there are none, even after a moment.
-    pub(super) fn delay(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<Delayed> {
-        let calls = self.await_calls(|message| message.goes(senders, receivers));
-        self.delayed.borrow_mut().extend(&calls);
-        (!calls.is_empty()).then_some(Delayed(calls))
+    /// Like [`deliver`](Self::deliver), but waits briefly for a message if there is none yet.
+    pub(super) fn deliver_soon(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) -> Option<()> {
+        (self.is_pending(&is_chosen) && self.deliver(is_chosen)).then_some(())
     }
 
-    /// Makes the senders of the `delayed` requests time out, so that they stop waiting for replies. The requests
-    /// themselves stay in flight.
-    pub(super) fn abandon(&self, delayed: &Delayed) {
-        act_on_late(self.cluster.network(), |call, _| {
-            if delayed.0.contains(&call) { LateAction::Abandon } else { LateAction::Wait }
-        });
-    }
-
-    /// Delivers messages that were set aside. Returns `None` if none of them is still in flight.
-    #[expect(clippy::needless_pass_by_value, reason = "they arrive only once")]
-    pub(super) fn release(&self, delayed: Delayed) -> Option<()> {
-        self.delayed.borrow_mut().retain(|call| !delayed.0.contains(call));
-        self.deliver(|message| delayed.0.contains(&message.call)).then_some(())
-    }
-
-    /// Drops all pending messages, and also the messages that `delay` has set aside.
+    /// Drops all messages, including the delayed ones, and resumes any paused task.
     pub(super) fn clear(&self) {
+        self.resume();
         self.delayed.borrow_mut().clear();
         self.lose(|_| true);
     }
 
     /// Lets all messages flow freely while `free_running` runs.
-    pub(super) fn unhold<T>(&mut self, free_running: impl FnOnce() -> T) -> T {
-        self.held = None;
-        self.delayed.get_mut().clear();
+    pub(super) fn unhold<T>(&self, free_running: impl FnOnce() -> T) -> T {
+        self.resume();
+        self.held.set(None);
+        self.delayed.borrow_mut().clear();
         self.deliver(|_| true);
         let result = free_running();
-        self.held = SteppedNetwork::new(self.cluster).held;
+        self.held.set(SteppedNetwork::new(self.cluster).held.take());
         result
     }
 }

@@ -24,6 +24,10 @@ use super::{FaultInjector, Shared};
 /// The longest time that a paused task waits for its server's next message. It spans a few heartbeat intervals.
 const NEXT_MESSAGE: Duration = Duration::from_millis(300);
 
+/// The probability that a trap pauses a task after an unlock. It is low because every task unlocks, and a scene needs
+/// most of them to keep working.
+const TRAPPED_UNLOCKS: f64 = 0.1;
+
 struct Stops {
     shared: Arc<Shared>,
     faults: PauseFaults,
@@ -53,7 +57,8 @@ pub(crate) struct Trap {
 pub(super) struct OpenTrap {
     server: ServerId,
     wakeups: f64,
-    passed: Vec<Opening>,
+    /// The places that tasks have passed, each with its `PausePoint::is_unlock`.
+    passed: Vec<(Opening, bool)>,
     rng: Rng,
     release: Receiver<()>,
 }
@@ -109,7 +114,12 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        sim::at_pause_points(crate::PREEMPTED_SOURCES, move |point| stops.reach(point));
+        let hook = move |point| stops.reach(point);
+        if self.shared.environment.has_every_pause_point {
+            sim::at_every_pause_point(crate::PREEMPTED_SOURCES, hook);
+        } else {
+            sim::at_pause_points(crate::PREEMPTED_SOURCES, hook);
+        }
     }
 }
 
@@ -124,12 +134,12 @@ impl Stops {
             // Fault injection has ended. Remove the pause hook, because it slows down every lock operation.
             return sim::remove_pause_hook();
         }
-        if let Some((server, release)) = self.is_trapped(opening)
+        if let Some((server, release)) = self.is_trapped(opening, point.is_unlock)
             && self.pause(server, point, |deadline| _ = release.recv_timeout(time_until(deadline)))
         {
             return;
         }
-        let Some(mut rng) = self.sites.draw_stop(opening) else { return };
+        let Some(mut rng) = self.sites.draw_stop(opening, point.is_unlock) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
         self.pause(server, point, |deadline| self.wait_for_changes(server, deadline, &mut rng));
     }
@@ -166,14 +176,20 @@ impl Stops {
 
     /// Decides whether the current trap, if one is set, pauses the running task. If so, returns the task's server and
     /// the channel on which the task must wait.
-    fn is_trapped(&self, opening: Opening) -> Option<(ServerId, Receiver<()>)> {
+    fn is_trapped(&self, opening: Opening, is_unlock: bool) -> Option<(ServerId, Receiver<()>)> {
         let mut trap = self.shared.trap.lock();
-        let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&opening))?;
+        let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&(opening, is_unlock)))?;
         if server(&Node::current().name()) != Some(trap.server) {
             return None;
         }
-        trap.passed.push(opening);
-        let probability = if opening.is_wakeup { trap.wakeups } else { 0.5 };
+        trap.passed.push((opening, is_unlock));
+        let probability = if is_unlock {
+            TRAPPED_UNLOCKS
+        } else if opening.is_wakeup {
+            trap.wakeups
+        } else {
+            0.5
+        };
         trap.rng.random_bool(probability).then(|| (trap.server, trap.release.clone()))
     }
 

@@ -38,6 +38,9 @@ impl PauseFaults {
     pub(crate) fn begin(&self, server: ServerId, point: PausePoint) -> bool {
         let place = || match point.opening.map(|opening| opening.gap) {
             None => format!("after it was spawned at {}", point.spawned_at),
+            Some(Gap { after, .. }) if point.is_unlock => {
+                format!("after it released the lock taken at {after}")
+            }
             Some(Gap { after, before }) if after == before => format!("before {before}"),
             Some(Gap { after, before }) => format!("between {after} and {before}"),
         };

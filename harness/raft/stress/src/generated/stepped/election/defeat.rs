@@ -9,8 +9,7 @@ use labtester::text::{at, span};
 use raftapi::ServerId;
 
 use super::race::next;
-use crate::generated::clocks::hurry;
-use crate::generated::stepped::network::SteppedNetwork;
+use crate::generated::stepped::director::Director;
 
 /// The loser of an election should not campaign again right after the winner's heartbeat. The run fails if that happens
 /// in this many elections in a row. Once is not enough, because a correct candidate's timer may expire just as the
@@ -24,19 +23,19 @@ const ATTEMPTS: usize = 3 * REPEATS;
 /// timeout.
 const WATCHED: Duration = Duration::from_millis(30);
 
-pub(super) fn check(network: &SteppedNetwork<'_>, servers: &[ServerId]) {
-    let cluster = network.cluster;
+pub(super) fn check(director: &Director<'_>, servers: &[ServerId]) {
+    let Director { cluster, network, .. } = director;
     let (voter, winner, loser) = (servers[0], servers[1], servers[2]);
     let mut repeats = 0;
     for _ in 0..ATTEMPTS {
-        let term = next(network.install_leader(voter));
-        network.nominate(winner, term, &[voter]);
-        network.nominate(loser, term, &[voter]);
-        network.exchange_until(winner, &[voter, loser], || cluster.leads(winner));
+        let term = next(director.install_leader(voter));
+        director.nominate(winner, term, &[voter]);
+        director.nominate(loser, term, &[voter]);
+        director.collect_votes(winner, &[voter, loser]);
         if cluster.look(winner) != Some((term, true)) || network.term(loser) != term {
             continue;
         }
-        hurry(cluster, winner);
+        director.time_out(winner);
         let heard_at = sim::elapsed();
         if network.term(loser) != term || !network.hop(winner, &[loser]) {
             continue;

@@ -10,11 +10,9 @@ mod race;
 use std::fmt;
 
 use labrecord::Seed;
-use labrt::rand::Rng;
-use labtester::Cluster;
 
 use self::race::{Activity, Interference};
-use super::network::SteppedNetwork;
+use super::director::Director;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::generated) enum Scenario {
@@ -66,16 +64,14 @@ impl Scenario {
         }
     }
 
-    pub(in crate::generated) fn run(self, cluster: &Cluster, rng: &mut Rng) {
-        let network = SteppedNetwork::new(cluster);
-        let servers = cluster.shuffled(rng);
+    pub(in crate::generated) fn run(self, director: &Director<'_>) {
+        let servers = director.shuffled();
         match self {
             Scenario::Race { activity, interference, .. } => {
-                race::enumerate(&network, &servers, activity, interference);
+                race::enumerate(director, &servers, activity, interference);
             }
-            Scenario::Defeat => defeat::check(&network, &servers),
+            Scenario::Defeat => defeat::check(director, &servers),
         }
-        network.finish();
     }
 }
 

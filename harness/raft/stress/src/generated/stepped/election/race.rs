@@ -11,14 +11,13 @@
 
 use std::fmt;
 
-use labrt::sim;
 use labtester::topic;
 use raftapi::{ServerId, Term};
 
-use crate::generated::clocks::{LONGEST_JUMP, hurry, jump};
 use crate::generated::links::MOMENT;
-use crate::generated::stepped::breakpoints::{Breakpoint, Tracer};
-use crate::generated::stepped::network::{HOPS, SteppedNetwork};
+use crate::generated::stepped::breakpoints::{Breakpoint, Kind, Tracer};
+use crate::generated::stepped::director::Director;
+use crate::generated::stepped::network::HOPS;
 
 /// The maximum number of breakpoints to try. This keeps a run within its time limit, however many tasks a solution has.
 const MAX_BREAKPOINTS: usize = 100;
@@ -50,23 +49,28 @@ pub(in crate::generated) enum Interference {
 /// Runs the race once for each *breakpoint*: a place where a task of `servers[0]` can be paused. The first run has no
 /// pause, and only discovers breakpoints. If a later run discovers more breakpoints, they are tried too.
 pub(super) fn enumerate(
-    network: &SteppedNetwork<'_>,
+    director: &Director<'_>,
     servers: &[ServerId],
     activity: Activity,
     interference: Interference,
 ) {
     let (near, far) = servers[1..].split_at(servers.len() / 2);
-    let race = Race { network, activity, interference, subject: servers[0], near, far };
-    let mut breakpoints = Vec::new();
-    race.run(None, &mut breakpoints);
+    let race = Race { director, activity, interference, subject: servers[0], near, far };
+    let mut breakpoints = race.run(None);
     for next in 0..MAX_BREAKPOINTS {
         let Some(&target) = breakpoints.get(next) else { break };
-        race.run(Some(target), &mut breakpoints);
+        // These differ from the task's next breakpoint only if it reads an atomic in between, so a sample is enough.
+        if matches!(target.kind, Kind::Start | Kind::Unlock) && director.chance(0.6) {
+            continue;
+        }
+        let mut reached = race.run(Some(target));
+        reached.retain(|breakpoint| !breakpoints.contains(breakpoint));
+        breakpoints.extend(reached);
     }
 }
 
-struct Race<'a> {
-    network: &'a SteppedNetwork<'a>,
+struct Race<'a, 'b> {
+    director: &'a Director<'b>,
     activity: Activity,
     interference: Interference,
     subject: ServerId,
@@ -76,34 +80,32 @@ struct Race<'a> {
     far: &'a [ServerId],
 }
 
-impl Race<'_> {
-    fn run(&self, target: Option<Breakpoint>, known: &mut Vec<Breakpoint>) {
-        let cluster = self.network.cluster;
+impl Race<'_, '_> {
+    fn run(&self, target: Option<Breakpoint>) -> Vec<Breakpoint> {
+        let Director { cluster, network, .. } = self.director;
         tracing::info!(target: topic::TEST, "scene: {} {}", self.subject, self.activity);
         cluster.measures().count("election-races", 1);
         let term = self.prepare();
 
-        // Do not call `get_state` on `self.subject` until `tracer.resume()`. It may be unable to answer while its tasks
+        // Do not call `get_state` on `self.subject` until it is resumed. It may be unable to answer while its tasks
         // are paused.
-        let tracer = Tracer::start(cluster, self.subject, target);
-        self.begin(&tracer);
-        tracer.stop_watching(known);
+        let reached = network.pause_during(self.subject, target, |tracer| self.begin(tracer));
         self.interfere(term);
-        tracer.resume();
+        network.resume();
 
         cluster.sleep(MOMENT);
         self.seek_second_leader();
+        reached
     }
 
     /// Puts the servers into the roles and terms from which `self.activity` starts. Returns the term that
     /// `self.subject` will be in once the activity is complete.
     fn prepare(&self) -> Term {
-        let Race { network, subject, .. } = *self;
+        let Race { director, subject, .. } = *self;
         let (partner, rival) = (self.near[0], self.far[0]);
-        let nominate =
-            |server, term| network.nominate(server, term, &network.cluster.all_but(&[server]));
+        let nominate = |server, term| director.nominate(server, term, &director.all_but(&[server]));
 
-        let mut term = next(network.install_leader(subject));
+        let mut term = next(director.install_leader(subject));
         nominate(partner, term);
         if self.activity == Activity::LeaderSteppingDown {
             return term;
@@ -111,8 +113,7 @@ impl Race<'_> {
         // `subject` is the leader, and leaders never campaign, so it must step down first. Move `rival` and then
         // `subject` into `partner`'s term, which has no leader. `subject` ends up as a follower that has not voted.
         nominate(rival, term);
-        hurry(network.cluster, subject);
-        network.exchange_until(subject, &[partner], || !network.cluster.leads(subject));
+        director.depose(subject, &[partner]);
         term = next(term);
         if self.activity == Activity::CandidateSteppingDown {
             nominate(partner, term);
@@ -120,11 +121,11 @@ impl Race<'_> {
             term = next(term);
         }
         if matches!(self.interference, Interference::RivalInNextTerm | Interference::TwoRivals) {
-            // Move `rival` into `term` now, so that `drop_pending` discards its vote requests for `term`. Otherwise
+            // Move `rival` into `term` now, so that its vote requests for `term` are dropped below. Otherwise
             // they would arrive later, together with its requests for the term after that.
             nominate(rival, term);
         }
-        network.drop_pending();
+        director.network.clear();
         if self.activity != Activity::Campaigning {
             nominate(partner, term);
         }
@@ -133,13 +134,10 @@ impl Race<'_> {
 
     /// Starts `self.activity` and delivers its messages. The activity may stall partway, if `tracer` pauses a task.
     fn begin(&self, tracer: &Tracer) {
-        let cluster = self.network.cluster;
         let caller = if self.activity == Activity::Voting {
             self.near[0]
         } else {
-            let since = sim::elapsed();
-            let is_done = || tracer.has_paused() || cluster.has_called_since(self.subject, since);
-            jump(cluster, self.subject, LONGEST_JUMP, is_done);
+            self.director.time_out(self.subject);
             self.subject
         };
         let peers = self.with_subject(self.near);
@@ -149,23 +147,24 @@ impl Race<'_> {
             if hop.is_multiple_of(2) != (caller == self.subject) {
                 tracer.next_hop();
             }
-            if !self.network.hop(caller, &peers) {
+            if !self.director.network.hop(caller, &peers) {
                 break;
             }
         }
     }
 
     fn interfere(&self, term: Term) {
-        let (network, rival, voters) = (self.network, self.far[0], self.with_subject(self.far));
+        let (network, rival, voters) =
+            (&self.director.network, self.far[0], self.with_subject(self.far));
         match self.interference {
-            Interference::RivalInSameTerm => network.campaign(rival, term, &voters),
-            Interference::RivalInNextTerm => network.campaign(rival, next(term), &voters),
+            Interference::RivalInSameTerm => self.campaign(rival, term, &voters),
+            Interference::RivalInNextTerm => self.campaign(rival, next(term), &voters),
             Interference::TwoRivals => {
-                network.campaign(rival, next(term), &voters);
-                network.campaign(self.near[0], next(term), &self.with_subject(self.near));
+                self.campaign(rival, next(term), &voters);
+                self.campaign(self.near[0], next(term), &self.with_subject(self.near));
             }
             Interference::OwnElection => {
-                hurry(network.cluster, self.subject);
+                self.director.time_out(self.subject);
                 // If the subject was paused while campaigning, withhold new votes. It can then win only by wrongly
                 // counting the votes from its previous election.
                 if self.activity != Activity::Campaigning {
@@ -177,19 +176,24 @@ impl Race<'_> {
 
     /// Tries to get two leaders elected in the current term of `self.subject`, which is possible only if Raft is buggy.
     fn seek_second_leader(&self) {
-        let Race { network, subject, near, far, .. } = *self;
+        let Race { director: Director { network, .. }, subject, near, far, .. } = *self;
         if (self.activity, self.interference) == (Activity::Campaigning, Interference::OwnElection)
         {
             // Let `subject` collect one vote less than a majority. The remaining servers can then vote for `far[0]`.
             network.exchange(subject, &near[1..]);
-            return network.campaign(far[0], network.term(subject), &[far, &near[..1]].concat());
+            return self.campaign(far[0], network.term(subject), &[far, &near[..1]].concat());
         }
         if self.activity == Activity::Campaigning {
             network.exchange(subject, near);
         }
         if let Some(&challenger) = near.iter().find(|server| !network.cluster.leads(**server)) {
-            network.campaign(challenger, network.term(subject), &self.with_subject(near));
+            self.campaign(challenger, network.term(subject), &self.with_subject(near));
         }
+    }
+
+    fn campaign(&self, candidate: ServerId, term: Term, voters: &[ServerId]) {
+        self.director.nominate(candidate, term, voters);
+        self.director.collect_votes(candidate, voters);
     }
 
     fn with_subject(&self, side: &[ServerId]) -> Vec<ServerId> {

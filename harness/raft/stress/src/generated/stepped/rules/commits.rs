@@ -51,7 +51,12 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
         network.hop(pivot, &followers);
         network.hop(pivot, &followers);
     }
-    director.start(pivot, 1);
+    director.start(pivot, director.draw(1..3));
+    // The entries of the current term reach a minority, which in a cluster of three is only the leader.
+    if followers.len() > 1 && director.chance(0.7) {
+        let informed = [followers[director.draw(0..followers.len())]];
+        network.exchange(pivot, &informed);
+    }
 
     // Trigger a heartbeat, because some leaders count replicas only at their next timer tick.
     director.heartbeat(pivot);
@@ -77,24 +82,21 @@ pub(super) fn acknowledged_only(
     if is_earlier {
         // `follower` is the leader at this point. Give it entries that `pivot` lacks, and then elect `pivot`. This
         // leaves `follower` with a longer log, whose extra entries are from an earlier term.
-        director.start(follower, 3)?;
+        director.start(follower, director.draw(2..5))?;
         director.elect(pivot, &others)?;
     }
-    if context.path == SnapshotReply {
+    let mut late = if context.path == SnapshotReply {
         director.commit(pivot, &others)?;
-        director.await_snapshot(link, Others::Arrive)?;
+        director.compact_for(link);
+        director.delay_request(link, Content::Snapshot, Others::Arrive)?
     } else {
         if context.has(Compacted) {
             director.compact(&[pivot]);
         }
         let entry = director.start(pivot, director.draw(0..2));
-        director.await_request(
-            link,
-            entry.map_or(Content::Anything, Content::Entry),
-            Others::AreLost,
-        )?;
-    }
-    let mut late = network.delay(&[pivot], &[follower])?;
+        let content = entry.map_or(Content::Anything, Content::Entry);
+        director.delay_request(link, content, Others::AreLost)?
+    };
     if director.chance(0.4) {
         // Deliver the request, and delay its reply instead. Meanwhile, try to commit another entry. The attempt may
         // fail if the leader waits for each call to return before it sends the next.
@@ -139,17 +141,17 @@ pub(super) fn stale_replies(
     let (link, rest) = ((pivot, witness), director.all_but(&[pivot, witness]));
     let voters = director.all_but(&[witness]);
 
-    if context.path == SnapshotReply {
+    let content = if context.path == SnapshotReply {
         director.commit(pivot, &voters)?;
-        director.await_snapshot(link, Others::Arrive)?;
+        director.compact_for(link);
+        Content::Snapshot
     } else {
-        let entry = director.start(pivot, 3)?;
-        director.await_request(link, Content::Entry(entry), Others::Arrive)?;
-    }
+        Content::Entry(director.start(pivot, director.draw(2..5))?)
+    };
     // `hops` selects what to delay: 0 for the request, 1 for the reply, and 2 for neither. If neither is delayed, the
     // leader gets the acknowledgement in its first term. Once re-elected, it must forget that acknowledgement.
-    let mut late = Some(network.delay(&[pivot], &[witness])?);
-    let hops = director.draw(0..if context.path == SnapshotReply { 2 } else { 3 });
+    let mut late = Some(director.delay_request(link, content, Others::Arrive)?);
+    let hops = [0, 1, 1, 2][director.draw(0..if context.path == SnapshotReply { 2 } else { 4 })];
     if hops > 0 {
         network.release(late.take()?)?;
         late = Some(network.delay(&[witness], &[pivot])?);
@@ -169,13 +171,19 @@ pub(super) fn stale_replies(
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
-    if hops == 0 || director.chance(0.5) {
+    if hops == 0 || director.chance(0.7) {
         // Tell `witness` about the new term. If `witness` later answers a delayed request from the old term, the reply
         // will carry the new term.
         network.hop(pivot, &[witness]);
-        director.lose_answers(&[witness], pivot);
+        // A rejection moves `nextIndex` back, perhaps to where it was when the delayed request was sent.
+        if director.chance(0.6) {
+            director.deliver(&[witness], &[pivot]);
+        } else {
+            director.lose_answers(&[witness], pivot);
+        }
     }
     let entry = director.start(pivot, 1)?;
+    director.start(pivot, director.draw(0..4));
     let helpers = &rest[..director.majority() - 2];
     network.exchange(pivot, helpers);
     if let Some(late) = late {

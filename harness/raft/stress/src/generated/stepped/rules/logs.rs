@@ -80,15 +80,19 @@ pub(super) fn follower_commit(
     context: Context,
     leader: ServerId,
 ) -> Option<()> {
-    let cast = diverge(director, context, leader)?;
+    let cast = if director.cluster.len() >= 5 && director.chance(0.7) {
+        diverge_as_follower(director, context, leader)?
+    } else {
+        diverge(director, context, leader)?
+    };
     let [pivot, leader, _] = cast.heads();
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
     if context.has(Restart) {
         director.restart(&[pivot]);
     }
 
-    let shared = director.applied(pivot);
     let entry = director.commit(leader, &others)?;
+    let shared = entry.id.index.prev();
     if context.has(EarlierTerm) {
         // Re-elect the leader, so that it must search backwards for the last entry that it shares with the pivot. If
         // the search reaches compacted entries, the leader has to send a snapshot. The pivot already has the entries
@@ -99,13 +103,16 @@ pub(super) fn follower_commit(
         }
     }
     director.network.lose(|_| true);
-    if context.path == Snapshot {
-        // Wait until the leader sends a snapshot. The code below delays that request, so that heartbeats overtake it.
-        director.await_snapshot(link, Others::Arrive)?;
+    let content = if context.path == Snapshot {
+        // If the leader has to search for the shared entry, a snapshot that ends there is enough.
+        let is_short = context.has(EarlierTerm) && director.chance(0.6);
+        director.compact_to(leader, if is_short { shared } else { entry.id.index });
+        Content::Snapshot
     } else {
-        director.await_request(link, Content::EntryOrSnapshot(entry), Others::Arrive)?;
-    }
-    let repair = director.network.delay(&[leader], &[pivot])?;
+        Content::EntryOrSnapshot(entry)
+    };
+    // Delay the repair, so that heartbeats overtake it.
+    let repair = director.delay_request(link, content, Others::Arrive)?;
     let await_heartbeat =
         || director.await_request(link, Content::NothingFrom(entry), Others::AreLost);
     await_heartbeat().or_else(|| {
@@ -125,9 +132,16 @@ fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Optio
     let cast = Cast::new(director, leader, Side::Pivot);
     let [pivot, leader, _] = cast.heads();
     // Sometimes, begin by committing an entry on a bare majority that includes the pivot. The pivot must keep that
-    // entry when it later discards its uncommitted entries.
-    if director.chance(0.5) {
-        director.commit(pivot, &cast.near_majority())?;
+    // entry when it later discards its uncommitted entries. Or let an entry reach the next leader unacknowledged, so
+    // that the two logs agree beyond the pivot's commit index.
+    match director.draw(0..5) {
+        0 | 1 => _ = director.commit(pivot, &cast.near_majority())?,
+        2 | 3 => {
+            let entry = director.start(pivot, director.draw(1..3))?;
+            director.await_request((pivot, leader), Content::Entry(entry), Others::Arrive)?;
+            director.deliver(&[pivot], &[leader])?;
+        }
+        _ => {}
     }
     director.start(pivot, director.draw(1..5))?;
     if context.has(Compacted) {
@@ -147,8 +161,8 @@ fn diverge_as_follower(
     let cast = Cast::new(director, leader, Side::Far);
     let [pivot, leader, old] = cast.heads();
     let committed = director.start(old, 1)?;
-    director.await_request((old, leader), Content::Entry(committed), Others::Arrive)?;
-    let request = director.network.delay(&[old], &[leader])?;
+    let request =
+        director.delay_request((old, leader), Content::Entry(committed), Others::Arrive)?;
     let last = director.start(old, director.draw(2..5))?;
     director.await_request((old, pivot), Content::Entry(last), Others::Arrive)?;
     director.deliver(&[old], &[pivot])?;
@@ -181,13 +195,16 @@ pub(super) fn late_request(
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
     }
-    director.await_request(link, Content::Entry(entry), Others::Arrive)?;
+    let mut content = Content::Entry(entry);
     if context.path == Snapshot {
+        director.await_request(link, content, Others::Arrive)?;
         director.deliver(&[leader], &[pivot])?;
         director.lose_answers(&[pivot], leader);
-        director.await_snapshot(link, Others::Arrive)?;
+        director.compact_for(link);
+        content = Content::Snapshot;
     }
-    let request = network.delay(&[leader], &cast.pivots)?;
+    let send = || director.await_request(link, content, Others::Arrive);
+    let request = network.delay_prompted(leader, &cast.pivots, send)?;
     network.abandon(&request);
 
     director.commit(leader, &near_majority)?;
@@ -210,6 +227,65 @@ pub(super) fn late_request(
         director.restart(&cast.pivots);
     }
     director.elect_among(&cast.far_majority());
+    Some(())
+}
+
+/// Delays the requests that would bring the pivot (the server under test) up to date. Meanwhile, both the leader and
+/// the pivot may move on to newer entries and snapshots.
+pub(super) fn overtaken_requests(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let [pivot, ..] = Cast::new(director, leader, Side::Near).heads();
+    let network = &director.network;
+    let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
+
+    let mut late = Vec::new();
+    director.start(leader, director.draw(1..3))?;
+    let entry = director.commit(leader, &others)?;
+    let content = if context.path == Snapshot {
+        if !director.is_racing() {
+            late.extend(
+                network.delay(&[leader], &[pivot]).inspect(|entries| network.abandon(entries)),
+            );
+        }
+        // Leave an entry for the leader's next snapshot. With a task paused, it may be unable to commit another.
+        director.compact_before(leader, 1);
+        Content::Snapshot
+    } else {
+        Content::Entry(entry)
+    };
+    network.lose(|_| true);
+    let request = director.delay_request(link, content, Others::Arrive)?;
+    network.abandon(&request);
+    // The pivot would ignore a request that is both wrong and outdated, so an unsent one is seldom overtaken.
+    let is_overtaken = request.is_sent() || director.chance(0.2);
+    late.push(request);
+    if context.has(Compacted) || director.is_racing() {
+        late.push(network.delay_reaction(pivot, || director.compact(&[pivot])));
+    }
+
+    director.commit(leader, &others);
+    if !is_overtaken || director.chance(0.7) {
+        director.compact_for(link);
+    }
+    if is_overtaken {
+        director.catch_up(leader, &[pivot]);
+        if director.chance(0.4) {
+            director.commit(leader, &director.all_but(&[]));
+        }
+        if context.has(Compacted) {
+            director.compact(&[pivot]);
+        }
+    }
+    for delayed in late {
+        network.release(delayed);
+    }
+    director.cluster.sleep(MOMENT);
+    if context.has(Restart) {
+        director.restart(&[pivot]);
+    }
     Some(())
 }
 
@@ -249,7 +325,7 @@ pub(super) fn slow_service(
 }
 
 /// Sends the pivot (the server under test) the entries or the snapshot that it has missed, but drops its replies.
-/// Afterwards, the tester submits just one more command, and all servers must catch up.
+/// Afterwards, all servers must catch up, either with no new command or with just one.
 pub(super) fn lost_replies(
     director: &Director<'_>,
     context: Context,
@@ -278,6 +354,9 @@ pub(super) fn lost_replies(
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
         director.deliver(&[leader], &[pivot]);
         director.deliver(&[pivot], &[leader]);
+    }
+    if director.chance(0.6) && director.catch_up(leader, &[pivot]).is_none() {
+        director.network.unhold(|| director.cluster.expect_quiet_recovery());
     }
     Some(())
 }

@@ -15,9 +15,9 @@
 //!
 //! `raft/mutants/RULES.md` has the table of rules and contexts. Details that it does not list are drawn at random.
 
+mod case;
 mod commits;
 mod logs;
-mod pauses;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -25,18 +25,16 @@ mod votes;
 
 use std::fmt;
 
-use labrecord::Seed;
-use labrt::rand::Stream;
 use labtester::premises::Premise;
-use labtester::topic;
 use raftapi::ServerId;
 
 use self::Condition::{Compacted, EarlierTerm, Restart, SameCandidate};
 use self::Path::{Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
+pub(in crate::generated) use self::case::{Case, first_case};
 use super::director::{Content, Director, Others};
 use super::network::Delayed;
-use crate::generated::setting::{Part, pick};
-use crate::generated::stepped::election::Scenario;
+use super::races::End::{self, Receiver, Sender};
+use crate::generated::setting::Part;
 
 /// The coverage condition of the directed scenarios: at least one scenario must reach the step that tests its rule.
 ///
@@ -44,7 +42,7 @@ use crate::generated::stepped::election::Scenario;
 /// that a rule needs. With pre-vote, for example, a server with an outdated log never becomes a candidate.
 pub const RULES_TESTED: Premise = Premise::new(
     "a directed scenario for a safety rule reaches its decisive step",
-    "that servers answer requests, and act on replies, within 10 ms",
+    "that servers answer requests, and act on replies, without waiting for their next heartbeat or timeout",
 );
 
 /// The type of message with which a scenario tests its rule. The message is handled by the *pivot*, the server that the
@@ -84,10 +82,18 @@ struct Rule {
     /// The minimum number of times that the scenario runs per seed in each part. If the rule has fewer contexts than
     /// this, they are repeated with different random details.
     plays: usize,
+    /// `true` if many violations of the rule need five servers to do harm. It then gets more plays with five.
+    needs_five: bool,
+    /// The races that every seed plays: a part, a path, and the ends of the link at which tasks are paused. Of all the
+    /// other races, each seed plays a random sample.
+    races: &'static [(Part, Path, &'static [End])],
     /// The function that runs the scenario. Its last argument is the current leader. When the scenario starts, every
     /// server has applied that leader's whole log. The function returns `None` if it fails to set up the context.
     play: fn(&Director<'_>, Context, ServerId) -> Option<()>,
 }
+
+/// The value of `Rule::plays` in 3B with five servers, for a rule that needs them.
+const PLAYS_WITH_FIVE: usize = 18;
 
 const REQUESTS: &[Path] = &[Append, Vote, Snapshot];
 const ALL_PATHS: &[Path] = &[Append, Vote, Snapshot, AppendReply, VoteReply, SnapshotReply];
@@ -99,6 +105,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, SameCandidate, Restart],
         first_part: Part::Elections,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: votes::one_vote,
     },
     Rule {
@@ -107,6 +115,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, SameCandidate, Restart],
         first_part: Part::Elections,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: votes::own_vote,
     },
     Rule {
@@ -115,6 +125,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, SameCandidate, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[(Part::Log, Vote, &[Receiver])],
         play: votes::shorter_log,
     },
     Rule {
@@ -123,6 +135,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: votes::older_log,
     },
     Rule {
@@ -131,6 +145,8 @@ const RULES: &[Rule] = &[
         conditions: &[SameCandidate],
         first_part: Part::Elections,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: votes::too_few_votes,
     },
     Rule {
@@ -139,6 +155,8 @@ const RULES: &[Rule] = &[
         conditions: &[],
         first_part: Part::Elections,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: votes::stale_votes,
     },
     Rule {
@@ -147,6 +165,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Elections,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: terms::leader_steps_down,
     },
     Rule {
@@ -155,6 +175,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[(Part::Log, Vote, &[Receiver])],
         play: terms::follower_adopts_term,
     },
     Rule {
@@ -163,6 +185,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, SameCandidate, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: terms::follower_rejects_old_leader,
     },
     Rule {
@@ -171,6 +195,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, EarlierTerm, Restart],
         first_part: Part::Log,
         plays: 8,
+        needs_five: false,
+        races: &[],
         play: logs::conflict,
     },
     Rule {
@@ -179,6 +205,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, EarlierTerm, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: true,
+        races: &[],
         play: logs::follower_commit,
     },
     Rule {
@@ -187,6 +215,12 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, EarlierTerm, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[
+            (Part::Log, Append, &[Receiver]),
+            (Part::Persistence, Append, &[Receiver]),
+            (Part::Snapshots, Snapshot, &[Receiver]),
+        ],
         play: logs::late_request,
     },
     Rule {
@@ -195,6 +229,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Snapshots,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: logs::slow_service,
     },
     Rule {
@@ -203,6 +239,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: commits::figure_8,
     },
     Rule {
@@ -211,23 +249,32 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, EarlierTerm],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: commits::acknowledged_only,
     },
     Rule {
-        name: "a leader builds each request from one state, even if a task is paused",
-        paths: &[Append, Snapshot],
-        conditions: &[Compacted, EarlierTerm],
+        name: "a deposed leader's unfinished work changes nothing",
+        paths: &[Append, Snapshot, AppendReply, SnapshotReply],
+        conditions: &[],
         first_part: Part::Log,
-        plays: 12,
-        play: pauses::sender,
+        plays: 2,
+        needs_five: false,
+        races: &[(Part::Log, Append, &[Sender]), (Part::Log, AppendReply, &[Receiver])],
+        play: terms::deposed_leader,
     },
     Rule {
-        name: "a follower never goes back to an older state, even if a task is paused",
+        name: "a follower never goes back to an older state",
         paths: &[Append, Snapshot],
-        conditions: &[Compacted],
+        conditions: &[Compacted, Restart],
         first_part: Part::Snapshots,
-        plays: 8,
-        play: pauses::receiver,
+        plays: 5,
+        needs_five: false,
+        races: &[
+            (Part::Snapshots, Append, &[Sender, Receiver]),
+            (Part::Snapshots, Snapshot, &[Sender, Receiver]),
+        ],
+        play: logs::overtaken_requests,
     },
     Rule {
         name: "a leader ignores replies to its earlier leadership",
@@ -235,6 +282,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted],
         first_part: Part::Log,
         plays: 5,
+        needs_five: true,
+        races: &[(Part::Log, AppendReply, &[Receiver])],
         play: commits::stale_replies,
     },
     Rule {
@@ -243,6 +292,8 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, EarlierTerm, Restart],
         first_part: Part::Log,
         plays: 5,
+        needs_five: false,
+        races: &[],
         play: logs::lost_replies,
     },
 ];
@@ -296,13 +347,17 @@ impl Context {
 
     /// Returns the contexts to run for each seed of a part. If a rule has fewer than `Rule::plays` contexts, its
     /// contexts are repeated to reach that number.
-    fn of(part: Part) -> Vec<Context> {
+    fn of(part: Part, servers: usize) -> Vec<Context> {
         let all: Vec<Context> = Context::all().filter(|context| context.is_in(part)).collect();
         let mut contexts = Vec::new();
         for of_rule in all.chunk_by(|a, b| a.rule == b.rule) {
-            contexts.extend(
-                of_rule.iter().cycle().take(of_rule.len().max(RULES[of_rule[0].rule].plays)),
-            );
+            let Rule { plays, needs_five, .. } = RULES[of_rule[0].rule];
+            let plays = if needs_five && servers == 5 && part == Part::Log {
+                PLAYS_WITH_FIVE
+            } else {
+                plays
+            };
+            contexts.extend(of_rule.iter().cycle().take(of_rule.len().max(plays)));
         }
         contexts
     }
@@ -348,101 +403,6 @@ impl Condition {
             Restart => "with a restart",
         }
     }
-}
-
-/// The cluster sizes at which the directed scenarios run.
-const SIZES: [usize; 3] = [3, 4, 5];
-
-/// The maximum number of scenarios that one run plays, each in one `Context`. A short run is easier to shrink and to
-/// read.
-const CONTEXTS_PER_CASE: usize = 20;
-
-/// One run of directed scenarios. It has a fixed cluster size, and plays a subset of the lab part's `Context`s.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::generated) struct Case {
-    pub(in crate::generated) servers: usize,
-    /// An index into the list that `Context::of` returns. This run draws its contexts from the positions `first`,
-    /// `first + stride`, `first + 2 * stride` and so on.
-    first: usize,
-    stride: usize,
-}
-
-impl Case {
-    /// Returns all the cases of a part. Each seed executes these cases in addition to the part's random runs.
-    pub(in crate::generated) fn all(part: Part) -> Vec<Case> {
-        let contexts = if part == Part::Votes { 0 } else { Context::of(part).len() };
-        let cases = |servers| {
-            let stride = contexts.div_ceil(CONTEXTS_PER_CASE * Case::one_in(servers));
-            (0..stride).map(move |first| Case { servers, first, stride })
-        };
-        SIZES.into_iter().flat_map(cases).collect()
-    }
-
-    /// Returns the case that a seed selects, or `None` if the seed belongs to another kind of run.
-    pub(in crate::generated) fn of(seed: u64, part: Part) -> Option<Case> {
-        if part == Part::Votes {
-            let rng = &mut Stream::new(seed, "generated/setting").fixed_rng();
-            return Some(Case {
-                servers: pick(rng, &[(2, 3), (1, 4), (2, 5)]),
-                first: 0,
-                stride: 1,
-            });
-        }
-        let case = Seed(seed).case()?.checked_sub(first_case(part))?;
-        Case::all(part).get(usize::try_from(case).ok()?).copied()
-    }
-
-    /// Returns the sampling interval `n` for a cluster size: each seed runs every `n`-th context.
-    ///
-    /// Larger clusters are slower, so they run only a sample. Four servers run the smallest sample, because their two
-    /// majorities overlap in two servers (the pivots). The second pivot often masks a bug in the first pivot.
-    fn one_in(servers: usize) -> usize {
-        match servers {
-            3 => 1,
-            4 => 4,
-            _ => 2,
-        }
-    }
-
-    /// Returns the contexts of this run.
-    ///
-    /// Larger clusters run only a sample of the contexts. The sample depends only on the lower 32 bits of `seed`,
-    /// because the upper bits hold the case number. A unit test checks that the default seeds together cover every
-    /// context.
-    fn contexts(self, part: Part, seed: u64) -> impl Iterator<Item = Context> {
-        let one_in = Case::one_in(self.servers);
-        let own = Context::of(part).into_iter().skip(self.first).step_by(self.stride);
-        own.skip(usize::from(seed.to_le_bytes()[2]) % one_in).step_by(one_in)
-    }
-
-    pub(in crate::generated) fn play(self, director: &mut Director<'_>) {
-        let cluster = director.cluster;
-        let environment = &cluster.measures().environment;
-        let setting = environment.lock().clone().unwrap_or_default();
-        let mut leader = director.synchronize();
-        for context in self.contexts(director.part, labrt::rand::seed()) {
-            tracing::info!(target: topic::TEST, "scene: {context}");
-            *environment.lock() =
-                Some(format!("{setting}; the last scenario tested that {context}"));
-            let play = RULES[context.rule].play;
-            if leader.and_then(|leader| play(director, context, leader)).is_some() {
-                cluster.witness(RULES_TESTED);
-                // The unit tests need a counter for each context. Other runs use a single counter, to keep their
-                // records short.
-                let name = if cfg!(test) { &context.to_string() } else { "directed-scenarios" };
-                cluster.measures().count(name, 1);
-            }
-            // `synchronize` commits a new command. The scenario may have elected a leader that lacks an applied entry.
-            // In that case, the new command overwrites the entry and exposes the bug.
-            leader = director.synchronize();
-        }
-    }
-}
-
-/// Returns the case number of a part's first [`Case`]. This is 0 except in 3A, where the lowest case numbers belong to
-/// the election scenarios.
-pub(in crate::generated) fn first_case(part: Part) -> u64 {
-    if part == Part::Elections { Scenario::count() } else { 0 }
 }
 
 /// The roles of the servers in a scenario.
@@ -493,14 +453,21 @@ impl Cast {
 impl Director<'_> {
     /// Makes a leader send its snapshot to a follower that has missed a committed entry. The request stays pending.
     fn await_snapshot(&self, link: (ServerId, ServerId), others: Others) -> Option<()> {
-        self.compact(&[link.0]);
-        self.network.lose(|message| message.goes(&[link.0], &[link.1]));
+        self.compact_for(link);
         self.await_request(link, Content::Snapshot, others)
+    }
+
+    /// Compacts a leader's log, and drops its pending requests to a follower. If that follower has missed a committed
+    /// entry, it now needs the snapshot.
+    fn compact_for(&self, (leader, follower): (ServerId, ServerId)) {
+        self.compact(&[leader]);
+        self.network.lose(|message| message.goes(&[leader], &[follower]));
     }
 
     /// Makes a leader send a request to a follower, and delays that request. It is an `InstallSnapshot` if `path` is
     /// `Snapshot` or `SnapshotReply`. The follower's log stays up to date.
-    fn delay_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
+    #[track_caller]
+    fn delay_needless_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {
             // Force the leader to send a snapshot. Let the follower store a new entry, but drop the follower's reply.
@@ -510,10 +477,10 @@ impl Director<'_> {
             self.await_request(link, Content::Entry(entry), Others::Arrive)?;
             self.deliver(&[leader], &[follower])?;
             self.lose_answers(&[follower], leader);
-            self.await_snapshot(link, Others::Arrive)?;
+            self.compact_for(link);
+            self.delay_request(link, Content::Snapshot, Others::Arrive)
         } else {
-            self.await_request(link, Content::Anything, Others::AreLost)?;
+            self.delay_request(link, Content::Anything, Others::AreLost)
         }
-        self.network.delay(&[leader], &[follower])
     }
 }

@@ -28,12 +28,16 @@ pub(super) fn leader_steps_down(
     let mut own_request = None;
     match context.path {
         AppendReply | SnapshotReply => {
-            own_request = Some(director.delay_request((pivot, successor), context.path)?);
+            own_request = Some(director.delay_needless_request((pivot, successor), context.path)?);
         }
         VoteReply => {
             director.depose(pivot, &others)?;
-            director.nominate(pivot, director.next_term(&all), &all)?;
-            own_request = Some(network.delay(&[pivot], &[successor])?);
+            own_request = Some(director.delay_campaign(
+                pivot,
+                director.next_term(&all),
+                &all,
+                &[successor],
+            )?);
             director.collect_votes(pivot, &without(&all, successor))?;
         }
         _ => {}
@@ -41,13 +45,13 @@ pub(super) fn leader_steps_down(
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
-    // Half of the time, give the pivot (the server under test) three unreplicated entries. The pivot will then refuse
+    // Half of the time, give the pivot (the server under test) some unreplicated entries. The pivot will then refuse
     // to vote for the successor, and their logs will conflict.
-    director.start(pivot, 3 * director.draw(0..2));
+    director.start(pivot, director.draw(1..5) * director.draw(0..2));
 
     network.lose(|_| true);
-    director.nominate(successor, director.next_term(&all), &others)?;
-    let vote_request = network.delay(&[successor], &[pivot])?;
+    let vote_request =
+        director.delay_campaign(successor, director.next_term(&all), &others, &[pivot])?;
     director.collect_votes(successor, &others)?;
     match (context.path, own_request) {
         (_, Some(request)) => {
@@ -64,6 +68,56 @@ pub(super) fn leader_steps_down(
     if director.start(pivot, 2).is_some() {
         network.exchange(pivot, &cast.far);
     }
+    Some(())
+}
+
+/// The pivot (the server under test) is deposed in the middle of its work: a call to `start`, a request or a reply.
+/// That work ends only after a successor has committed another entry, and must not undo it.
+pub(super) fn deposed_leader(
+    director: &Director<'_>,
+    context: Context,
+    leader: ServerId,
+) -> Option<()> {
+    let cast = Cast::new(director, leader, Side::Pivot);
+    let network = &director.network;
+    let [pivot, follower, successor] = cast.heads();
+    let (link, others) = ((pivot, follower), director.all_but(&[pivot]));
+
+    let mut unfinished = Vec::new();
+    if context.path == Append {
+        unfinished.push(director.start_concurrently(pivot));
+        network.lose(|_| true);
+        unfinished.extend(director.delay_request(link, Content::Anything, Others::AreLost));
+    } else {
+        director.commit(pivot, &director.all_but(&[follower]))?;
+        if context.path != AppendReply {
+            director.compact_for(link);
+        } else if director.chance(0.7) {
+            // A new leader assumes that the follower is up to date, so the reply will be a rejection.
+            director.elect(pivot, &others)?;
+        }
+        let content =
+            if context.path == AppendReply { Content::Anything } else { Content::Snapshot };
+        unfinished.push(if context.path == Snapshot {
+            director.delay_request(link, content, Others::Arrive)?
+        } else {
+            director.await_request(link, content, Others::Arrive)?;
+            director.deliver(&[pivot], &[follower])?;
+            network.delay(&[follower], &[pivot])?
+        });
+    }
+    director.start(pivot, director.draw(1..3));
+
+    director.elect(successor, &others)?;
+    director.deliver(&[successor], &[pivot]);
+    // The pivot usually learns only the new term, and keeps its own entries.
+    let reached = if director.chance(0.75) { others } else { director.all_but(&[]) };
+    director.commit(successor, &reached)?;
+    for work in unfinished {
+        network.release(work);
+    }
+    network.exchange(pivot, &cast.near_majority());
+    director.elect_among(&cast.near_majority());
     Some(())
 }
 
@@ -99,11 +153,11 @@ fn leader_is_reelected(director: &Director<'_>, context: Context, leader: Server
     let [pivot, leader, interim] = cast.heads();
 
     let request = if context.path == Snapshot {
-        director.delay_request((leader, pivot), Snapshot)?
+        director.delay_needless_request((leader, pivot), Snapshot)?
     } else {
-        let entry = director.start(leader, 1)?;
-        director.await_request((leader, pivot), Content::Entry(entry), Others::Arrive)?;
-        network.delay(&[leader], &cast.pivots)?
+        let content = Content::Entry(director.start(leader, director.draw(1..4))?);
+        let send = || director.await_request((leader, pivot), content, Others::Arrive);
+        network.delay_prompted(leader, &cast.pivots, send)?
     };
     network.abandon(&request);
 
@@ -139,7 +193,7 @@ fn old_leader_returns(
 
     let mut requests = Vec::new();
     if stale == Snapshot {
-        let snapshot = director.delay_request((old, pivot), Snapshot)?;
+        let snapshot = director.delay_needless_request((old, pivot), Snapshot)?;
         network.abandon(&snapshot);
         requests.push(snapshot);
     } else if director.chance(0.4) {
@@ -152,13 +206,10 @@ fn old_leader_returns(
         director.deliver(&[pivot], &[old])?;
         network.lose(|_| true);
     }
-    let entry = if voters.contains(&old) { None } else { director.start(old, 1) };
-    director.await_request(
-        (old, pivot),
-        entry.map_or(Content::Anything, Content::Entry),
-        Others::Arrive,
-    )?;
-    requests.push(network.delay(&[old], &cast.pivots)?);
+    let entry = if voters.contains(&old) { None } else { director.start(old, director.draw(1..4)) };
+    let content = entry.map_or(Content::Anything, Content::Entry);
+    let send = || director.await_request((old, pivot), content, Others::Arrive);
+    requests.push(network.delay_prompted(old, &cast.pivots, send)?);
 
     director.elect(new, &voters)?;
     if news != Vote {
@@ -211,6 +262,10 @@ fn hear_from_leader(
     let Some(entry) = entry.filter(|entry| director.applied(server) >= entry.id.index) else {
         return Some(());
     };
+    // A paused task may be the one that publishes the term.
+    if director.network.paused_server() == Some(server) {
+        return Some(());
+    }
     let is_behind = || director.cluster.look(server).filter(|(term, _)| *term < entry.id.term);
     if is_behind().is_some() {
         director.cluster.sleep(HEARTBEAT);

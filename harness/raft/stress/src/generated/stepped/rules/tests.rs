@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use labrecord::Seed;
 use labrpc::Conditions;
 use labrt::sim::{self, Config};
 use labtester::checker::Measures;
 use labtester::choices::{Choices, Subset};
 use labtester::cluster::{Cluster, ServiceKind, Setup};
 
+use super::case::SIZES;
 use super::*;
 
 const TESTS: [(Part, &str); 4] = [
@@ -41,12 +43,13 @@ fn the_default_seeds_reach_every_context_with_every_number_of_servers() {
     for (part, test) in TESTS {
         for servers in SIZES {
             let mut missing: BTreeSet<_> =
-                Context::of(part).iter().map(Context::to_string).collect();
+                Context::of(part, servers).iter().map(Context::to_string).collect();
             for seed in (0..DEFAULT_SEEDS).map(|n| Seed::derived(test, n)) {
                 let cases = (0..).map(|case| seed.with_case(first_case(part) + case));
                 for (seed, case) in cases.zip(Case::all(part)) {
                     let is_needed = case
                         .contexts(part, seed.0)
+                        .iter()
                         .any(|context| missing.contains(&context.to_string()));
                     if case.servers == servers && is_needed {
                         let reached = run(seed, part).situations();

@@ -30,7 +30,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
     let (mut old_request, mut own_request) = (None, None);
     match context.path {
         Append | Snapshot if director.chance(0.25) => {
-            old_request = Some(director.delay_request((leader, pivot), context.path)?);
+            old_request = Some(director.delay_needless_request((leader, pivot), context.path)?);
         }
         // This arm leaves the pivot's log up to date. The next arm makes the pivot miss an entry, so that it will
         // reject the first heartbeat from `winner`.
@@ -40,11 +40,11 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
             director.catch_up(leader, &without(&all, pivot))?;
         }
         AppendReply | SnapshotReply => {
-            own_request = Some(director.delay_request((pivot, rival), context.path)?);
+            own_request = Some(director.delay_needless_request((pivot, rival), context.path)?);
         }
         VoteReply => {
-            director.nominate(pivot, director.next_term(&all), &all)?;
-            own_request = Some(network.delay(&[pivot], &[rival])?);
+            own_request =
+                Some(director.delay_campaign(pivot, director.next_term(&all), &all, &[rival])?);
         }
         Vote => {}
     }
@@ -65,8 +65,7 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
 
     // Two candidates campaign in the next term, and the rival's requests are delayed.
     let term = director.next_term(&all);
-    director.nominate(rival, term, &all)?;
-    let rival_requests = network.delay(&[rival], &all)?;
+    let rival_requests = director.delay_campaign(rival, term, &all, &all)?;
     director.nominate(winner, term, &all)?;
     let mut late_reply = None;
     if let Some(request) = own_request {
@@ -118,8 +117,7 @@ pub(super) fn own_vote(director: &Director<'_>, context: Context, leader: Server
     director.lose_answers(&all, previous);
 
     let term = director.next_term(&all);
-    director.nominate(rival, term, &all)?;
-    let rival_requests = network.delay(&[rival], &all)?;
+    let rival_requests = director.delay_campaign(rival, term, &all, &all)?;
     director.nominate(pivot, term, &all)?;
     director.collect_votes(pivot, &cast.near_majority())?;
     if director.chance(0.5) {
@@ -149,8 +147,7 @@ pub(super) fn shorter_log(
     if is_same {
         // `pivot` votes for `rival`. The other servers then elect `near`, without the pivot taking part.
         let (term, rest) = (director.next_term(&all), director.all_but(&[pivot, rival]));
-        director.nominate(rival, term, &all)?;
-        let requests = director.network.delay(&[rival], &[pivot])?;
+        let requests = director.delay_campaign(rival, term, &all, &[pivot])?;
         if director.cluster.is_majority(&rest) {
             // Elect `near` in the rival's term. A newer term would clear the pivot's vote for `rival`.
             director.nominate(near, term, &rest)?;
@@ -185,6 +182,16 @@ fn challenge_with_outdated_log(
 ) -> Option<()> {
     let (near_majority, far_majority) = (cast.near_majority(), cast.far_majority());
     let [pivot, _, rival] = cast.heads();
+    // Sometimes the rival campaigns first, and its log becomes outdated only while its requests are delayed.
+    if !director.cluster.leads(rival) && (director.is_racing() || director.chance(0.1)) {
+        let term = director.next_term(&far_majority);
+        let requests = director.delay_campaign(rival, term, &far_majority, &far_majority)?;
+        director.commit(leader, &near_majority)?;
+        context.compact_and_restart(director, &cast.pivots);
+        director.network.release(requests)?;
+        director.collect_votes(rival, &far_majority);
+        return Some(());
+    }
     director.commit(leader, &near_majority)?;
     if context.has(Compacted) {
         // Let the pivots apply every entry so far, so that the snapshot taken below covers their whole log. Sometimes
@@ -211,8 +218,12 @@ fn challenge_with_outdated_log(
     }
     director.depose(rival, &near_majority)?;
     director.network.lose(|_| true);
-    director.nominate(rival, director.next_term(&far_majority), &far_majority)?;
-    let requests = director.network.delay(&[rival], &far_majority)?;
+    let requests = director.delay_campaign(
+        rival,
+        director.next_term(&far_majority),
+        &far_majority,
+        &far_majority,
+    )?;
     // If `pivot` is the leader, sometimes make it learn the new term before the rival's vote request arrives. It learns
     // the term from the rival's reply to a heartbeat.
     if director.cluster.leads(pivot) && director.chance(0.5) {
@@ -240,8 +251,7 @@ pub(super) fn too_few_votes(
         network.exchange(pivot, &supporters);
     }
     let term = director.next_term(&all);
-    director.nominate(rival, term, &all)?;
-    let rival_requests = network.delay(&[rival], &all)?;
+    let rival_requests = director.delay_campaign(rival, term, &all, &all)?;
     director.nominate(pivot, term, &all)?;
     network.exchange(pivot, &supporters);
     // Sometimes wait and deliver again, because some candidates resend their requests and could count a vote twice.
@@ -253,6 +263,9 @@ pub(super) fn too_few_votes(
     network.release(rival_requests)?;
     director.collect_votes(rival, &all);
     director.collect_votes(pivot, &all);
+    if director.chance(0.5) {
+        director.expect_campaign(pivot);
+    }
     Some(())
 }
 
@@ -283,8 +296,7 @@ pub(super) fn stale_votes(
     };
 
     let term = director.next_term(&all);
-    director.nominate(winner, term, &others)?;
-    let winners_request = network.delay(&[winner], &[pivot])?;
+    let winners_request = director.delay_campaign(winner, term, &others, &[pivot])?;
     director.collect_votes(winner, &others)?;
     match context.path {
         Vote => network.release(winners_request)?,
@@ -298,5 +310,6 @@ pub(super) fn stale_votes(
     }
     network.release(delayed)?;
     director.collect_votes(pivot, &others);
+    director.expect_campaign(pivot);
     Some(())
 }
