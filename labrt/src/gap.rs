@@ -106,7 +106,8 @@ pub fn at_pause_points(folder: &'static str, hook: impl Fn(PausePoint) + Send + 
 /// - `hook` is called right after a task releases a lock, since it may go on to read shared state that labrt cannot
 ///   see, such as an atomic. As with wake-ups, a task that visits another node with `Node::run` is skipped.
 /// - A call to [`before_shared_access`] ends a gap.
-/// - The task may hold locks that no other task has used. One may still ask for them, so `hook` must limit its pauses.
+/// - In a gap, the task may still hold other locks that it acquired in `folder`. Elsewhere, it may hold those that no
+///   other task has used. Since other tasks may need these locks, `hook` must limit its pauses.
 #[doc(hidden)]
 #[track_caller]
 pub fn at_every_pause_point(
@@ -176,7 +177,10 @@ pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
         let Hook { folder, points, .. } = *kernel.gap_hook.as_ref()?;
         let slot = kernel.current.filter(|&slot| match points {
-            Points::All => kernel.holds_only_private_locks(slot, folder),
+            Points::All => {
+                (kernel.task(slot).released.is_some() || kernel.holds_only_private_locks(slot))
+                    && kernel.holds_only_locks_of(slot, folder)
+            }
             _ => !kernel.holds_a_lock(slot),
         })?;
         let inside = |at: &Location<'_>| place::is_in(at, folder);
@@ -208,8 +212,7 @@ pub(crate) fn offer(before: &'static Location<'static>) {
 pub(crate) fn offer_unlock() {
     let find = |kernel: &mut Kernel| {
         let hook = kernel.gap_hook.as_ref().filter(|hook| hook.points == Points::All)?;
-        let slot =
-            kernel.current.filter(|&slot| kernel.holds_only_private_locks(slot, hook.folder))?;
+        let slot = kernel.current.filter(|&slot| kernel.holds_only_locks_of(slot, hook.folder))?;
         let task = kernel.task(slot);
         let is_at_home = task.node() == task.nodes[0];
         let after = task.released.filter(|after| is_at_home && place::is_in(after, hook.folder))?;
@@ -293,15 +296,33 @@ mod tests {
     }
 
     #[test]
-    fn only_a_lock_that_another_task_has_used_in_this_run_prevents_a_pause() {
+    fn an_outer_lock_does_not_prevent_a_pause_after_an_unlock() {
         static OUTER: Mutex<()> = Mutex::new(());
         fn nested() {
             let _outer = OUTER.lock();
             drop(Mutex::new(()).lock());
         }
-        let in_two_tasks = || (0..2).for_each(|_| crate::thread::spawn(nested).join().unwrap());
-        assert_eq!(unlocks(in_two_tasks), 2 + 1);
-        assert_eq!(unlocks(nested), 2);
+        assert_eq!(
+            unlocks(|| (0..2).for_each(|_| crate::thread::spawn(nested).join().unwrap())),
+            4
+        );
+    }
+
+    #[test]
+    fn a_lock_prevents_other_pauses_only_if_another_task_has_used_it_in_this_run() {
+        static LOCK: Mutex<()> = Mutex::new(());
+        fn is_paused_inside() -> bool {
+            let (_guard, since) = (LOCK.lock(), sim::elapsed());
+            before_shared_access();
+            sim::elapsed() >= since + Duration::from_secs(1)
+        }
+        for _ in 0..2 {
+            let run = sim::run(Config::default(), || {
+                at_every_pause_point("labrt/src/gap.rs", |_| sleep(Duration::from_secs(1)));
+                [(); 2].map(|()| crate::thread::spawn(is_paused_inside).join().unwrap())
+            });
+            assert_eq!(run.result.unwrap(), [true, false]);
+        }
     }
 
     #[test]

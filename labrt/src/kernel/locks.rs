@@ -201,11 +201,14 @@ impl Kernel {
         self.held_by(slot).next().is_some()
     }
 
-    /// Returns `true` if every lock that the task holds was acquired in `folder`, and no other task has asked for it.
-    pub(crate) fn holds_only_private_locks(&self, slot: u32, folder: &str) -> bool {
-        self.held_by(slot).all(|held| {
-            held.is_private && !self.is_waited_for(held.lock) && place::is_in(held.taken_at, folder)
-        })
+    /// Returns `true` if every lock that the task holds was acquired in `folder`.
+    pub(crate) fn holds_only_locks_of(&self, slot: u32, folder: &str) -> bool {
+        self.held_by(slot).all(|held| place::is_in(held.taken_at, folder))
+    }
+
+    /// Returns `true` if no other task has asked for any of the locks that the task holds.
+    pub(crate) fn holds_only_private_locks(&self, slot: u32) -> bool {
+        self.held_by(slot).all(|held| held.is_private && !self.is_waited_for(held.lock))
     }
 
     /// Returns the location of the task's last condition variable wait, if the task has held the lock ever since.
