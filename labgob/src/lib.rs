@@ -79,3 +79,5 @@ pub use decode::{Decoder, from_bytes};
 pub use encode::try_to_bytes;
 pub use encode::{Encoder, to_bytes};
 pub use error::DecodeError;
+#[doc(hidden)]
+pub use source::has_read_long_sequence;

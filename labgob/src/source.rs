@@ -1,6 +1,7 @@
 //! A serde deserializer that does not trust length prefixes.
 
 use std::str;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess, SeqAccess,
@@ -18,6 +19,17 @@ pub(crate) const MAX_DEPTH: usize = 64;
 ///
 /// This bounds the time: otherwise a few bytes could encode a `Vec<()>` of length 2^60.
 pub(crate) const MAX_EMPTY_ELEMENTS: usize = 1024;
+
+/// In the labs, only a `Vec<u8>` has this many elements.
+const LONG_SEQUENCE: usize = 30_000;
+
+static HAS_READ_LONG_SEQUENCE: AtomicBool = AtomicBool::new(false);
+
+/// Returns `true` if this process has decoded a large value one element at a time, which `Bytes` would have avoided.
+#[doc(hidden)]
+pub fn has_read_long_sequence() -> bool {
+    HAS_READ_LONG_SEQUENCE.load(Relaxed)
+}
 
 /// The remaining bytes, and what remains of the limits.
 pub(crate) struct Source<'de> {
@@ -79,6 +91,9 @@ impl<'de> Source<'de> {
         visit: impl FnOnce(Elements<'_, 'de>) -> Result<T, DecodeError>,
     ) -> Result<T, DecodeError> {
         let left = self.primitive()?;
+        if left >= LONG_SEQUENCE {
+            HAS_READ_LONG_SEQUENCE.store(true, Relaxed);
+        }
         self.nested(|source| visit(Elements { source, left, counted: true }))
     }
 }

@@ -43,9 +43,17 @@ impl Rpc for Ping {
     type Reply = ();
 }
 
+#[derive(Serialize, Deserialize)]
+struct Upload(Vec<u8>, labgob::Bytes);
+
+impl Rpc for Upload {
+    const METHOD: &'static str = "Test.Upload";
+    type Reply = ();
+}
+
 fn scenario(world: &World, seconds: u64) {
     let (caller, world) = (Node::new("S0"), world.clone());
-    world.network().serve(&Node::new("S1"), Service::new().on(|Ping| ()));
+    world.network().serve(&Node::new("S1"), Service::new().on(|Ping| ()).on(|Upload(..)| ()));
     let server = world.network().client_end(&caller, "S1");
     let lose = move |world: &World, request_loss, reply_loss| {
         world.set_conditions(Conditions { request_loss, reply_loss, ..Conditions::reliable() });
@@ -84,6 +92,10 @@ fn scenario(world: &World, seconds: u64) {
             lose(&world, 1.0, 0.0);
             (0..1100).for_each(|_| server.send(&Ping));
         }
+        "sends-vectors" => {
+            server.call(&Upload(vec![0; 50_000], vec![0; 6_000_000].into())).unwrap()
+        }
+        "sends-bytes" => server.call(&Upload(Vec::new(), vec![0; 6_000_000].into())).unwrap(),
         _ => {}
     };
     caller.run(start).unwrap();
@@ -129,4 +141,13 @@ fn paced_retries_and_new_commands_are_no_burst() {
     for habit in ["retries-with-pauses", "sends-each-command", "sends-many-at-once"] {
         assert_eq!(remarks(habit, "habits::slow::"), [""; 0], "{habit}");
     }
+}
+
+#[test]
+fn bytes_are_recommended_only_in_place_of_large_vectors() {
+    let [remark] = &remarks("sends-vectors", "habits::slow::")[..] else {
+        panic!("not one remark")
+    };
+    assert!(remark.contains("sent 6 MB"), "{remark}");
+    assert_eq!(remarks("sends-bytes", "habits::slow::"), [""; 0]);
 }

@@ -78,7 +78,7 @@ impl Outcome {
             Event::SecondsPerSeed(seconds) => self.seconds_per_seed = seconds,
             Event::Ended => self.running = None,
             Event::Skipped(reason) => self.status = Status::Ignored(reason),
-            Event::Habit(remark) => self.habit = Some(remark),
+            Event::Habit(remark) => self.habit = self.habit.take().max(Some(remark)),
             Event::Violation(violation) => _ = self.violation.get_or_insert(violation),
             Event::Said { text, key } => terminal::remark(&text, key.as_deref()),
         }

@@ -1,4 +1,5 @@
-//! Detects patterns that make a solution slow: busy polling, retrying without a pause, and saving too much data.
+//! Detects patterns that make a solution slow: busy polling, retrying without a pause, saving too much data, and
+//! encoding large values byte by byte.
 //!
 //! Detection uses only counts, not timings, so the result is the same on every machine.
 
@@ -35,6 +36,9 @@ const TURNS_FOR_WORK: u64 = 100;
 /// The number of bytes saved to disk that triggers a warning. Just encoding this many bytes of short log entries takes
 /// a good fraction of a second.
 const MANY_BYTES: u64 = 75_000_000;
+
+/// The traffic that triggers a warning if large values are encoded byte by byte.
+const MANY_SINGLE_BYTES: u64 = 5_000_000;
 
 type Place = &'static Location<'static>;
 
@@ -103,9 +107,28 @@ impl Habits {
     }
 
     /// Returns a warning about the solution's most expensive pattern in this test, if any exceeds its threshold.
-    pub(crate) fn remark(&self, case: &TestCase, measures: &Measures) -> Option<Remark> {
+    ///
+    /// Most patterns show on any seed, so only the first counts. Large values occur on just a few seeds.
+    pub(crate) fn remark(
+        &self,
+        case: &TestCase,
+        measures: &Measures,
+        is_first_seed: bool,
+    ) -> Option<Remark> {
         let is_own = |place: &Place| is_under_test(case.test.solution, place);
         let start = format!("Slow: on one seed of {},", case.name);
+        let sent = measures.bytes.load(Relaxed);
+        let bytewise = (sent >= MANY_SINGLE_BYTES && labgob::has_read_long_sequence()).then(|| Remark {
+            percent: 100 * (sent + self.saved) / MANY_SINGLE_BYTES,
+            line: format!(
+                "{start} servers sent {} MB. A `Vec<u8>` is encoded byte by byte; keep commands and snapshots in \
+                 `labgob::Bytes` instead.\n",
+                sent / 1_000_000
+            ),
+        });
+        if !is_first_seed {
+            return bytewise;
+        }
         let work = measures.commands.load(Relaxed).max(measures.operations.load(Relaxed));
 
         let polls = self.loops.iter().filter_map(|(spawned_at, Loop { turns, waited_at })| {
@@ -143,6 +166,11 @@ impl Habits {
                 ),
             }
         });
-        polls.chain(saves).chain(retries).max().filter(|remark| remark.percent >= 100)
+        polls
+            .chain(saves)
+            .chain(retries)
+            .chain(bytewise)
+            .max()
+            .filter(|remark| remark.percent >= 100)
     }
 }
