@@ -248,9 +248,15 @@ impl Message {
     /// If the caller is still waiting, sends it `answer` and wakes it.
     pub(crate) fn answer(&self, answer: Answer) {
         let Some(key) = self.call else { return };
-        let call = self.network.state.lock().calls.take(key);
-        if let Some(call) = call {
-            call.answer.send(answer);
+        let mut state = self.network.state.lock();
+        let Some(call) = state.calls.take(key) else { return };
+        let throttle = state.throttle.filter(|(bytes, _)| state.stats.bytes > *bytes);
+        drop(state);
+        match (throttle, &answer) {
+            (Some((_, delay)), Answer::NoReply) => {
+                event::after(delay, move || call.answer.send(answer))
+            }
+            _ => call.answer.send(answer),
         }
     }
 

@@ -65,6 +65,13 @@ pub fn await_late_requests(network: &Network, probability: f64) {
     network.shared.state.lock().patience = probability;
 }
 
+/// Once the network has carried `bytes`, makes every failing call take `delay` longer. This limits the cost of
+/// simulating a caller that retries at once.
+#[doc(hidden)]
+pub fn throttle_failures(network: &Network, bytes: u64, delay: Duration) {
+    network.shared.state.lock().throttle = Some((bytes, delay));
+}
+
 /// Makes the determinism check also compare the contents of all messages from now on.
 pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);

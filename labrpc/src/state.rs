@@ -107,6 +107,8 @@ pub(crate) struct State {
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
     pub(crate) calls: Calls,
     pub(crate) stats: Stats,
+    /// See [`throttle_failures`](crate::harness::throttle_failures).
+    pub(crate) throttle: Option<(u64, Duration)>,
     /// See [`start_of_request`](crate::harness::start_of_request).
     pub(crate) last_request: Vec<u8>,
 }

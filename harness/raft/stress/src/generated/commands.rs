@@ -5,14 +5,18 @@ use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::Cluster;
 use labtester::expect::{COMMIT, PROGRESS};
-use raftapi::{EntryId, ServerId};
+use raftapi::{EntryId, LogIndex, ServerId};
 use rand::RngExt as _;
 
+use super::links::HEARTBEAT;
 use super::setting::{Payload, Setting};
 use super::stage::Load;
 
 /// The maximum number of large commands in a run with a [`Payload::Large`].
 const LARGE_COMMANDS: u32 = 2;
+
+/// The traffic, in bytes, after which the scenes get no more large commands, and failed calls cannot be retried at once.
+const MAX_TRAFFIC: u64 = 5_000_000;
 
 pub(super) struct Commands {
     cluster: Cluster,
@@ -24,8 +28,22 @@ pub(super) struct Commands {
 
 impl Commands {
     pub(super) fn new(cluster: &Cluster, setting: &Setting) -> Commands {
+        labrpc::harness::throttle_failures(cluster.network(), MAX_TRAFFIC, HEARTBEAT);
         let payload = setting.part.has_commands().then_some(setting.payload);
         Commands { cluster: cluster.clone(), payload, large_ones: 0, last: None }
+    }
+
+    fn has_room(&self) -> bool {
+        self.large_ones < LARGE_COMMANDS && self.cluster.stats().bytes < MAX_TRAFFIC
+    }
+
+    /// Returns `true` if some server has applied a command of at least this size.
+    fn has_applied(&self, bytes: usize) -> bool {
+        self.cluster.checker().ask(|history| {
+            (1..)
+                .map_while(|index| history.applied.at(LogIndex(index)))
+                .any(|command| command.len() >= bytes)
+        })
     }
 
     fn next(&mut self, rng: &mut Rng) -> Option<Bytes> {
@@ -37,7 +55,7 @@ impl Commands {
                 5 => self.cluster.command_of(rng.random_range(100..3000)),
                 _ => self.cluster.command(),
             },
-            Payload::Large(bytes) if self.large_ones < LARGE_COMMANDS && rng.random_bool(0.4) => {
+            Payload::Large(bytes) if self.has_room() && rng.random_bool(0.4) => {
                 self.large_ones += 1;
                 self.cluster.command_of(bytes / self.large_ones as usize)
             }
@@ -62,8 +80,14 @@ impl Load for Commands {
     }
 
     fn expect_progress(&mut self, servers: &[ServerId], rng: &mut Rng) {
-        let Some(command) = self.next(rng) else { return };
+        let Some(mut command) = self.next(rng) else { return };
         let cluster = &self.cluster;
+        // Later leaders may have overwritten the large commands, and so hidden that they could not be sent.
+        if let Some(Payload::Large(bytes)) = self.payload
+            && !self.has_applied(bytes / 2)
+        {
+            command = cluster.command_of(bytes / 2);
+        }
         // Submit only one command. A buggy leader may replicate only when a new command arrives, and a second command
         // would hide that bug. A leader change can lose the command, so `expect_agreement_on` below resubmits it as a
         // fallback.
