@@ -488,7 +488,7 @@ fn count_commands(cluster: &Cluster) -> Option<()> {
 fn generated_runs() {
     let lab =
         lab("3B", "generated runs").worth(4, &[TWO_LEADERS_COMMIT, ENTRY_REPLACED, RULES_TESTED]);
-    generated::setup(lab, Part::Log, 14).run(|cluster| {
+    generated::setup(lab, Part::Log, 12).run(|cluster| {
         // Each command must be delivered with the term of its entry, and only once.
         cluster.enforce(requirements::APPLIED_TERM);
         cluster.enforce(requirements::APPLIED_ONCE);

@@ -44,8 +44,8 @@ impl Kind {
         let [stepped, calm, faulty, stopped, chain, heavy, long, ordinary] = match part {
             // 3A needs no `StoppedTasks` runs, because its election scenarios already pause tasks to look for races.
             Part::Elections => [0, 0, 0, 0, 1, 0, 0, 4],
-            Part::Log => [9, 4, 1, 21, 4, 9, 1, 7],
-            Part::Snapshots => [8, 8, 6, 18, 7, 4, 1, 8],
+            Part::Log => [9, 4, 1, 11, 4, 11, 1, 7],
+            Part::Snapshots => [8, 8, 6, 10, 7, 4, 1, 8],
             _ => [10, 0, 12, 6, 3, 2, 1, 6],
         };
         let kinds = [

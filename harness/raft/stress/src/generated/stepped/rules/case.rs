@@ -20,7 +20,7 @@ const CONTEXTS_PER_CASE: usize = 20;
 
 /// The maximum number of plays in a race that every seed runs, and in a random one. These limit the cost for a solution
 /// with many breakpoints.
-const PLAYS_PER_RACE: usize = 40;
+const PLAYS_PER_RACE: usize = 60;
 const PLAYS_PER_RANDOM_RACE: usize = 10;
 
 /// One run of directed scenarios, with a fixed cluster size.

@@ -5,6 +5,7 @@ use raftapi::ServerId;
 use super::Condition::{Compacted, EarlierTerm};
 use super::Path::SnapshotReply;
 use super::{Cast, Context, Side};
+use crate::generated::links::MOMENT;
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
 /// Recreates Figure 8 of the Raft paper. A re-elected leader (`pivot`) replicates an entry from its earlier term to a
@@ -19,7 +20,8 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
         director.commit(pivot, &director.all_but(&followers[..1]))?;
         director.compact(&[pivot]);
     }
-    let old = director.start(pivot, director.draw(1..3))?;
+    let is_deposed_again = director.is_racing() || director.chance(0.15);
+    let old = director.start(pivot, director.draw(1..3) + usize::from(is_deposed_again))?;
     // Wait until the entry has been sent, because some leaders save an entry only when they send it.
     director.await_request((pivot, rival), Content::Entry(old), Others::AreLost)?;
     director.elect(rival, &others)?;
@@ -43,6 +45,21 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     director.start(pivot, commands_first);
     network.release(requests)?;
     director.deliver(&followers, &[pivot])?;
+    if is_deposed_again {
+        // The rival returns, and puts an entry of its new term where the pivot has counted a majority. The pivot's
+        // `matchIndex` says nothing about that entry.
+        let counting = network.delay_reaction(pivot, || ());
+        director.elect(rival, &others)?;
+        let newest = director.start(rival, 2)?;
+        director.await_request((rival, pivot), Content::Entry(newest), Others::Arrive)?;
+        director.heartbeat(rival);
+        network.exchange(rival, &[pivot]);
+        for work in late_reply.into_iter().chain([counting]) {
+            network.release(work);
+        }
+        director.cluster.sleep(MOMENT);
+        return Some(());
+    }
     if let Some(reply) = late_reply {
         network.release(reply)?;
     }
@@ -146,7 +163,7 @@ pub(super) fn stale_replies(
         director.compact_for(link);
         Content::Snapshot
     } else {
-        Content::Entry(director.start(pivot, director.draw(2..5))?)
+        Content::Entry(director.start(pivot, director.draw(2..4))?)
     };
     // `hops` selects what to delay: 0 for the request, 1 for the reply, and 2 for neither. If neither is delayed, the
     // leader gets the acknowledgement in its first term. Once re-elected, it must forget that acknowledgement.
@@ -171,12 +188,12 @@ pub(super) fn stale_replies(
     if context.has(Compacted) {
         director.compact(&[pivot]);
     }
-    if hops == 0 || director.chance(0.7) {
+    if hops == 0 || director.chance(0.8) {
         // Tell `witness` about the new term. If `witness` later answers a delayed request from the old term, the reply
         // will carry the new term.
         network.hop(pivot, &[witness]);
         // A rejection moves `nextIndex` back, perhaps to where it was when the delayed request was sent.
-        if director.chance(0.6) {
+        if director.chance(0.75) {
             director.deliver(&[witness], &[pivot]);
         } else {
             director.lose_answers(&[witness], pivot);

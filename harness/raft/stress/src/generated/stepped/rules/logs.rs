@@ -10,6 +10,7 @@ use super::Path::{Snapshot, SnapshotReply};
 use super::{Cast, Context, Side};
 use crate::generated::links::MOMENT;
 use crate::generated::stepped::director::{Content, Director, Others};
+use crate::generated::stepped::network::Delayed;
 
 /// Gives the pivot (the server under test) uncommitted entries that conflict with a new leader's log. The new leader
 /// repairs the pivot's log. Then a majority that includes the pivot, but not this leader, tries to elect another one.
@@ -189,8 +190,11 @@ pub(super) fn late_request(
 
     // `entry` is the last entry in the late request. The pivot will already have it when that request arrives.
     let entry = director.start(leader, director.draw(1..3))?;
-    if context.path == Snapshot {
+    // If the others commit it first, the late request also carries a new commit index.
+    let is_committed = context.path == Snapshot || director.chance(0.3);
+    if is_committed {
         director.exchange_until(leader, &others, || director.applied(leader) >= entry.id.index)?;
+        network.lose(|_| true);
     }
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
@@ -207,10 +211,18 @@ pub(super) fn late_request(
     let request = network.delay_prompted(leader, &cast.pivots, send)?;
     network.abandon(&request);
 
+    // Sometimes a copy of the request overtakes it before any later entry does.
+    if !context.has(EarlierTerm) && director.chance(0.8) {
+        director.exchange_until(leader, &near_majority, || {
+            director.applied(leader) >= entry.id.index
+        })?;
+    }
     director.commit(leader, &near_majority)?;
+    if context.has(Compacted) || is_committed && context.path != Snapshot {
+        director.catch_up(leader, &cast.pivots)?;
+    }
     if context.has(Compacted) {
         // Let the pivot take a snapshot. The snapshot may end before, at or after the late request's last entry.
-        director.catch_up(leader, &cast.pivots)?;
         let lag = director.draw(0..4).saturating_sub(1);
         cast.pivots.iter().for_each(|pivot| director.compact_before(*pivot, lag));
     }
@@ -241,27 +253,21 @@ pub(super) fn overtaken_requests(
     let network = &director.network;
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
-    let mut late = Vec::new();
-    director.start(leader, director.draw(1..3))?;
     let entry = director.commit(leader, &others)?;
-    let content = if context.path == Snapshot {
-        if !director.is_racing() {
-            late.extend(
-                network.delay(&[leader], &[pivot]).inspect(|entries| network.abandon(entries)),
-            );
-        }
+    network.lose(|_| true);
+    let mut late = vec![director.delay_request(link, Content::Entry(entry), Others::Arrive)?];
+    network.abandon(&late[0]);
+    if context.path == Snapshot && late[0].is_sent() {
+        director.start(leader, director.draw(1..3))?;
+        director.commit(leader, &others)?;
         // Leave an entry for the leader's next snapshot. With a task paused, it may be unable to commit another.
         director.compact_before(leader, 1);
-        Content::Snapshot
-    } else {
-        Content::Entry(entry)
-    };
-    network.lose(|_| true);
-    let request = director.delay_request(link, content, Others::Arrive)?;
-    network.abandon(&request);
+        network.lose(|_| true);
+        late.push(director.delay_request(link, Content::Snapshot, Others::Arrive)?);
+        network.abandon(&late[1]);
+    }
     // The pivot would ignore a request that is both wrong and outdated, so an unsent one is seldom overtaken.
-    let is_overtaken = request.is_sent() || director.chance(0.2);
-    late.push(request);
+    let is_overtaken = late.iter().all(Delayed::is_sent) || director.chance(0.2);
     if context.has(Compacted) || director.is_racing() {
         late.push(network.delay_reaction(pivot, || director.compact(&[pivot])));
     }
@@ -271,6 +277,9 @@ pub(super) fn overtaken_requests(
         director.compact_for(link);
     }
     if is_overtaken {
+        if director.chance(0.3) {
+            director.elect(leader, &others);
+        }
         director.catch_up(leader, &[pivot]);
         if director.chance(0.4) {
             director.commit(leader, &director.all_but(&[]));

@@ -24,6 +24,7 @@ mod tests;
 mod votes;
 
 use std::fmt;
+use std::sync::OnceLock;
 
 use labtester::premises::Premise;
 use raftapi::ServerId;
@@ -93,7 +94,7 @@ struct Rule {
 }
 
 /// The value of `Rule::plays` in 3B with five servers, for a rule that needs them.
-const PLAYS_WITH_FIVE: usize = 18;
+const PLAYS_WITH_FIVE: usize = 14;
 
 const REQUESTS: &[Path] = &[Append, Vote, Snapshot];
 const ALL_PATHS: &[Path] = &[Append, Vote, Snapshot, AppendReply, VoteReply, SnapshotReply];
@@ -106,7 +107,7 @@ const RULES: &[Rule] = &[
         first_part: Part::Elections,
         plays: 5,
         needs_five: false,
-        races: &[],
+        races: &[(Part::Elections, Vote, &[Receiver])],
         play: votes::one_vote,
     },
     Rule {
@@ -239,8 +240,11 @@ const RULES: &[Rule] = &[
         conditions: &[Compacted, Restart],
         first_part: Part::Log,
         plays: 5,
-        needs_five: false,
-        races: &[],
+        needs_five: true,
+        races: &[
+            (Part::Log, AppendReply, &[Sender]),
+            (Part::Snapshots, SnapshotReply, &[Receiver]),
+        ],
         play: commits::figure_8,
     },
     Rule {
@@ -270,10 +274,7 @@ const RULES: &[Rule] = &[
         first_part: Part::Snapshots,
         plays: 5,
         needs_five: false,
-        races: &[
-            (Part::Snapshots, Append, &[Sender, Receiver]),
-            (Part::Snapshots, Snapshot, &[Sender, Receiver]),
-        ],
+        races: &[(Part::Snapshots, Snapshot, &[Sender, Receiver])],
         play: logs::overtaken_requests,
     },
     Rule {
@@ -348,7 +349,11 @@ impl Context {
     /// Returns the contexts to run for each seed of a part. If a rule has fewer than `Rule::plays` contexts, its
     /// contexts are repeated to reach that number.
     fn of(part: Part, servers: usize) -> Vec<Context> {
-        let all: Vec<Context> = Context::all().filter(|context| context.is_in(part)).collect();
+        // Every run asks for these several times, and this crate is not optimized.
+        static BY_PART: [OnceLock<Vec<Context>>; Part::CompactService as usize + 1] =
+            [const { OnceLock::new() }; _];
+        let all = BY_PART[part as usize]
+            .get_or_init(|| Context::all().filter(|context| context.is_in(part)).collect());
         let mut contexts = Vec::new();
         for of_rule in all.chunk_by(|a, b| a.rule == b.rule) {
             let Rule { plays, needs_five, .. } = RULES[of_rule[0].rule];

@@ -1,8 +1,8 @@
 //! Scenarios for the rules on granting and counting votes (Raft 5.2, 5.4.1).
 
-use raftapi::ServerId;
+use raftapi::{ServerId, Term};
 
-use super::Condition::{Compacted, SameCandidate};
+use super::Condition::{Compacted, Restart, SameCandidate};
 use super::Path::{Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
 use super::{Cast, Context, Side};
 use crate::generated::links::HEARTBEAT;
@@ -65,7 +65,12 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
 
     // Two candidates campaign in the next term, and the rival's requests are delayed.
     let term = director.next_term(&all);
-    let rival_requests = director.delay_campaign(rival, term, &all, &all)?;
+    let rival_requests = director.delay_campaign(
+        rival,
+        term,
+        &all,
+        &[&cast.near[..], &cast.far_majority()].concat(),
+    )?;
     director.nominate(winner, term, &all)?;
     let mut late_reply = None;
     if let Some(request) = own_request {
@@ -90,6 +95,15 @@ pub(super) fn one_vote(director: &Director<'_>, context: Context, leader: Server
             director.deliver(&[winner], &[pivot])?;
         }
         (None, _) => {}
+    }
+    // Sometimes the pivot moves on to a later term, in which its vote is free again. It learns that term from a reply.
+    if !context.has(Restart) && director.chance(if director.is_racing() { 0.7 } else { 0.1 }) {
+        let near_majority = cast.near_majority();
+        director.nominate(pivot, term.next(), &near_majority)?;
+        director.depose(winner, &[pivot])?;
+        director.nominate(winner, Term(term.0 + 3), &near_majority)?;
+        director.nominate(pivot, Term(term.0 + 2), &near_majority)?;
+        network.exchange(pivot, &[winner]);
     }
     context.compact_and_restart(director, &cast.pivots);
 
