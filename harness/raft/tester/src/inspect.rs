@@ -207,7 +207,10 @@ fn check_votes(
     }
     let Some(from) = server(event.from).filter(|_| is_vote) else { return Ok(()) };
     match (event.kind, seen) {
-        (NetEventKind::RequestSent, Some(seen)) if !cluster.following().is_repeat(event.call) => {
+        // A retry, or a request from a task that was held up, may belong to an earlier term than the view shows.
+        (NetEventKind::RequestSent, Some(seen))
+            if !cluster.relaxes_deadlines() && !cluster.following().is_repeat(event.call) =>
+        {
             votes.asks(&seen)?
         }
         (NetEventKind::RequestDelivered, seen) => {
