@@ -49,7 +49,7 @@ pub(crate) struct Environment {
     /// The fraction of gaps at which tasks may be paused. A *gap* is a place in the solution's code between two
     /// critical sections. Zero disables these pauses.
     pub(crate) stopping_gaps: f64,
-    /// `true` if tasks are also paused right after an unlock, and while they hold a lock that no other task uses.
+    /// `true` if tasks are also paused at the points that `sim::at_every_pause_point` adds, such as after an unlock.
     pub(crate) has_every_pause_point: bool,
     pub(crate) slow_applies: bool,
     /// A service is occasionally delayed while it handles an apply message. This is the longest such delay. Zero

@@ -145,6 +145,9 @@ impl Player<'_, '_> {
             let name = if cfg!(test) { &context.to_string() } else { "directed-scenarios" };
             cluster.measures().count(name, 1);
         }
+        if director.part == Part::Persistence {
+            overtake_paused_save(director);
+        }
         // `synchronize` commits a new command. The scenario may have elected a leader that lacks an applied entry. In
         // that case, the new command overwrites the entry and exposes the bug.
         self.leader = director.synchronize();
@@ -166,6 +169,16 @@ impl Player<'_, '_> {
             }
         }
     }
+}
+
+/// Handles a scenario that ended early with a task still paused. That task may be about to save a stale state, so its
+/// server first saves a newer term and entry, and restarts after the task has resumed.
+fn overtake_paused_save(director: &Director<'_>) -> Option<()> {
+    let server = director.network.paused_server()?;
+    let majority = [&director.all_but(&[server])[..director.majority() - 1], &[server]].concat();
+    director.commit(director.elect_among(&majority)?, &majority);
+    director.restart(&[server]);
+    Some(())
 }
 
 /// Returns the case number of a part's first [`Case`]. This is 0 except in 3A, where the lowest case numbers belong to

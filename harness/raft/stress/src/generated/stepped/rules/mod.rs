@@ -107,7 +107,7 @@ const RULES: &[Rule] = &[
         first_part: Part::Elections,
         plays: 5,
         needs_five: false,
-        races: &[(Part::Elections, Vote, &[Receiver])],
+        races: &[(Part::Elections, Vote, &[Receiver]), (Part::Persistence, Vote, &[Receiver])],
         play: votes::one_vote,
     },
     Rule {
