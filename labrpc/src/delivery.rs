@@ -254,7 +254,7 @@ impl Message {
         drop(state);
         match (throttle, &answer) {
             (Some((_, delay)), Answer::NoReply) => {
-                event::after(delay, move || call.answer.send(answer))
+                event::after(delay, move || call.answer.send(answer));
             }
             _ => call.answer.send(answer),
         }

@@ -211,7 +211,7 @@ fn check_votes(
         (NetEventKind::RequestSent, Some(seen))
             if !cluster.relaxes_deadlines() && !cluster.following().is_repeat(event.call) =>
         {
-            votes.asks(&seen)?
+            votes.asks(&seen)?;
         }
         (NetEventKind::RequestDelivered, seen) => {
             votes.asked((who, incarnation), event.call, seen.as_ref().map(|seen| &seen.view));

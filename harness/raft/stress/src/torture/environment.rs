@@ -33,6 +33,7 @@ pub(super) const CUT_OFF: Duration = Duration::from_secs(1);
 ///
 /// Each fault is absent in about half of all environments, because one fault can hide the effect of another.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent setting")]
 pub(crate) struct Environment {
     pub(crate) servers: usize,
     pub(crate) conditions: Conditions,

@@ -60,7 +60,7 @@ impl Scene {
             }
             Scene::Outage => comeback(stage, anybody, minutes, rng),
             Scene::Election(scenario) => {
-                stepped::play(stage, rng, |director| scenario.run(director))
+                stepped::play(stage, rng, |director| scenario.run(director));
             }
             Scene::ShortReigns => stepped::play(stage, rng, short_reigns),
             Scene::Rules(case) => stepped::play(stage, rng, |director| case.play(director)),
