@@ -1,6 +1,7 @@
 //! The seed decides the order of std's hash maps, if the run asks for that.
 
 #![cfg(target_os = "linux")]
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeSet, HashSet};
 

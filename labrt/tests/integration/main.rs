@@ -1,7 +1,5 @@
 //! Tests of `labrt`, and their helpers. Those that need a process to themselves are in the folder above.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 mod channel_model;
 mod channels;
 mod forbidden;
