@@ -7,6 +7,7 @@ use labrun::Kit;
 use labrun::kit::{Analysis, Blame, Conformance, Protocol, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
+use std::sync::atomic::Ordering::Relaxed;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
 use timeline::rules::{Act, Rule, findings};
@@ -54,9 +55,10 @@ impl Kit for RaftKit {
         &timeline::Raft
     }
 
-    /// `view` is optional, so its absence matters only to someone who has a failure to understand.
+    /// `view` is optional, so its absence matters only to someone who has a failure to understand, or has asked for
+    /// strict checks of it.
     fn shows_on_a_pass(&self, remark: &str) -> bool {
-        remark != labtester::Views::MISSING
+        remark != labtester::Views::MISSING || labworld::view::IS_STRICT.load(Relaxed)
     }
 
     fn check(&self, recording: &Run) -> Conformance {
