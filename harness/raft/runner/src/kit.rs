@@ -1,5 +1,7 @@
 //! The Raft kit, which explains a recorded run in terms of Raft's rules and checks it against the formal specification.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use labrecord::model::{Operation, Run, Sample};
 use labrecord::{EarlierViolation, Record, Stop, Verdict};
 use labrt::time::Duration;
@@ -7,7 +9,6 @@ use labrun::Kit;
 use labrun::kit::{Analysis, Blame, Conformance, Protocol, Refusal};
 use labtester::Failure;
 use raftapi::ServerId;
-use std::sync::atomic::Ordering::Relaxed;
 use timeline::fields::Fields;
 use timeline::risk::Risk;
 use timeline::rules::{Act, Rule, findings};

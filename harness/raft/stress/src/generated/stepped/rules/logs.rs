@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use labtester::marks;
 use raftapi::ServerId;
 
 use super::Condition::{Compacted, EarlierTerm, Restart};
@@ -105,9 +106,18 @@ pub(super) fn follower_commit(
     }
     director.network.lose(|_| true);
     let content = if context.path == Snapshot {
-        // If the leader has to search for the shared entry, a snapshot that ends there is enough.
-        let is_short = context.has(EarlierTerm) && director.chance(0.6);
-        director.compact_to(leader, if is_short { shared } else { entry.id.index });
+        // A snapshot that ends at the shared entry is enough, if the leader's search goes back further than that.
+        if context.has(EarlierTerm) && director.chance(0.6) {
+            director.compact_to(leader, shared);
+            director.await_request(link, Content::EntryOrSnapshot(entry), Others::Arrive)?;
+        }
+        let snapshot = director.cluster.persister(leader).shared_snapshot();
+        if !director
+            .network
+            .is_pending(|message| message.to == pivot && marks::contains(message.bytes, &snapshot))
+        {
+            director.compact_for(link);
+        }
         Content::Snapshot
     } else {
         Content::EntryOrSnapshot(entry)
