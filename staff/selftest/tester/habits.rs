@@ -93,7 +93,7 @@ fn scenario(world: &World, seconds: u64) {
             (0..1100).for_each(|_| server.send(&Ping));
         }
         "sends-vectors" => {
-            server.call(&Upload(vec![0; 50_000], vec![0; 6_000_000].into())).unwrap()
+            server.call(&Upload(vec![0; 50_000], vec![0; 6_000_000].into())).unwrap();
         }
         "sends-bytes" => server.call(&Upload(Vec::new(), vec![0; 6_000_000].into())).unwrap(),
         _ => {}
