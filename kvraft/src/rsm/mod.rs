@@ -49,6 +49,7 @@
 //!
 //! - `server.rs`: [`Rsm`], one server; [`Rsm::submit`] submits an operation and waits for its result.
 //! - `pending.rs`: which requests wait for which entries.
+//! - `retries.rs`: how a retry gets its result without a new entry.
 //! - `replica.rs`: the state after the entries applied so far, owned by the apply loop.
 //! - `sessions.rs`: which operations have already been executed.
 //! - `compaction.rs`: when a snapshot is taken, and how it is encoded in the background.
@@ -58,6 +59,7 @@ mod compaction;
 mod pending;
 mod reads;
 mod replica;
+mod retries;
 mod server;
 mod sessions;
 
@@ -84,7 +86,7 @@ pub trait StateMachine: Clone + Send + 'static {
     fn apply(&mut self, op: Self::Op) -> Self::Output;
 
     /// Returns `true` if this operation changes nothing. It is then executed only on the server that
-    /// handles the request, and each retry executes it again.
+    /// handles the request, and a retry may execute it again.
     fn is_read_only(op: &Self::Op) -> bool {
         let _ = op;
         false

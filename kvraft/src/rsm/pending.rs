@@ -30,7 +30,7 @@ pub(super) struct OpId {
 /// The outcome of one entry, for any number of requests that wait for it.
 pub(super) struct Ticket<T> {
     pub(super) entry: EntryId,
-    op: OpId,
+    pub(super) op: OpId,
     outcome: Mutex<Option<Outcome<T>>>,
     completed: Condvar,
 }

@@ -33,6 +33,10 @@ impl<M: StateMachine> Replica<M> {
         Replica { applied: LogIndex(0), machine, sessions: Sessions::new(MAX_SESSIONS) }
     }
 
+    pub(super) fn sessions(&self) -> Sessions<M::Output> {
+        self.sessions.clone()
+    }
+
     pub(super) fn applied(&self) -> LogIndex {
         self.applied
     }

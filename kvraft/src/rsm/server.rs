@@ -18,6 +18,7 @@ use super::{
     pending::{OpId, Pending, Ticket},
     reads::{self, Reader, Reads},
     replica::{Command, Replica},
+    retries::Retries,
 };
 
 /// How often a waiting request checks that this server is still the leader: Raft does not report when it steps down.
@@ -41,8 +42,16 @@ struct Shared<M: StateMachine> {
 
 struct Waiting<T> {
     pending: Pending<T>,
+    retries: Retries<T>,
     /// Dropping this ends the apply loop. `None` once this server is killed.
     running: Option<Sender<Infallible>>,
+}
+
+impl<T: Clone> Waiting<T> {
+    /// Returns the output of a write that has been executed, unless this server is killed.
+    fn earlier_output(&self, op: OpId) -> Option<T> {
+        self.running.as_ref().and_then(|_| self.retries.output_of(op))
+    }
 }
 
 impl<M: StateMachine> Rsm<M> {
@@ -84,7 +93,8 @@ impl<M: StateMachine> Rsm<M> {
         let compaction =
             max_raft_state.map(|limit| Compaction::new(limit, persister, raft.clone()));
         let (running, stopped) = channel::bounded(0);
-        let waiting = Waiting { pending: Pending::new(), running: Some(running) };
+        let retries = Retries::new(replica.sessions());
+        let waiting = Waiting { pending: Pending::new(), retries, running: Some(running) };
         let shared = Arc::new(Shared { raft, waiting: Mutex::new(waiting) });
         let apply_loop = ApplyLoop { shared: Arc::clone(&shared), replica, compaction };
         let (reader, reads) = reads::channel();
@@ -99,15 +109,21 @@ impl<M: StateMachine> Rsm<M> {
     /// executed only here.
     ///
     /// `seq` is the operation's number. A client runs one operation at a time, with increasing numbers. A
-    /// retry has the same number, and returns the same output, except that read-only operations are executed
+    /// retry has the same number, and returns the same output, except that read-only operations may be executed
     /// again. For how long clients are remembered, see [`MAX_SESSIONS`](super::MAX_SESSIONS).
     ///
-    /// Blocks until the operation is executed, leadership is lost, or half a second has passed.
+    /// Blocks until the operation is executed, leadership is lost, or half a second has passed. A retry goes on
+    /// waiting for the same entry, so a slower operation completes too.
     ///
     /// # Errors
     ///
     /// [`SubmitError`] if it was not executed, or if this server does not know whether it will be.
     pub fn submit(&self, client: ClientId, seq: u64, op: M::Op) -> Result<M::Output, SubmitError> {
+        if !M::is_read_only(&op)
+            && let Some(output) = self.shared.waiting.lock().earlier_output(OpId { client, seq })
+        {
+            return Ok(output);
+        }
         let command = labgob::to_bytes(&Command { client, seq, op });
         let ticket = self.shared.start(OpId { client, seq }, command)?;
         self.shared.wait(&ticket)
@@ -153,7 +169,7 @@ impl<M: StateMachine> Shared<M> {
         if waiting.running.is_none() {
             return Err(SubmitError::NotLeader { leader: None });
         }
-        if let Some(ticket) = waiting.pending.find(op)
+        if let Some(ticket) = waiting.retries.take(op).or_else(|| waiting.pending.find(op))
             && self.leads(&ticket)
         {
             return Ok(ticket);
@@ -167,7 +183,7 @@ impl<M: StateMachine> Shared<M> {
     }
 
     /// Waits for the outcome of an entry, for at most [`COMMIT_TIMEOUT`].
-    fn wait(&self, ticket: &Ticket<M::Output>) -> Outcome<M::Output> {
+    fn wait(&self, ticket: &Arc<Ticket<M::Output>>) -> Outcome<M::Output> {
         let deadline = Instant::now() + COMMIT_TIMEOUT;
         loop {
             let next_poll = deadline.min(Instant::now() + LEADERSHIP_POLL);
@@ -182,6 +198,7 @@ impl<M: StateMachine> Shared<M> {
             }
             if Instant::now() >= deadline {
                 debug!(target: "kv", "{} was not committed in time", ticket.entry);
+                self.waiting.lock().retries.keep(Arc::clone(ticket));
                 return Err(SubmitError::Unknown);
             }
         }
@@ -238,6 +255,7 @@ impl<M: StateMachine> ApplyLoop<M> {
         }
         let (ticket, lost) = self.shared.waiting.lock().pending.apply(entry);
         let outcome = self.replica.apply(entry.index, command, ticket.is_some());
+        self.shared.waiting.lock().retries.sessions = self.replica.sessions();
         if let Some(ticket) = ticket {
             ticket.complete(outcome);
         }
@@ -255,6 +273,7 @@ impl<M: StateMachine> ApplyLoop<M> {
         self.replica = decode_snapshot(snapshot);
         let applied = self.replica.applied();
         assert!(applied == index, "the snapshot of {index} includes all up to {applied}");
+        self.shared.waiting.lock().retries.sessions = self.replica.sessions();
         debug!(target: "kv", "installs the snapshot of {index}");
         if let Some(compaction) = &mut self.compaction {
             compaction.installed();
