@@ -7,7 +7,6 @@ use labrt::{
     channel::{self, Receiver, RecvTimeoutError, Sender},
     sync::Mutex,
     thread,
-    time::Instant,
 };
 use raft::{EntryId, Persister, Raft};
 use tracing::debug;
@@ -16,10 +15,6 @@ use crate::{StateMachine, SubmitError, apply::ApplyLoop, waiters::Waiters};
 
 /// How often a caller checks that this server still leads: Raft does not report when it steps down.
 const LEADERSHIP_POLL: Duration = Duration::from_millis(50);
-
-/// How long a caller waits for its entry. A partitioned leader does not notice that another was
-/// elected, so after this time the client had better ask another server.
-const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// One server of a replicated state machine. A handle: clones are cheap and refer to the same server.
 pub struct Rsm<M: StateMachine> {
@@ -74,7 +69,8 @@ impl<M: StateMachine> Rsm<M> {
 
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
-    /// Blocks until then, or until this server stops leading, or for half a second.
+    /// Blocks until then, or until this server stops leading, or until the entry has failed to
+    /// commit within half a second. That timeout grows while commits are slow.
     ///
     /// # Errors
     ///
@@ -83,6 +79,7 @@ impl<M: StateMachine> Rsm<M> {
     #[expect(clippy::needless_pass_by_value, reason = "other designs keep the operation")]
     pub fn submit(&self, op: M::Op) -> Result<M::Output, SubmitError> {
         let command = labgob::to_bytes(&op);
+        let bytes = command.len();
         if self.running.lock().is_none() {
             return Err(SubmitError::NotLeader);
         }
@@ -92,13 +89,13 @@ impl<M: StateMachine> Rsm<M> {
         let mut waiters = self.waiters.lock();
         let entry = self.raft.start(command).map_err(|_| SubmitError::NotLeader)?;
         let output = waiters.add(entry);
+        waiters.deadlines.on_append(entry, bytes);
         drop(waiters);
 
         self.wait(entry, &output)
     }
 
     fn wait(&self, entry: EntryId, output: &Receiver<M::Output>) -> Result<M::Output, SubmitError> {
-        let deadline = Instant::now() + COMMIT_TIMEOUT;
         loop {
             match output.recv_timeout(LEADERSHIP_POLL) {
                 Ok(output) => return Ok(output),
@@ -110,7 +107,7 @@ impl<M: StateMachine> Rsm<M> {
                 debug!(target: "kv", "no longer leads {}", entry.term);
                 return Err(SubmitError::Unknown);
             }
-            if Instant::now() >= deadline {
+            if self.waiters.lock().deadlines.is_overdue(entry) {
                 debug!(target: "kv", "{entry} was not committed in time");
                 return Err(SubmitError::Unknown);
             }

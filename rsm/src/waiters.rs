@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use labrt::channel::{self, Receiver, Sender};
 use raft::{EntryId, LogIndex, Term};
 
+use crate::deadlines::Deadlines;
+
 /// The callers that wait for the outputs of their entries. Each has a channel: a waiter that is
 /// removed without an output finds it disconnected.
 pub(crate) struct Waiters<T> {
     by_index: BTreeMap<LogIndex, Waiter<T>>,
+    pub(crate) deadlines: Deadlines,
 }
 
 struct Waiter<T> {
@@ -19,7 +22,7 @@ struct Waiter<T> {
 
 impl<T: Send + 'static> Waiters<T> {
     pub(crate) fn new() -> Waiters<T> {
-        Waiters { by_index: BTreeMap::new() }
+        Waiters { by_index: BTreeMap::new(), deadlines: Deadlines::default() }
     }
 
     /// Adds a waiter for an entry that was just appended. It replaces a waiter of an earlier term
