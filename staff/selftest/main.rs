@@ -17,6 +17,7 @@ mod habits;
 #[path = "solution/src/mistakes.rs"]
 mod mistakes;
 mod recorder;
+mod services;
 mod stored;
 mod tester;
 mod tester_kv;

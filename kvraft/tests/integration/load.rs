@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::{Cluster, millis, on_seeds};
+use super::cluster::{Cluster, millis, on_seeds};
 use kvraft::KvServer;
 use labrpc::Conditions;
 use labrt::{thread, time::sleep};

@@ -1,6 +1,6 @@
 //! Properties of the key/value service that the graded tests do not check.
 
-use super::{Cluster, millis, on_many_seeds, within};
+use super::cluster::{Cluster, millis, on_many_seeds, within};
 use kvraft::KvServer;
 use labrt::time::Instant;
 
@@ -36,5 +36,19 @@ fn clerks_of_a_killed_server_find_another_leader() {
         cluster.server(killed).kill(); // but it stays on the network
         assert_eq!(within(millis(3000), "a get", || clerk.get("k")), "v");
         assert!(!cluster.server(killed).raft().get_state().1);
+    });
+}
+
+#[test]
+fn a_clerk_leaves_an_isolated_leader_after_one_timeout() {
+    on_many_seeds(|| {
+        let cluster = Kv::of(3, None);
+        let mut clerk = cluster.clerk();
+        clerk.put("k", "");
+        cluster.partition(&[cluster.expect_leader()]);
+        labrt::time::sleep(millis(3000));
+        within(millis(550), "an append", || clerk.append("k", "x"));
+        cluster.heal();
+        assert_eq!(clerk.get("k"), "x");
     });
 }

@@ -1,8 +1,8 @@
-//! Another service on `rsm`: a queue, where an operation that is executed twice is noticed.
+//! Another service on `kvraft::rsm`: a queue, where an operation that is executed twice is noticed.
 
 use std::{collections::VecDeque, sync::Arc};
 
-use super::{Cluster, Server, millis, on_many_seeds, within};
+use super::cluster::{Cluster, Server, millis, on_many_seeds, within};
 use kvraft::rsm::{ClientId, Rsm, StateMachine, SubmitError};
 use labgob::{DecodeError, Decoder, Encoder};
 use labrpc::{ClientEnd, Conditions, Rpc, Service};
@@ -155,12 +155,28 @@ fn a_request_fails_as_soon_as_its_entry_is_lost() {
         let new = cluster.expect_leader();
         // Submitted to the old leader just before the partition ends; another entry takes its index.
         let rsm = cluster.server(old).clone();
-        let waiting = cluster.node(old).spawn(move || rsm.submit(ClientId(1), 1, Op::Pop));
+        let waiting = thread::spawn(move || rsm.submit(ClientId(1), 1, Op::Pop));
         let rsm = cluster.server(new).clone();
-        let other = cluster.node(new).spawn(move || rsm.submit(ClientId(2), 1, Op::Pop));
+        let other = thread::spawn(move || rsm.submit(ClientId(2), 1, Op::Pop));
         assert_eq!(other.join().expect("not killed"), Ok(None));
         cluster.heal();
         let answer = within(millis(350), "the failure", || waiting.join().expect("not killed"));
         assert_eq!(answer, Err(SubmitError::Unknown));
+    });
+}
+
+#[test]
+fn every_server_answers_a_retry_without_a_new_entry() {
+    on_many_seeds(|| {
+        let cluster: Cluster<Rsm<Queue>> = Cluster::of(3, None);
+        let leader = cluster.server(cluster.expect_leader());
+        leader.submit(ClientId(1), 1, Op::Push("item".to_owned())).unwrap();
+        let pop = |rsm: &Rsm<Queue>| rsm.submit(ClientId(1), 2, Op::Pop).unwrap().unwrap();
+        assert_eq!([pop(leader), pop(leader)], ["item"; 2]);
+        sleep(millis(200));
+        for server in cluster.all() {
+            assert_eq!(pop(cluster.server(server)), "item");
+        }
+        assert_eq!(leader.raft().view().unwrap().commit_index.0, 2);
     });
 }

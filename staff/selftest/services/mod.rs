@@ -1,0 +1,6 @@
+//! Tests of the reference services that a student's solution need not pass, or even compile with.
+
+#[path = "../../../kvraft/tests/integration/cluster.rs"]
+mod cluster;
+mod queue;
+mod slow;
