@@ -9,6 +9,7 @@ use labrpc::{Conditions, DelayRange};
 use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::sim;
+use labstress::generated::OtherService;
 use labtester::KvCluster;
 use labtester::kv::{Campaign, Workload};
 use labworld::{Gaps, World};
@@ -16,6 +17,9 @@ use parking_lot::Mutex;
 use rand::RngExt as _;
 
 use crate::servers::{LIMIT, RELIABLE, Shape};
+
+/// A part of the path of every source file of `rsm` and `kvrsm`.
+const SOURCES: &str = "rsm/src";
 
 /// A fast network on which many requests arrive twice, or arrive late.
 const ECHOING: Conditions = Conditions {
@@ -100,5 +104,11 @@ pub(crate) fn hold_up_tasks(
         }
         (!length.is_zero()).then_some(length)
     };
-    world.hold_up("tasks", Gaps::BeforeSteps("rsm/src"), Box::new(length));
+    world.hold_up("tasks", Gaps::BeforeSteps(SOURCES), Box::new(length));
+}
+
+/// Lets the scenes pause tasks at a few of their pause points, and crash a server once a paused task has saved.
+pub(crate) fn with_pauses(world: &World, run: OtherService) -> OtherService {
+    *world.singleton(Arc::<HeldUntil>::default).0.lock() = Duration::MAX;
+    run.with_pauses_in(SOURCES)
 }

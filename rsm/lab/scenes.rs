@@ -13,7 +13,7 @@ use labworld::{ServerId, World};
 use rand::RngExt as _;
 
 use crate::counters::{Counters, PATIENCE, Submit};
-use crate::generated::hold_up_tasks;
+use crate::generated::{hold_up_tasks, with_pauses};
 use crate::servers::Shape;
 
 /// The maximum time for which a task is paused. It is long enough for a few leader changes.
@@ -31,15 +31,19 @@ pub(crate) fn play(world: &World, run: OtherService) {
     });
 }
 
-fn play_with_stops(counters: &Counters, run: OtherService) {
+fn play_with_stops(counters: &Counters, mut run: OtherService) {
     let world = counters.world();
     let share = pick(&mut world.rng("stops"), &[(1, 0.0), (1, 0.03), (2, 0.3)]);
     let is_stopping = Arc::new(AtomicBool::new(share > 0.0));
     let goes_on = Arc::clone(&is_stopping);
-    hold_up_tasks(world, move |rng| {
-        let stops = goes_on.load(Ordering::Relaxed) && rng.random_bool(share);
-        if stops { LONGEST_STOP.mul_f64(rng.random()) } else { Duration::ZERO }
-    });
+    if share > 0.0 {
+        hold_up_tasks(world, move |rng| {
+            let stops = goes_on.load(Ordering::Relaxed) && rng.random_bool(share);
+            if stops { LONGEST_STOP.mul_f64(rng.random()) } else { Duration::ZERO }
+        });
+    } else {
+        run = with_pauses(world, run);
+    }
     run.play(
         counters,
         Calls { counters: counters.clone(), open: Vec::new(), last: 0, is_stopping },

@@ -10,7 +10,7 @@ use crate::torture::injector::{FaultInjector, Lateness, Traps};
 /// Injects the same faults as a generated run for part 3D, until [`end`](Self::end) is called.
 ///
 /// Messages are lost, delayed and duplicated. Servers crash when they save their state. Disks and services are slow,
-/// and tasks are paused before they take a lock. Clocks are not affected.
+/// and tasks are paused before and after their critical sections. Clocks are not affected.
 #[must_use = "the faults go on until they are ended"]
 pub struct Background(FaultInjector);
 

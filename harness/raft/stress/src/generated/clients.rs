@@ -222,6 +222,8 @@ impl Load for Clients {
             if client == 0 && count >= BURST && self.gets < 1.0 {
                 // Two times out of three, pad the value with 1,000 bytes, so that the put triggers a snapshot.
                 let value = self.value(rng) + &".".repeat(pick(rng, &[(1, 0), (2, 1000)]));
+                let is_emptied = self.payload == Payload::Odd && rng.random_bool(0.4);
+                let value = if is_emptied { String::new() } else { value };
                 operations.insert(0, Operation::Put { key: COLD.to_owned(), value });
             }
             self.order(&[server], operations, rng);

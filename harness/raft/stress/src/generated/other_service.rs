@@ -3,7 +3,7 @@
 use labrt::rand::seed;
 use labtester::Cluster;
 
-use super::setting::{Part, Payload, Setting};
+use super::setting::{Part, Payload, Setting, choose_crashes_after_pauses};
 use super::{Load, play};
 
 /// A generated run for any service that is built on Raft. The caller starts a cluster of the size that the seed has
@@ -13,15 +13,27 @@ pub struct OtherService(Setting);
 impl OtherService {
     /// Derives the run's configuration from the current seed.
     ///
-    /// One fault is always disabled: pausing a task between two critical sections. The caller is therefore free to
+    /// One fault is disabled: pausing a task between two critical sections. The caller is therefore free to
     /// inject such pauses itself.
     pub fn draw() -> OtherService {
         let mut setting = Setting::draw(seed(), Part::CompactService);
         setting.environment.stopping_gaps = 0.0;
+        setting.environment.crash_after_pauses = 0.0;
         if !matches!(setting.payload, Payload::Many(_)) {
             setting.payload = Payload::Plain;
         }
         OtherService(setting)
+    }
+
+    /// Pauses tasks in the source files whose path contains `sources`, instead of leaving that to the caller.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_pauses_in(mut self, sources: &'static str) -> OtherService {
+        let environment = &mut self.0.environment;
+        environment.paused_sources = Some(sources);
+        environment.stopping_gaps = 0.3;
+        choose_crashes_after_pauses(environment, seed());
+        self
     }
 
     /// Returns the number of servers.

@@ -198,7 +198,9 @@ impl Setting {
                 environment.slow_snapshots = 0.8;
             }
         }
-        environment.has_every_pause_point = !part.is_service();
+        if part.is_service() {
+            choose_crashes_after_pauses(&mut environment, seed);
+        }
         if scenes.contains(&Scene::Interruption) {
             suit_interruptions(&mut environment, kind, rng);
         }
@@ -276,6 +278,7 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
     limit_faults(&mut environment, part, has_random_faults, rng);
     choose_snapshots(&mut environment, part, rng);
     choose_delays(&mut environment, part, rng);
+    choose_crashes_after_pauses(&mut environment, seed);
     // Disable durability probes, which start new servers from copies of the disks. A `Background` is used by another
     // lab, and the new servers would lack that lab's configuration.
     environment.tried_on_disks = 0.0;
@@ -400,6 +403,13 @@ fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
         environment.longest_apply =
             Duration::from_millis(pick(rng, &[(1, 20), (1, 200), (1, 1500)]));
     }
+}
+
+/// Lab 3 does not need these crashes, since its durability probes examine the disks without stopping a server.
+pub(super) fn choose_crashes_after_pauses(environment: &mut Environment, seed: u64) {
+    let rng = &mut Stream::new(seed, "generated/crashes after pauses").fixed_rng();
+    let has_crashes = environment.stopping_gaps > 0.0 && rng.random_bool(0.6);
+    environment.crash_after_pauses = if has_crashes { 0.7 } else { 0.0 };
 }
 
 fn choose_snapshots(environment: &mut Environment, part: Part, rng: &mut Rng) {

@@ -33,7 +33,6 @@ pub(super) const CUT_OFF: Duration = Duration::from_secs(1);
 ///
 /// Each fault is absent in about half of all environments, because one fault can hide the effect of another.
 #[derive(Debug, Clone, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is an independent setting")]
 pub(crate) struct Environment {
     pub(crate) servers: usize,
     pub(crate) conditions: Conditions,
@@ -50,8 +49,10 @@ pub(crate) struct Environment {
     /// The fraction of gaps at which tasks may be paused. A *gap* is a place in the solution's code between two
     /// critical sections. Zero disables these pauses.
     pub(crate) stopping_gaps: f64,
-    /// `true` if tasks are also paused at the points that `sim::at_every_pause_point` adds, such as after an unlock.
-    pub(crate) has_every_pause_point: bool,
+    /// A part of the path of the source files in which tasks are paused, if not those of `raft` and `kvraft`.
+    pub(crate) paused_sources: Option<&'static str>,
+    /// The probability that a server crashes right after a paused task has resumed and saved.
+    pub(crate) crash_after_pauses: f64,
     pub(crate) slow_applies: bool,
     /// A service is occasionally delayed while it handles an apply message. This is the longest such delay. Zero
     /// disables these delays.
@@ -329,6 +330,7 @@ impl fmt::Display for Environment {
             often(Situation::Pauses, "pauses"),
             often(Situation::Stalls, "services stall"),
             share(self.stopping_gaps, "tasks pause between critical sections"),
+            share(self.crash_after_pauses, "a server crashes once a paused task has saved"),
             chance(Situation::SlowSaves, "slow saves"),
             chance(Situation::SlowDisk, "saves wait for the disk"),
             chance(Situation::CallsBack, "services call back"),

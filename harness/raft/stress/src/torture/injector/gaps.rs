@@ -11,13 +11,16 @@ use labrt::node::Node;
 use labrt::rand::{Rng, stream};
 use labrt::sim::{self, Opening, PausePoint};
 use labrt::time::{self, Duration};
+use labtester::choices::Verb;
+use labtester::coverage::Situation;
 use labtester::nemesis::server;
 use labtester::sites::Sites;
 use parking_lot::Mutex;
 use raftapi::ServerId;
+use raftapi::harness::Disk as _;
 use rand::RngExt as _;
 
-use super::crashes::Order;
+use super::crashes::{ONE_STEP, Order};
 use super::pauses::{PauseBudget, PauseFaults};
 use super::{FaultInjector, Shared};
 
@@ -35,6 +38,8 @@ struct Stops {
     sites: Sites,
     /// For each server, the channel that wakes its paused task when the next message arrives.
     bells: Mutex<Vec<Option<Sender<()>>>>,
+    /// For each server, when a paused task last resumed, unless the server has saved since.
+    resumed_at: Mutex<Vec<Option<Duration>>>,
 }
 
 /// Lets a scene of a generated run set a trap, which pauses some of a server's tasks.
@@ -101,6 +106,7 @@ impl FaultInjector {
             budget: Mutex::default(),
             sites: Sites::new(stream("torture/gaps"), self.shared.environment.stopping_gaps),
             bells: Mutex::new(vec![None; self.cluster.len()]),
+            resumed_at: Mutex::new(vec![None; self.cluster.len()]),
         });
         let ringing = Arc::clone(&stops);
         self.cluster.network().observe(move |event| {
@@ -114,12 +120,29 @@ impl FaultInjector {
                 let _ = bell.send(());
             }
         });
-        let hook = move |point| stops.reach(point);
-        if self.shared.environment.has_every_pause_point {
-            sim::at_every_pause_point(crate::PREEMPTED_SOURCES, hook);
-        } else {
-            sim::at_pause_points(crate::PREEMPTED_SOURCES, hook);
+        if self.shared.environment.crash_after_pauses > 0.0 {
+            self.cluster.servers().for_each(|server| self.crash_after_pauses(server, &stops));
         }
+        let sources = self.shared.environment.paused_sources.unwrap_or(crate::PREEMPTED_SOURCES);
+        sim::at_every_pause_point(sources, move |point| stops.reach(point));
+    }
+
+    /// Sometimes crashes a server at the save that follows a pause. The paused task may have saved stale state, which
+    /// the next save would repair.
+    fn crash_after_pauses(&self, server: ServerId, stops: &Arc<Stops>) {
+        let (stops, choices) = (Arc::clone(stops), Arc::clone(self.cluster.choices()));
+        let fate = stream(&format!("torture/saves after pauses of {server}"));
+        self.cluster.persister(server).on_save(move |disk| {
+            let resumed_at = stops.resumed_at.lock()[server.0].take();
+            let shared = &stops.shared;
+            if resumed_at.is_some_and(|at| sim::elapsed() <= at + ONE_STEP)
+                && !shared.is_over()
+                && fate.at(disk.saves()).random_bool(shared.environment.crash_after_pauses)
+                && choices.fault(Verb::Strike, || format!("{server}, at a save after a pause"))
+            {
+                shared.crash_here(server, Situation::CrashesAtSave);
+            }
+        });
     }
 }
 
@@ -152,6 +175,7 @@ impl Stops {
             return false;
         };
         wait(deadline);
+        self.resumed_at.lock()[server.0] = Some(sim::elapsed());
         self.budget.lock().on_resumed(point.task, deadline, sim::elapsed());
         true
     }
