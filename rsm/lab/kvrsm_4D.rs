@@ -18,7 +18,7 @@ use labrt::sim;
 use labrt::time::Instant;
 use labrun::Test;
 use labstress::generated::OtherService;
-use labtester::kv::Campaign;
+use labtester::kv::{Campaign, rewrites};
 use labtester::premises::SNAPSHOT_INSTALLED;
 use labworld::text::{at, span};
 use labworld::{Begun, Client, Failure, ServerId, World};
@@ -313,9 +313,21 @@ fn snapshot_rpc() {
             };
             service.client().overwrite("a", "once");
 
+            // While S2 is away, these keys will be created, emptied, changed, or set to the value that they have.
+            let client = service.client();
+            for (key, old, _) in rewrites() {
+                if let Some(old) = old {
+                    client.overwrite(&key, old);
+                }
+            }
+            world.sleep(Duration::from_millis(300));
+
             // While S2 is isolated, write far more than fits in the log. S0 and S1 must take snapshots.
             let client = without(s2);
             client.overwrite("a", "again");
+            for (key, _, new) in rewrites() {
+                client.overwrite(&key, new);
+            }
             for n in 0..50 {
                 client.overwrite(&n.to_string(), &n.to_string());
             }
@@ -336,6 +348,7 @@ fn snapshot_rpc() {
             // S1 lacks `b`, so S2 has to lead (Raft 5.4.1). It must serve the values and versions from the snapshot.
             let client = without(s0);
             expect_old_keys(&client);
+            rewrites().for_each(|(key, ..)| drop(client.get(&key)));
             client.overwrite("b", "newer");
 
             // With all three connected again, every write must still be visible, and the logs must be short.
@@ -507,16 +520,45 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             service.settle();
             let _ = put.wait();
             client.expect_get("k", Some(("given up", Version(1))));
+
+            // This time the put is lost: a new leader has executed an equal put of another client, at the same index.
+            // Only that one may return `Ok`.
+            let old_leader = service.expect_settled_leader();
+            client.get("k");
+            service.split_off(&[old_leader]);
+            let rival = client_of_majority(service, &service.all_but(&[old_leader]));
+            let _ = rival.put("k", "equal", Version(1));
+            rival.expect_get("k", Some(("equal", Version(2))));
+            let put = client.begin(|client| client.put("k", "equal", Version(1)));
+            world.sleep(Duration::from_millis(20));
+            service.heal();
+            service.settle();
+            let _ = put.wait();
         });
     });
 }
 
-/// A clerk finds the new leader if the leader that it was using never answers again (Raft 8).
+/// A clerk finds the new leader if the leader that it was using is cut off or never answers again (Raft 8).
 #[test]
 fn a_client_finds_the_new_leader() {
+    const LONG: usize = 250;
     let premises = &[PUT_ACKNOWLEDGED, TWO_LEADERS_ANSWER];
     lab_4d("a client whose leader is gone").worth(2, premises).run(|world| {
         Service::play(world, FIVE, |service| {
+            // Cut the leader off, usually with a follower, but let a client reach both sides. A clerk whose calls keep
+            // failing must move on to the others, even if that follower sends it back.
+            let leader = service.expect_settled_leader();
+            let minority = service.minority_with(leader, &mut world.rng("minority"));
+            let client =
+                service.client_with(&[&minority[..], &service.all_but(&minority)].concat());
+            client.get("long");
+            service.split_off(&minority);
+            let put = client.begin(|client| client.put("long", &".".repeat(LONG), Version::ABSENT));
+            service.expect_to_leave(leader, put.client().name(), LONG, &|| put.has_ended());
+            service.heal();
+            service.settle();
+            let _ = put.wait();
+
             let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
             client.overwrite("k", "with the first leader");
 
@@ -537,7 +579,7 @@ fn a_client_finds_the_new_leader() {
 /// The seed chooses the cluster, the log limit, the network and the workload. Most runs play a few scenes. A scene
 /// creates a situation, such as a short-lived leader or a server that returns from far behind. The test sends clients
 /// to the servers involved (see `visitors.rs`). In the other runs, two to four clients work during crashes, partitions
-/// or both, while the solution's tasks are paused at random. Once the faults end, every operation must complete.
+/// or both. The solution's tasks are often paused at random. Once the faults end, every operation must complete.
 #[test]
 fn generated_runs() {
     let premises = &[PUT_ACKNOWLEDGED, RESTART_FROM_SNAPSHOT];
@@ -554,7 +596,10 @@ fn generated_runs() {
             // Write some keys that stay untouched during the faults. In some runs, their values are large, so that the
             // snapshots are very large too.
             let stock = service.stock();
-            if let Some(run) = scenes {
+            if let Some(mut run) = scenes {
+                if world.rng("pauses").random_bool(0.5) {
+                    run = generated::with_pauses(world, run);
+                }
                 let load = Load { longest_pause: Duration::ZERO, ..load };
                 run.play(service, Visitors::new(service, load));
                 service.settle();

@@ -302,8 +302,8 @@ fn a_client_finds_the_new_leader() {
             }
         });
 
-        // Isolate the leader again, but let the client reach it. A clerk whose calls to that server keep failing must
-        // move on to the others.
+        // Cut the leader off again, usually with a follower, but let the client reach both sides. A clerk whose calls
+        // keep failing must move on to the others, even if that follower sends it back.
         kv.expect_a_clerk_to_leave_an_isolated_leader();
         kv.expect_any_majority_to_serve();
     });
@@ -365,6 +365,7 @@ fn a_request_gets_no_other_requests_result() {
         // In each of eight rounds, an isolated leader accepts four appends. A second leader overwrites their entries,
         // and then the first is elected again and applies the replacements. Handlers that still wait at those indexes
         // must not report success for another request's entry: each append must be in the final value exactly once.
+        // In three more rounds, the replacements are equal operations of another client.
         kv.hold_a_retry_during(|| kv.expect_no_answer_of_another_term());
         kv.expect_any_majority_to_serve();
     });
@@ -375,9 +376,9 @@ fn a_request_gets_no_other_requests_result() {
 #[test]
 fn late_replies_confirm_no_leader() {
     lab_4a("late replies to an old leader").worth(1, &[OLD_LEADER_ASKED]).run_kv(|kv| {
-        // Delay all replies to the leader by 3 s while clients read from it. Then isolate it, and complete a put on the
-        // other side. The replies arrive while a newer get is waiting. They show only that the server led 3 s ago, so
-        // it must not answer that get with the old value.
+        // Four times, hold back all replies to the leader while clients read from it. Then isolate it, and complete a
+        // put on the other side. The replies arrive as soon as a newer get is waiting. They show only that the server
+        // used to lead, so it must not answer that get with the old value.
         kv.expect_nothing_stale_by_late_answers();
         kv.expect_any_majority_to_serve();
     });

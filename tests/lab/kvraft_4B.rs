@@ -27,7 +27,7 @@ use labtester::kv::premises::{
     SNAPSHOT_RENEWED, SNAPSHOT_RESTORED, TWO_LEADERS_SERVE, WRITE_IS_READ, WRITE_IS_RETRIED,
     WRITE_SURVIVES_RESTART,
 };
-use labtester::kv::{Campaign, Incarnations};
+use labtester::kv::{Campaign, Incarnations, rewrites};
 use labtester::premises::{MESSAGE_LOST, Premise, SNAPSHOT_INSTALLED};
 use raftapi::ServerId;
 
@@ -96,10 +96,19 @@ fn lead_from_a_snapshot(kv: &KvCluster) {
     early.put("a", "A");
     early.expect("a", "A");
 
+    // While S2 is away, these keys will be created, emptied, changed, or set to the value that they have.
+    for (key, old, _) in rewrites() {
+        if let Some(old) = old {
+            early.put(&key, old);
+        }
+    }
+    kv.sleep(Duration::from_millis(300));
+
     // Cut S2 off, and write more than eight times the limit, which is the longest log that the Go tests allow. S0 and
     // S1 have to compact the entries that S2 is missing.
     kv.split_off(&[s2]);
     let mut client = kv.client_of(&[s0, s1]).with_promise(WITH_AN_ELECTION);
+    rewrites().for_each(|(key, _, new)| client.put(&key, new));
     let value = |i: u32| format!("{i} {:.<200}", "");
     for i in 0..50 {
         client.put(&i.to_string(), &value(i));
@@ -128,6 +137,7 @@ fn lead_from_a_snapshot(kv: &KvCluster) {
     for (key, value) in all {
         client.expect(key, value);
     }
+    rewrites().for_each(|(key, _, new)| client.expect(&key, new));
 
     // Reunite the servers. The first client, which has been idle all along, must be able to write and see everything.
     kv.heal();

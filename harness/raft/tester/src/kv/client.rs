@@ -69,6 +69,24 @@ impl KvCluster {
         self.world().client_node(last - back.min(last))
     }
 
+    /// Starts counting the requests from `client` that are at least `least_bytes` long. Returns a function that
+    /// reads the count.
+    pub(super) fn count_requests(
+        &self,
+        client: &str,
+        least_bytes: usize,
+    ) -> impl Fn() -> u64 + use<> {
+        let requests = Arc::new(AtomicU64::new(0));
+        let (count, name) = (Arc::clone(&requests), client.to_owned());
+        self.network().observe(move |event| {
+            let is_own = event.kind == NetEventKind::RequestSent && *event.from == *name;
+            if is_own && event.bytes >= least_bytes {
+                count.fetch_add(1, Ordering::Relaxed);
+            }
+        });
+        move || requests.load(Ordering::Relaxed)
+    }
+
     /// Returns how many requests clients have sent so far.
     pub fn requests_of_clients(&self) -> u64 {
         self.shared.requests.load(Ordering::Relaxed)
@@ -79,20 +97,6 @@ impl Client {
     /// Returns the client's name: `C0`, `C1`, ...
     pub fn name(&self) -> &str {
         self.node.name()
-    }
-
-    /// Starts counting the requests from this client that are at least `least_bytes` long. Returns a function that
-    /// reads the count.
-    pub(super) fn count_requests(&self, least_bytes: usize) -> impl Fn() -> u64 + use<> {
-        let requests = Arc::new(AtomicU64::new(0));
-        let (count, name) = (Arc::clone(&requests), self.node.node().name());
-        self.kv.network().observe(move |event| {
-            let is_own = event.kind == NetEventKind::RequestSent && *event.from == *name;
-            if is_own && event.bytes >= least_bytes {
-                count.fetch_add(1, Ordering::Relaxed);
-            }
-        });
-        move || requests.load(Ordering::Relaxed)
     }
 
     /// Replaces the clerk with a new one, as if this were another client.

@@ -17,6 +17,7 @@ mod faults;
 mod linearizability;
 mod pieces;
 pub mod premises;
+mod rewrites;
 mod scenarios;
 mod sizes;
 
@@ -41,6 +42,8 @@ pub use crate::compat::{Lives, before_steps_in};
 pub use campaign::{Campaign, Workload};
 pub use client::{Begun, Client};
 pub use labworld::names::is_client;
+#[doc(hidden)]
+pub use rewrites::rewrites;
 pub use scenarios::Incarnations;
 use sizes::Sizes;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use labrpc::{DelayRange, NetEvent, NetEventKind};
+use labrt::rand::Rng;
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labworld::Premise;
@@ -14,6 +15,7 @@ use labworld::client::PATIENCE;
 use labworld::task::poll;
 use parking_lot::Mutex;
 use raftapi::{ApplyMsg, ServerId};
+use rand::RngExt as _;
 
 use crate::cluster::LinkConditions;
 use crate::kv::premises::{CANDIDATE_ASKED, LEADS_AGAIN, OLD_LEADER_ASKED, SERVICE_HELD_UP};
@@ -29,8 +31,8 @@ const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 /// How long to wait for a majority to elect a leader. This is usually enough even if only one of its servers can win.
 const ELECTED_BY_THEN: Duration = Duration::from_secs(3);
 
-/// How long replies to the old leader are delayed, in milliseconds. A new leader has usually been elected by then.
-const LATE: u64 = 3000;
+/// The longest delay of replies to the old leader. A new leader has usually been elected by then.
+const LATE: Duration = Duration::from_secs(3);
 
 /// How long to wait for a leader that has lost its majority to give up on a client's request. If the request is still
 /// pending by then, the test assumes that the solution never gives up on requests.
@@ -79,46 +81,72 @@ impl KvCluster {
     /// Checks that a clerk tries other servers when its calls to an isolated leader return without a result. A single
     /// call that never returns is tolerated, as in the Go lab.
     pub fn expect_a_clerk_to_leave_an_isolated_leader(&self) {
+        let leader = self.expect_settled_leader();
+        let minority = self.minority_with(leader, &mut self.rng("isolated leader"));
+        // The minority comes first, so that the clerk also asks a follower that still believes in the old leader.
+        let mut client = self.client_with(&[&minority[..], &self.all_but(&minority)].concat());
+        client.put("isolated", "with the leader");
+        self.split_off(&minority);
+        let value = ", and without".repeat(20);
+        let bytes = value.len();
+        let append = client.begin(move |client| client.append("isolated", &value));
+        self.expect_to_leave(leader, append.client(), bytes, &|| append.has_ended());
+        self.serve_all(vec![append]);
+    }
+
+    /// Returns a leader and, usually, as many random followers as fit in a minority with it.
+    #[doc(hidden)]
+    pub fn minority_with(&self, leader: ServerId, rng: &mut Rng) -> Vec<ServerId> {
+        let mut servers = self.shuffled(rng);
+        servers.sort_by_key(|server| *server != leader);
+        let largest = self.len() - self.quorum().needed();
+        servers.truncate(if rng.random_bool(0.8) { largest.max(1) } else { 1 });
+        servers
+    }
+
+    /// Checks that a write completes although its client also reaches `leader`, which is in a minority. The value has
+    /// `bytes` bytes, enough to tell its requests from anything else that the clerk sends.
+    #[doc(hidden)]
+    pub fn expect_to_leave(
+        &self,
+        leader: ServerId,
+        client: &str,
+        bytes: usize,
+        has_ended: &dyn Fn() -> bool,
+    ) {
         /// The number of unsuccessful calls after which a clerk should have found the new leader. This is enough for a
         /// clerk that picks servers at random, or tries each one a few times.
         const CALLS: u64 = 10;
         const WITHIN: Duration = Duration::from_mins(1);
-        let mut client = self.client();
-        client.put("isolated", "with the leader");
-        let leader = self.expect_settled_leader();
-        client.get("isolated");
-        self.split_off(&[leader]);
-        // Use a long value, so that this append's requests can be told apart by size from anything else that the clerk
-        // sends.
-        let value = ", and without".repeat(20);
-        let requests = client.count_requests(value.len());
-        let append = client.begin(move |client| client.append("isolated", &value));
-        poll(WITHIN, Duration::from_millis(100), || append.has_ended());
+        let requests = self.count_requests(client, bytes);
+        poll(WITHIN / 2, Duration::from_millis(100), has_ended);
+        let early_calls = requests();
+        poll(WITHIN / 2, Duration::from_millis(100), has_ended);
         let calls = requests();
-        if !append.has_ended() && calls >= CALLS && self.all_faults_applied() {
+        // A clerk that has stopped calling is waiting for the old leader, which need not reply.
+        if !has_ended() && calls >= CALLS && calls > early_calls && self.all_faults_applied() {
             let failure = Failure::liveness("a clerk does not find the new leader")
                 .servers([leader])
-                .about(append.client())
+                .about(client)
                 .expected(format!(
                     "a clerk that gets no result from one server tries the others, and is served \
                      within {} (Raft 8)",
                     span(WITHIN)
                 ))
                 .observed(format!(
-                    "{} can reach all servers, but the old leader {leader} is cut off from its \
-                     peers; {} the clerk had sent {calls} requests for one append",
-                    append.client(),
+                    "{client} can reach all servers, but the old leader {leader} is cut off from the \
+                     majority; {} the clerk had sent at least {calls} requests for one write",
                     at(sim::elapsed())
                 ));
             self.fail(failure);
         }
-        self.serve_all(vec![append]);
     }
 
     /// Checks that a waiting request is not answered with the result of a different entry at the same index.
     ///
     /// Disconnects a leader that has requests waiting. A second leader overwrites their entries, and then fails. The
     /// first server becomes leader again, and applies the new entries while the old requests are still waiting.
+    /// Further rounds send both leaders equal operations, from different clients.
     pub fn expect_no_answer_of_another_term(&self) {
         const ROUNDS: usize = 8;
         let mut pieces = Vec::new();
@@ -129,6 +157,30 @@ impl KvCluster {
         for piece in pieces {
             self.expect_once_and_in_order(&value, std::iter::once(piece));
         }
+        let rng = &mut self.rng("equal operations");
+        self.repeat_at_an_old_leader(|client| client.append("equal", "x"), rng);
+        self.repeat_at_an_old_leader(|client| client.put("equal", "before"), rng);
+        self.repeat_at_an_old_leader(|client| drop(client.get("equal")), rng);
+    }
+
+    /// Lets a new leader execute `operation` and then overwrite its key. Other clients then send the same operation to
+    /// the old leader, which appends it at the same indexes just before it is reconnected.
+    fn repeat_at_an_old_leader(&self, operation: fn(&mut Client), rng: &mut Rng) {
+        let old = self.expect_settled_leader();
+        let minority = self.minority_with(old, rng);
+        let mut writer = self.client().with_promise(2 * WITH_AN_ELECTION);
+        writer.put("equal", "before");
+        let clients: Vec<_> = (0..rng.random_range(1..4)).map(|_| self.client_at(old)).collect();
+        self.split_off(&minority);
+        writer.reach(&self.all_but(&minority));
+        for _ in &clients {
+            operation(&mut writer);
+        }
+        writer.put("equal", "after");
+        let waiting = clients.into_iter().map(|client| client.begin(operation)).collect();
+        self.sleep(Duration::from_millis(20));
+        self.serve_all(waiting);
+        self.client().get("equal");
     }
 
     fn lead_twice(&self, round: usize, pieces: &mut Vec<String>) {
@@ -252,40 +304,50 @@ impl KvCluster {
 
     /// Checks that late replies do not cause a deposed leader to serve stale reads.
     ///
-    /// The test delays the replies to a leader by several seconds, and then disconnects the leader. A new leader
-    /// executes operations before the replies arrive. The old leader must not take the replies as proof that it still
-    /// leads: they prove only that it was leader when they were sent.
+    /// The test holds back the replies to a leader, and then disconnects the leader. The replies arrive as soon as a
+    /// new leader has executed a put. The old leader must not take them as proof that it still leads: they prove only
+    /// that it was leader when they were sent.
     pub fn expect_nothing_stale_by_late_answers(&self) {
-        const READERS: usize = 4;
+        let rng = &mut self.rng("late replies");
+        // Over a long time, replies of every kind pile up. After a short one, the leader is still waiting for them.
+        for most in [1000, 20, 20, 20] {
+            self.answer_after_a_write(Duration::from_millis(rng.random_range(most / 4..most)), rng);
+        }
+    }
+
+    /// Holds back replies for `length` before the leader is cut off.
+    fn answer_after_a_write(&self, length: Duration, rng: &mut Rng) {
         let old = self.expect_settled_leader();
-        let others = self.all_but(&[old]);
-        self.client().put("late", "old");
+        self.client().put("late", &format!("old {}", at(sim::elapsed())));
+        let readers: Vec<_> = (0..rng.random_range(1..5)).map(|_| self.client_at(old)).collect();
         let last_reader = self.client_at(old);
+        self.sleep(A_MOMENT.mul_f64(rng.random())); // to any point between two heartbeats
         self.disturb();
-        let late_replies = self.answer_late(old, Duration::from_millis(LATE));
-        let first_reply = Instant::now() + Duration::from_millis(LATE);
+        let late_replies = self.answer_late(old, LATE);
         let over = Arc::new(AtomicBool::new(false));
-        let mut readers: Vec<Begun<()>> = (0..READERS)
-            .map(|_| {
-                let over = Arc::clone(&over);
-                self.client_of(&[old]).begin(move |client| {
-                    while !over.load(Ordering::Relaxed) {
-                        client.get("late");
-                        time::sleep(Duration::from_millis(10));
-                    }
-                })
+        let keep_reading = |reader: Client| {
+            let over = Arc::clone(&over);
+            reader.begin(move |client| {
+                while !over.load(Ordering::Relaxed) {
+                    client.get("late");
+                    time::sleep(Duration::from_millis(10));
+                }
             })
-            .collect();
-        self.sleep(Duration::from_secs(1));
+        };
+        let mut readers: Vec<_> = readers.into_iter().map(keep_reading).collect();
+        self.sleep(length);
+
         self.split_off(&[old]);
-        let since = Instant::now();
-        let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
-        writer.put("late", "new");
+        let (new, mut others) = (self.other_leader(old), self.all_but(&[old]));
+        others.sort_by_key(|server| Some(*server) != new);
+        let writer = self.client_with(&[&others[..], &[old]].concat());
+        writer.reach(&others);
+        writer.with_promise(WITH_AN_ELECTION).put("late", "new");
         // The other readers may be stuck in gets that began before the put. Those gets may legally return the old
         // value. Start one more get after the put, so that this get is waiting when the late replies arrive.
-        time::sleep_until(first_reply - A_MOMENT);
         readers.push(self.read_at(old, last_reader, "late"));
-        self.sleep(Duration::from_millis(LATE).saturating_sub(since.elapsed()));
+        self.deliver_early(Duration::from_millis(rng.random_range(1..15)));
+        self.sleep(A_MOMENT);
         over.store(true, Ordering::Relaxed);
         drop(late_replies);
         self.serve_all(readers);

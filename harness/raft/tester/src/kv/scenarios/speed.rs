@@ -70,7 +70,7 @@ impl KvCluster {
         self.expect_no_timeouts();
 
         let began = Instant::now();
-        let calls = client.count_requests(0);
+        let calls = self.count_requests(client.name(), 0);
         let of_servers = || self.stats().requests.saturating_sub(self.requests_of_clients());
         let earlier = of_servers();
         let waitables = sim::waitables();
@@ -206,7 +206,7 @@ impl KvCluster {
         self.partition(|server| server.0);
         self.servers().for_each(|server| self.start_again(server));
         let client = self.client();
-        let sent = client.count_requests(0);
+        let sent = self.count_requests(client.name(), 0);
         let get = client.begin(|client| client.get("x"));
         self.sleep(Duration::from_millis(500));
         let before = sent();
