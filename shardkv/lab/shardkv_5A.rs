@@ -604,8 +604,9 @@ fn old_requests_change_nothing() {
 
 /// No data is lost in randomly generated runs, in which the controller is paused at any point.
 ///
-/// The seed chooses the network, the store and the snapshot threshold. Writers run in the
-/// background during five configuration changes among three groups. In each change:
+/// The seed chooses the network, the store and the snapshot threshold. Most runs begin by moving
+/// empty shards, which get their first puts meanwhile. Writers then run in the background during
+/// five configuration changes among three groups, sometimes with equal values. In each change:
 ///
 /// - The controller is paused after a random RPC. A group or the store may restart, a leader may
 ///   crash or be isolated, and messages may be late.

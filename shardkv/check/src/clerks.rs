@@ -183,7 +183,8 @@ impl Sharded {
     pub fn write(&self, clerk: &KvClient, shard: Shard) {
         let key = &self.keys.of(shard).hot;
         let value = format!("{}@{}", clerk.client().name(), sim::elapsed().as_micros());
-        self.put(clerk, key, &value);
+        let only_value = *self.keys.only_value.lock();
+        self.put(clerk, key, only_value.unwrap_or(&value));
         self.get(clerk, key);
     }
 

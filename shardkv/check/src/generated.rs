@@ -34,13 +34,19 @@ const GROUPS: [GroupId; 3] = [GroupId(1), GroupId(2), GroupId(3)];
 /// their waiting is expensive to simulate. Longer outages are therefore left to a scripted test.
 const OUTAGE: Duration = Duration::from_secs(3);
 
-/// The maximum time for which a task is paused between two lock acquisitions. It is long enough for a shard to move,
+/// The maximum time for which a task is paused at one pause point. It is long enough for a shard to move,
 /// but too short for a call to time out.
 const LONGEST_PAUSE: Duration = Duration::from_millis(40);
 
 /// The period over which pauses are budgeted. A node's tasks are paused for at most a tenth of each period, so that a
 /// solution does not miss deadlines just because it locks often.
 const PAUSE_PERIOD: Duration = Duration::from_secs(5);
+
+/// The probability that a group joins before any key exists.
+const EMPTY_SHARDS: f64 = 0.8;
+
+/// The probability that all clerks write the same value, so that a put changes only the version.
+const EQUAL_VALUES: f64 = 0.3;
 
 // The following constants give the probability that a configuration change includes each hazard. One hazard can mask
 // another, so each is left out of many changes.
@@ -102,15 +108,18 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     if fate != Fate::Resumed {
         service = service.with_recovery();
     }
-    if rng.random_bool(0.6) {
-        service.join(GROUPS[1]);
+    if rng.random_bool(EQUAL_VALUES) {
+        *service.keys.only_value.lock() = ["", "equal"].choose(&mut rng).copied();
     }
-    service.fill();
-    pause_tasks(&service);
-    let writers = service.start_writers(SHARDS);
-
     let mut scenario =
         Scenario { service, rng, fate, old_clerks: Vec::new(), superseded: Vec::new() };
+    if scenario.rng.random_bool(EMPTY_SHARDS) {
+        scenario.move_empty_shards();
+    }
+    scenario.service.fill();
+    pause_tasks(&scenario.service);
+    let writers = scenario.service.start_writers(SHARDS);
+
     for _ in 0..CHANGES {
         scenario.change();
         scenario.aftermath();
@@ -126,7 +135,7 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     scenario.service.expect_compaction(Shard(scenario.rng.random_range(0..SHARDS)), incarnations);
 }
 
-/// Injects random pauses between lock acquisitions in the tasks of controllers and servers.
+/// Injects random pauses into the tasks of controllers and servers, after they release a lock.
 fn pause_tasks(service: &Sharded) {
     let (mut rng, journal) = (service.world.rng("pauses"), Arc::clone(&service.journal));
     let mut spent = BTreeMap::<_, Duration>::new();
@@ -144,7 +153,7 @@ fn pause_tasks(service: &Sharded) {
         (*spent <= PAUSE_PERIOD / 10).then_some(length)
     };
     let tasks = "the tasks of controllers and servers";
-    service.world.hold_up(tasks, Gaps::BetweenLocks("shardkv/src"), Box::new(length));
+    service.world.hold_up(tasks, Gaps::AfterUnlocks("shardkv/src"), Box::new(length));
 }
 
 struct Scenario {
@@ -158,6 +167,27 @@ struct Scenario {
 }
 
 impl Scenario {
+    /// Lets a group join while all shards are empty. Partway through the change, each moving shard gets its first put.
+    fn move_empty_shards(&mut self) {
+        let service = self.service.clone();
+        service.start_group(GROUPS[1]);
+        service.leader_of(GROUPS[1]);
+        let (old, new) = (service.query(), service.with_joined(GROUPS[1]));
+        let moves = old.moves_to(&new);
+        let clerks: Vec<_> = moves.iter().map(|step| service.old_clerk(step.shard)).collect();
+
+        // The first three calls record the change. Favour early pauses, since a solution may move all shards at once.
+        let calls = if self.rng.random() { 4 } else { 3 * moves.len() };
+        let mut change = Interrupted::at_call(&service, &new, 3 + self.rng.random_range(1..=calls));
+        for (step, old) in moves.iter().zip(clerks) {
+            change.let_wait(service.begin_write(&old.clerk, step.shard));
+        }
+        self.end(change, &old, None);
+        for step in moves {
+            service.begin_read(&service.new_clerk(), step.shard).expect_end();
+        }
+    }
+
     /// Performs one configuration change, and injects faults partway through.
     fn change(&mut self) {
         let old = self.service.query();

@@ -98,7 +98,7 @@ impl Interrupted {
         }
     }
 
-    fn let_wait(&mut self, request: Request) {
+    pub(crate) fn let_wait(&mut self, request: Request) {
         request.give_a_chance();
         self.waiting.push(request);
     }

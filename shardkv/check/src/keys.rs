@@ -13,6 +13,8 @@ pub(crate) struct Keys {
     by_shard: Vec<ShardKeys>,
     /// Additional keys that clients have created, or begun to create, during the run.
     pub(crate) created: Mutex<Vec<String>>,
+    /// The value that clerks write to the `hot` keys, or `None` if each write has a new value.
+    pub(crate) only_value: Mutex<Option<&'static str>>,
 }
 
 pub(crate) struct ShardKeys {
@@ -47,7 +49,11 @@ impl Keys {
                 spare: next(),
             }
         };
-        Keys { by_shard: Shard::all().map(keys_of).collect(), created: Mutex::default() }
+        Keys {
+            by_shard: Shard::all().map(keys_of).collect(),
+            created: Mutex::default(),
+            only_value: Mutex::default(),
+        }
     }
 
     pub(crate) fn of(&self, shard: Shard) -> &ShardKeys {
