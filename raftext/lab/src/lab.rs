@@ -25,6 +25,8 @@ pub struct Lab {
     chosen_by: ChosenBy,
     has_premises: bool,
     is_about_leaders: bool,
+    /// The part whose features may be used to make followers lose elections before the scenario.
+    lost_elections: Option<Part>,
 }
 
 /// What determines the cluster's settings in a run.
@@ -48,7 +50,14 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     // `TENURE` is the requirement that a leader does not step down without a reason. Every part except 6C enforces it,
     // because each of those parts changes the rules for stepping down.
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
-    Lab { test, plan, chosen_by: ChosenBy::Scenario, has_premises: false, is_about_leaders }
+    Lab {
+        test,
+        plan,
+        chosen_by: ChosenBy::Scenario,
+        has_premises: false,
+        is_about_leaders,
+        lost_elections: None,
+    }
 }
 
 impl Lab {
@@ -82,6 +91,13 @@ impl Lab {
     /// Makes each server's service take a snapshot every `entries` log entries.
     pub const fn snapshot_every(self, entries: u64) -> Lab {
         Lab { plan: Plan { snapshots: Snapshots::Every(entries), ..self.plan }, ..self }
+    }
+
+    /// On most seeds, makes the followers lose elections before the scenario begins. From part 6B on, these may be the
+    /// elections of failed transfers. All servers must be voters.
+    #[doc(hidden)]
+    pub const fn after_lost_elections(self, part: Part) -> Lab {
+        Lab { lost_elections: Some(part), ..self }
     }
 
     /// Makes this a generated test. Each seed is expanded into `runs` runs, and each run's derived seed determines its
@@ -119,6 +135,9 @@ impl Lab {
                 world.enforce(TENURE);
             }
             let cluster = ExtCluster::start_in(world, plan);
+            if let Some(part) = self.lost_elections {
+                cluster.draw_lost_elections(part >= Part::Transfer);
+            }
             scenario(&cluster);
             // Only scripted tests need these final checks. Generated runs make theirs in `generated::ending`.
             if self.has_premises && matches!(self.chosen_by, ChosenBy::Scenario) {

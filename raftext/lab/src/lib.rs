@@ -27,6 +27,7 @@
 //!   count. `ending` runs the final checks after each graded scenario.
 //! - `explanations` extends Lab 3's failure reports with causes that are specific to Lab 6. `tracks` draws
 //!   membership and leases in the timeline.
+//! - `contexts` varies the state in which followers enter a scenario.
 //! - [`generated`] builds random runs from a seed.
 //!
 //! The tester does not depend on the names or contents of messages, or on the internals of the Raft under test.
@@ -34,6 +35,7 @@
 mod cluster;
 mod compat;
 mod configurations;
+mod contexts;
 mod ending;
 mod explanations;
 mod faults;

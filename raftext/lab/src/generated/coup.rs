@@ -1,7 +1,7 @@
 //! A scene in which a leader is replaced without knowing it.
 //!
 //! The seed picks a combination of complications: slow clocks, late messages, a rival server that the leader cannot
-//! reach, a leadership transfer, restarts, a paused server, and replies from an earlier term.
+//! reach, a leadership transfer, restarts, a paused server, a lagging follower, and replies from an earlier term.
 
 use labrpc::{DelayRange, MessageKind};
 use labrt::rand::Rng;
@@ -38,6 +38,9 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
     let interval = Duration::from_millis(pick(rng, &[(1, 20), (1, 150)]));
     let reads = (has_reads && rng.random_bool(0.5)).then(|| cluster.keep_reading(old, interval));
 
+    if head_start.is_none() && rng.random_bool(0.3) {
+        cluster.leave_behind(old, rival);
+    }
     let late = DelayRange::millis(0, pick(rng, &[(2, 400), (1, 2500)]));
     let undelayed = &others[usize::from(head_start.is_some())..];
     let delayed = match rng.random_range(0..4) {

@@ -62,7 +62,7 @@ pub(crate) struct Setting {
     pub(crate) part: Part,
     pub(crate) plan: Plan,
     /// `true` if Lab 3's faults run in the background: lost and late messages, crashes during
-    /// saves, slow disks and services, and tasks that pause before taking a lock.
+    /// saves, slow disks and services, and paused tasks.
     pub(crate) is_rough: bool,
     /// `true` if clients use the tester's key/value service.
     pub(crate) has_clients: bool,

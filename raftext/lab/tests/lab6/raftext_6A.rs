@@ -16,6 +16,9 @@
 //!   the leader.
 //! - `look_for_pre_vote` briefly disconnects a follower. `PRE_VOTE` is met if the follower asks for
 //!   votes without raising its term, and rejoins without causing an election.
+//!
+//! With `after_lost_elections`, most seeds first let each follower become a candidate, and cut it off
+//! before it can win. From 6B on, it may campaign because of a transfer, which then fails.
 
 use labrpc::{Conditions, DelayRange};
 use labtester::expect::AGREEMENT;
@@ -47,7 +50,8 @@ fn a_lost_leader_is_replaced() {
 /// that can reach only each other (9.6).
 #[test]
 fn an_isolated_server_keeps_its_term() {
-    lab("6A", "an isolated server returns").worth(2, &[PRE_VOTE]).servers(5).run(|cluster| {
+    let lab = lab("6A", "an isolated server returns").worth(2, &[PRE_VOTE]).servers(5);
+    lab.after_lost_elections(Part::PreVote).run(|cluster| {
         cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let term = cluster.term_of(leader);
@@ -71,7 +75,8 @@ fn an_isolated_server_keeps_its_term() {
 /// The other follower refuses the pre-vote requests. If the requests reach the leader, it refuses too (4.2.3, 9.6).
 #[test]
 fn a_working_leader_is_protected() {
-    lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]).run(|cluster| {
+    let lab = lab("6A", "a follower does not hear its leader").worth(3, &[PRE_VOTE]);
+    lab.after_lost_elections(Part::PreVote).run(|cluster| {
         cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let (term, follower) = (cluster.term_of(leader), cluster.after(leader, 1));
@@ -95,7 +100,8 @@ fn a_working_leader_is_protected() {
 /// receive. In the last case, it must also stop sending heartbeats (6.2).
 #[test]
 fn a_leader_without_a_majority_steps_down() {
-    lab("6A", "check-quorum").worth(3, &[LEADER_GIVES_UP]).servers(4).run(|cluster| {
+    let lab = lab("6A", "check-quorum").worth(3, &[LEADER_GIVES_UP]).servers(4);
+    lab.after_lost_elections(Part::PreVote).run(|cluster| {
         // Calls to one follower fail, but three of four servers are still a majority. The leader
         // must stay.
         let leader = cluster.expect_calm();
@@ -220,7 +226,8 @@ fn a_server_that_cannot_win_delays_no_election() {
 /// A server whose log is too short to win gets no pre-vote, even if there is no leader (9.6).
 #[test]
 fn a_short_log_gets_no_pre_vote() {
-    lab("6A", "pre-votes and logs").worth(1, &[PRE_VOTE]).run(|cluster| {
+    let lab = lab("6A", "pre-votes and logs").worth(1, &[PRE_VOTE]);
+    lab.after_lost_elections(Part::PreVote).run(|cluster| {
         cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let [behind, ahead] = [1, 2].map(|steps| cluster.after(leader, steps));
@@ -336,7 +343,8 @@ fn a_late_pre_vote_is_not_a_vote() {
 /// Pre-votes from different rounds do not add up to a majority (9.6).
 #[test]
 fn pre_votes_do_not_add_up() {
-    lab("6A", "one voter at a time").worth(1, &[PRE_VOTE]).servers(5).run(|cluster| {
+    let lab = lab("6A", "one voter at a time").worth(1, &[PRE_VOTE]).servers(5);
+    lab.after_lost_elections(Part::PreVote).run(|cluster| {
         cluster.look_for_pre_vote();
         let leader = cluster.expect_calm();
         let (term, asker) = (cluster.term_of(leader), cluster.after(leader, 1));

@@ -16,7 +16,8 @@ use raftext_lab::{HEARTBEAT, PROMPT_TRANSFER, SLOW_TRANSFER, TIMEOUT, lab};
 /// transferred its leadership away can be the target of a later transfer (3.10).
 #[test]
 fn leadership_goes_round() {
-    lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5).run(|cluster| {
+    let lab = lab("6B", "transfers in a circle").worth(4, &[PROMPT_TAKEOVER]).servers(5);
+    lab.after_lost_elections(Part::Transfer).run(|cluster| {
         // With six transfers among five servers, the first leader regains the leadership and hands it over again. Each
         // transfer must finish within 300 ms, even though the voters have just heard from a leader.
         for _ in 0..6 {
@@ -118,13 +119,25 @@ fn a_target_skips_only_one_pre_vote() {
         cluster.disconnect(target);
         cluster.sleep(4 * TIMEOUT);
         cluster.expect_terms_at_most(term.next(), &[target]);
+
+        // The target misses a command and rejoins as a follower. When it next times out, its requests must not claim to
+        // be part of a transfer, so the working leader stays.
+        cluster.expect_progress_while("only the target of a transfer is isolated");
+        cluster.connect(target);
+        let leader = cluster.expect_calm();
+        if leader != target {
+            let _cut = cluster.cut_between(&[(leader, target)]);
+            let situation = "its link to the target of an earlier transfer is cut";
+            cluster.expect_leader_stays(leader, 2 * TIMEOUT, situation);
+        }
     });
 }
 
 /// A TimeoutNow from an earlier term does not start an election (3.10; Raft 5.1).
 #[test]
 fn an_old_request_starts_no_election() {
-    lab("6B", "TimeoutNow arrives twice").worth(1, &[PROMPT_TAKEOVER]).run(|cluster| {
+    let lab = lab("6B", "TimeoutNow arrives twice").worth(1, &[PROMPT_TAKEOVER]);
+    lab.after_lost_elections(Part::Transfer).run(|cluster| {
         let first = cluster.expect_calm();
         let [second, third] = [1, 2].map(|steps| cluster.after(first, steps));
 

@@ -18,6 +18,7 @@ use raftext_lab::premises::{
     READ_FROM_LEASE, READS_OUTSIDE_THE_LOG,
 };
 use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
+use rand::RngExt as _;
 
 mod costs;
 mod leases;
@@ -45,7 +46,8 @@ fn a_leader_answers_reads() {
 #[test]
 fn a_new_leader_knows_the_last_write() {
     let lab = lab("6C", "reads at a new leader");
-    lab.worth(2, &[READS_OUTSIDE_THE_LOG, PROMPT_READ, NEW_LEADER_READS]).run(|cluster| {
+    let lab = lab.worth(2, &[READS_OUTSIDE_THE_LOG, PROMPT_READ, NEW_LEADER_READS]);
+    lab.after_lost_elections(Part::Reads).run(|cluster| {
         for round in 0..4 {
             let old_leader = cluster.expect_calm();
 
@@ -113,11 +115,17 @@ fn a_replaced_leader_answers_no_read() {
 fn old_replies_confirm_no_new_read() {
     const HELD: DelayRange = DelayRange::millis(2500, 2500);
     let lab = lab("6C", "replies are held back");
-    lab.worth(3, &[READS_OUTSIDE_THE_LOG, PROMPT_READ, READ_AT_OLD_LEADER]).run(|cluster| {
+    let lab = lab.worth(3, &[READS_OUTSIDE_THE_LOG, PROMPT_READ, READ_AT_OLD_LEADER]);
+    lab.snapshot_every(1).run(|cluster| {
+        let mut rng = cluster.rng("contexts");
         for earlier_reads in [0, 1, 3] {
             let old_leader = cluster.expect_calm();
+            if rng.random() {
+                // One of the replies will then be to InstallSnapshot.
+                cluster.leave_behind(old_leader, cluster.after(old_leader, 1));
+            }
 
-            // Delay all replies to the leader by 2.5 s.
+            // Delay all replies to the leader by up to 2.5 s.
             let hold = |follower| cluster.delay_replies(follower, old_leader, HELD);
             let held: Vec<_> = cluster.all_but(&[old_leader]).into_iter().map(hold).collect();
 
@@ -134,6 +142,7 @@ fn old_replies_confirm_no_new_read() {
             cluster.split_off(&[old_leader]);
             drop(held);
             cluster.write_behind(old_leader);
+            cluster.deliver_early(HEARTBEAT.mul_f64(rng.random()));
             cluster.sleep(HELD.max);
             cluster.heal();
         }
@@ -146,7 +155,8 @@ fn old_replies_confirm_no_new_read() {
 fn followers_answer_fresh_reads() {
     const HELD: DelayRange = DelayRange::millis(50, 50);
     let lab = lab("6C", "reads at followers");
-    lab.worth(2, &[READS_OUTSIDE_THE_LOG, PROMPT_READ]).run(|cluster| {
+    let lab = lab.worth(2, &[READS_OUTSIDE_THE_LOG, PROMPT_READ]);
+    lab.after_lost_elections(Part::Reads).run(|cluster| {
         let leader = cluster.expect_calm();
         let follower = cluster.after(leader, 1);
 

@@ -8,6 +8,8 @@
 use labrpc::DelayRange;
 use labrt::time::Duration;
 use labworld::Premise;
+use raftapi::harness::Disk as _;
+use raftext_lab::generated::Part;
 use raftext_lab::premises::{READ_AT_OLD_LEADER, READ_FROM_LEASE};
 use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
 use rand::RngExt as _;
@@ -41,9 +43,15 @@ fn a_lease_allows_for_drift() {
 /// A lease starts when the leader sends its requests, no matter how late the replies arrive.
 #[test]
 fn a_lease_starts_with_the_request() {
-    lab("6C", "a lease and late replies").worth(1, PREMISES).leases(RATIO).run(|cluster| {
+    let lab = lab("6C", "a lease and late replies").worth(1, PREMISES).leases(RATIO);
+    lab.snapshot_every(1).run(|cluster| {
+        let mut rng = cluster.rng("contexts");
         for millis in [150, 250, 350, 500] {
             let old_leader = cluster.expect_reading_leader();
+            if rng.random() {
+                // One of the replies will then be to InstallSnapshot.
+                cluster.leave_behind(old_leader, cluster.after(old_leader, 1));
+            }
             let _drift = cluster.slow_down(old_leader);
 
             // Delay the followers' replies, and cut the leader off while some replies are in flight. The followers'
@@ -57,6 +65,12 @@ fn a_lease_starts_with_the_request() {
             cluster.split_off(&[old_leader]);
             drop(delayed);
             cluster.write_behind(old_leader);
+
+            // Any reply that is still in flight arrives now, followed by another read.
+            cluster.deliver_early(Duration::ZERO);
+            cluster.sleep(Duration::from_millis(1));
+            cluster.begin_read(old_leader);
+            cluster.sleep(Duration::from_millis(1));
             cluster.heal();
         }
     });
@@ -93,11 +107,17 @@ fn a_lease_expires_during_a_pause() {
 /// pre-vote earlier.
 #[test]
 fn voters_respect_the_lease() {
-    lab("6C", "a lease and a candidate").worth(1, PREMISES).leases(RATIO).run(|cluster| {
-        for millis in [60, 120, 180, 120, 180] {
+    let lab = lab("6C", "a lease and a candidate").worth(1, PREMISES).leases(RATIO);
+    lab.snapshot_every(1).after_lost_elections(Part::Reads).run(|cluster| {
+        let mut rng = cluster.rng("contexts");
+        for millis in [60, 120, 180].repeat(3) {
             let old_leader = cluster.expect_reading_leader();
             let term = cluster.term_of(old_leader);
             let [voter, rival] = [1, 2].map(|steps| cluster.after(old_leader, steps));
+            let needs_snapshot = rng.random();
+            if needs_snapshot {
+                cluster.leave_behind(old_leader, voter);
+            }
             let _drift = cluster.slow_down(old_leader);
 
             // `rival` stops hearing from the leader, and its requests to `voter` are slow.
@@ -111,9 +131,15 @@ fn voters_respect_the_lease() {
             // While the vote request is in flight, the leader reaches `voter` again, which renews the leader's lease.
             // `voter` must now refuse the vote. Otherwise `rival` could commit during that lease.
             drop((slow, silence));
-            cluster.begin_read(old_leader);
-
-            cluster.wait_for_leader(&[rival], HEARTBEAT);
+            if needs_snapshot {
+                // InstallSnapshot is the only request that gets through.
+                let snapshots = || cluster.persister(voter).snapshots();
+                let before = snapshots();
+                cluster.wait_for(HEARTBEAT, || (snapshots() > before).then_some(()));
+            } else {
+                cluster.begin_read(old_leader);
+                cluster.wait_for_leader(&[rival], HEARTBEAT);
+            }
             cluster.split_off(&[old_leader]);
             cluster.write_behind(old_leader);
             cluster.heal();
@@ -124,7 +150,8 @@ fn voters_respect_the_lease() {
 /// A restarted server refuses to vote at first, because it may have renewed the leader's lease just before it crashed.
 #[test]
 fn a_restarted_voter_respects_the_lease() {
-    lab("6C", "a lease and a restart").worth(1, PREMISES).leases(RATIO).run(|cluster| {
+    let lab = lab("6C", "a lease and a restart").worth(1, PREMISES).leases(RATIO);
+    lab.after_lost_elections(Part::Reads).run(|cluster| {
         let mut rng = cluster.rng("restarts");
         for _ in 0..6 {
             let old_leader = cluster.expect_reading_leader();
@@ -152,7 +179,8 @@ fn a_restarted_voter_respects_the_lease() {
 #[test]
 fn a_transfer_ends_the_lease() {
     const LATE: DelayRange = DelayRange::millis(3000, 3000);
-    lab("6C", "a lease and a transfer").worth(2, PREMISES).leases(RATIO).run(|cluster| {
+    let lab = lab("6C", "a lease and a transfer").worth(2, PREMISES).leases(RATIO);
+    lab.after_lost_elections(Part::Reads).run(|cluster| {
         // The transfer's target takes over immediately, but the old leader receives no messages and does not find out.
         // By then, the old leader must already have stopped using its lease.
         let old_leader = cluster.expect_reading_leader();
