@@ -30,7 +30,7 @@ mod costs;
 
 use std::time::Duration;
 
-use labrpc::Conditions;
+use labrpc::{Conditions, DelayRange};
 use labrt::time::Instant;
 use labrunner::Lab;
 use labstress::generated::{self, Part};
@@ -40,10 +40,11 @@ use labtester::kv::premises::{
     OPERATIONS_OVERLAP, SERVICE_HELD_UP, TWO_LEADERS_SERVE, WRITE_IS_READ, WRITE_IS_RETRIED,
     WRITE_SURVIVES_RESTART,
 };
-use labtester::kv::{Begun, Campaign, Client};
+use labtester::kv::{Begun, Campaign, Client, rewrites};
 use labtester::premises::{MESSAGE_LOST, Premise};
 use labtester::{KvCluster, requirements};
 use raftapi::ServerId;
+use rand::seq::IteratorRandom as _;
 
 /// Creates a test of this part, with five servers that take no snapshots.
 #[track_caller]
@@ -489,5 +490,27 @@ fn servers_crash_under_load() {
 #[test]
 fn generated_runs() {
     let lab = lab("4A", "generated runs").worth(5, &[TWO_LEADERS_SERVE, WRITE_IS_READ]);
-    generated::setup(lab, Part::Service, 18).run_kv(|kv| generated::kv(kv, Part::Service));
+    generated::setup(lab, Part::Service, 18).run_kv(|kv| {
+        generated::kv(kv, Part::Service);
+        duplicate_an_old_put(kv);
+    });
+}
+
+/// Delivers a copy of a put after another client has overwritten its key. The copy must have no effect, even if the
+/// original had none because the key already had that value.
+fn duplicate_an_old_put(kv: &KvCluster) {
+    let Some((key, old, new)) = rewrites().choose(&mut kv.rng("old put")) else { return };
+    kv.settle();
+    let [mut first, mut second] = [(); 2].map(|()| kv.client());
+    if let Some(old) = old {
+        second.put(&key, old);
+    }
+    let duplicate_delay = DelayRange::millis(3000, 3000);
+    kv.set_conditions(Conditions { duplicate: 1.0, duplicate_delay, ..Conditions::reliable() });
+    first.put(&key, new);
+    kv.set_conditions(Conditions::reliable());
+    second.put(&key, "overwritten");
+    kv.deliver_early(Duration::ZERO);
+    kv.sleep(Duration::from_millis(20));
+    second.get(&key);
 }

@@ -1,4 +1,4 @@
-//! Keys that change while a server is away. A snapshot must carry every kind of change, even to an empty value.
+//! The kinds of put that a service may wrongly treat as special: of a new key, of an empty value, or of the same value.
 
 /// Returns a key for each pair of an old value (`None` if the key is absent) and a new value, followed by that pair.
 pub fn rewrites() -> impl Iterator<Item = (String, Option<&'static str>, &'static str)> {
