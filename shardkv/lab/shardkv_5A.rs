@@ -22,7 +22,7 @@ use labworld::{Failure, Premise, World};
 use rand::RngExt;
 use shardapi::{Config, GroupId, SHARDS, Shard};
 use shardcheck::generated::{self, Fate};
-use shardcheck::interrupted::{Interrupted, Meanwhile, at_every_call};
+use shardcheck::interrupted::{Meanwhile, at_every_call};
 use shardcheck::premises::{
     FOLLOWED, MOVED, NEW_LEADER, PAUSED, RACED, REFUSED, REPEATED, RESENT, RESTARTED, RESTORED,
     SERVED_IN_CHANGE, SERVED_IN_OUTAGE, STORED,
@@ -536,7 +536,16 @@ fn paused_at_every_call() {
         // each time. During each pause, requests from an earlier move arrive again, and clerks with
         // old configurations try the moving shards at both groups. The controller then resumes and
         // must complete the change, and the old owner must delete the shards.
-        at_every_call(&service, Meanwhile::OldRequests, Interrupted::resume);
+        let mut rng = world.rng("restarts");
+        at_every_call(&service, Meanwhile::OldRequests, |change| {
+            // Often, a group first restarts from a snapshot of the half-finished move. The controller
+            // then has to outlast an election.
+            for group in [G1, G2].into_iter().filter(|_| rng.random_bool(0.6)) {
+                service.force_snapshot(group);
+                service.restart(group);
+            }
+            change.resume();
+        });
         service.finish();
     });
 }

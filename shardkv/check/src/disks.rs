@@ -38,14 +38,16 @@ const TO_CATCH_UP: Duration = Duration::from_millis(300);
 
 impl Sharded {
     /// Writes to a group until each of its connected servers has saved a new snapshot, and returns `true` if they all
-    /// did. The group must be up, and no shard may be moving.
+    /// did. The group must be up, and must have a shard that is not moving.
     ///
     /// Returns `false` without trying if the group owns no shard, or if snapshots are disabled.
     pub fn force_snapshot(&self, group: GroupId) -> bool {
         let Some(limit) = self.setting.max_raft_state else { return false };
-        let Some(shard) = self.journal.lock().current().shards_of(group).next() else {
-            return false;
+        let shard = {
+            let journal = self.journal.lock();
+            journal.current().shards_of(group).min_by_key(|&shard| journal.is_moving(shard))
         };
+        let Some(shard) = shard else { return false };
         let cluster = self.group(group);
         let servers = cluster.reachable();
         let counts = || -> Vec<u64> {
