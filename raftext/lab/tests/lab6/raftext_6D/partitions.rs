@@ -1,10 +1,11 @@
 //! Membership changes that begin on one side of a partition.
 
+use labrpc::DelayRange;
 use labrt::time::Duration;
 use raftapi::ServerId;
 use raftext::Change;
 use raftext_lab::premises::{LEADER_REMOVED, NEW_VOTERS_DECIDE};
-use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
+use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, add_learner, lab};
 
 use super::{S, remove_the_leader};
 
@@ -187,7 +188,34 @@ fn an_overwritten_change_is_forgotten() {
                 cluster.expect_to_know_the_members(server);
             }
         }
+        install_a_snapshot_before_a_change(cluster);
     });
+}
+
+/// Sends a follower a snapshot that ends just before a configuration in its log. If the follower keeps that entry, it
+/// must keep using the configuration (Raft Figure 13, step 6).
+fn install_a_snapshot_before_a_change(cluster: &ExtCluster) {
+    let leader = cluster.expect_members(&S[..3], &[]);
+    let [follower, other] = [1, 2].map(|steps| S[(leader.0 + steps) % 3]);
+
+    // `follower` stores a command and a change, but its replies are lost. `other` stores only the command.
+    let lost = cluster.lose_replies(follower, leader);
+    let late = cluster.delay_replies(other, leader, DelayRange::millis(1000, 1000));
+    cluster.propose(leader);
+    cluster.sleep(Duration::from_millis(15));
+    cluster.split_off(&[other]);
+    cluster.change(leader, &add_learner(S[3]));
+    cluster.sleep(HEARTBEAT / 2);
+
+    // The late reply commits the command. The leader compacts it, and believes that `follower` needs the snapshot.
+    cluster.link_only(&[]);
+    drop((lost, late));
+    cluster.deliver_early(Duration::ZERO);
+    cluster.sleep(Duration::from_millis(15));
+    cluster.split_off(&[other]);
+    cluster.sleep(HEARTBEAT);
+    cluster.heal();
+    cluster.expect_to_know_the_members(follower);
 }
 
 /// Two servers have services that are slow to apply entries. These servers must not use an old configuration to elect
