@@ -204,8 +204,10 @@ pub(super) fn prune_profile(tree: &mut Files) -> Result<()> {
     let is_locked =
         |name: &str| locked.iter().any(|package| package["name"].as_str() == Some(name));
     edit(tree, "Cargo.toml", |manifest| {
-        let settings = table(manifest.as_item_mut(), &["profile", "dev", "package"]);
-        retain(settings, |name, _| name == "*" || is_locked(name));
+        for profile in ["dev", "release"] {
+            let settings = table(manifest.as_item_mut(), &["profile", profile, "package"]);
+            retain(settings, |name, _| name == "*" || is_locked(name));
+        }
     })
 }
 
