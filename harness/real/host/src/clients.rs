@@ -3,7 +3,7 @@
 use std::io::{self, BufRead as _, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::RwLock;
 
@@ -24,8 +24,8 @@ const SMALL: usize = 64 << 10;
 /// command keeps its slot while it executes.
 const LARGE_COMMANDS: usize = 8;
 
-/// The time allowed for receiving a large command once it has one of the `LARGE_COMMANDS` slots. The time is limited
-/// because other clients may be waiting for that slot.
+/// The time allowed for receiving each `SMALL` bytes of a command that has one of the `LARGE_COMMANDS` slots, for which
+/// other clients may be waiting. A limit on the whole command would fail every attempt over a slow link.
 const ARRIVAL: Duration = Duration::from_secs(30);
 
 const NO_TRANSACTIONS: &str =
@@ -154,7 +154,7 @@ impl Session<'_> {
         let first = resp::read_command(self.connection, MAX_COMMAND, |connection, bytes| {
             if bytes > SMALL && room.is_none() {
                 room = Some(caller::on_behalf(backlog, || clients.large_commands.take(1))?);
-                connection.get_mut().socket().set_deadline(Instant::now() + ARRIVAL);
+                connection.get_mut().socket().require_progress(SMALL, ARRIVAL);
             }
             Ok(())
         })?;

@@ -40,7 +40,8 @@ pub struct Config<A = SocketAddr> {
     /// [`Config::MAX_RAFT_STATE`]. The limit grows by a fraction of the snapshot's size, so that
     /// large snapshots are taken less often.
     pub max_raft_state: Option<usize>,
-    /// How long an RPC waits for an unresponsive server, in milliseconds. Default: 2,000.
+    /// How long an RPC waits for an unresponsive server, in milliseconds. Default: 2,000. If the server is reachable
+    /// but slow, each retry waits twice as long.
     pub call_timeout_ms: Option<NonZeroU64>,
     /// The idle timeout for client connections, in milliseconds. Default: one hour.
     pub client_timeout_ms: Option<NonZeroU64>,

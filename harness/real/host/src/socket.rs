@@ -34,8 +34,16 @@ pub struct Socket {
     limit: Option<Duration>,
     /// An overall deadline for reads. A timeout alone is not enough, because it restarts with every byte received.
     deadline: Option<Instant>,
+    renewal: Option<Renewal>,
     give_up: Option<GiveUp>,
     backlog: Option<Arc<Backlog>>,
+}
+
+/// Moves the deadline to `period` from now whenever `received` reaches `bytes`.
+struct Renewal {
+    bytes: usize,
+    period: Duration,
+    received: usize,
 }
 
 impl Socket {
@@ -46,7 +54,14 @@ impl Socket {
     ) -> io::Result<Socket> {
         tcp.set_nodelay(true)?;
         let limit = Some(timeout);
-        let socket = Socket { tcp: Arc::new(tcp), limit, deadline, give_up: None, backlog: None };
+        let socket = Socket {
+            tcp: Arc::new(tcp),
+            limit,
+            deadline,
+            renewal: None,
+            give_up: None,
+            backlog: None,
+        };
         socket.set_timeouts()?;
         Ok(socket)
     }
@@ -54,13 +69,16 @@ impl Socket {
     /// Sets how long each read or write may wait (`None` means forever), and removes the handshake deadline.
     pub fn set_idle_limit(&mut self, limit: Option<Duration>) -> io::Result<()> {
         self.deadline = None;
+        self.renewal = None;
         self.limit = limit;
         self.set_timeouts()
     }
 
-    /// Makes reads fail after `deadline`, until [`set_idle_limit`](Self::set_idle_limit) is called.
-    pub(crate) fn set_deadline(&mut self, deadline: Instant) {
-        self.deadline = Some(deadline);
+    /// Makes reads fail once `period` passes without another `bytes` arriving, until
+    /// [`set_idle_limit`](Self::set_idle_limit) is called.
+    pub(crate) fn require_progress(&mut self, bytes: usize, period: Duration) {
+        self.deadline = Some(Instant::now() + period);
+        self.renewal = Some(Renewal { bytes, period, received: 0 });
     }
 
     /// Sets how long each read or write may wait, like [`set_idle_limit`](Self::set_idle_limit). A wait also ends early
@@ -96,7 +114,7 @@ impl Socket {
     /// connection, and the other side might never see the last message.
     pub(crate) fn linger(&mut self) -> io::Result<()> {
         self.tcp.shutdown(Shutdown::Write)?;
-        self.set_deadline(Instant::now() + Duration::from_secs(1));
+        self.deadline = Some(Instant::now() + Duration::from_secs(1));
         io::copy(self, &mut io::sink()).map(drop)
     }
 
@@ -148,6 +166,13 @@ impl Read for Socket {
                 self.tcp.set_read_timeout(Some(left))?;
             }
             let result = (&*self.tcp).read(buffer);
+            if let (Ok(count), Some(renewal)) = (&result, &mut self.renewal) {
+                renewal.received += count;
+                if renewal.received >= renewal.bytes {
+                    renewal.received = 0;
+                    self.deadline = Some(Instant::now() + renewal.period);
+                }
+            }
             if self.give_up.is_none() || !self.goes_on(&result, began) {
                 return result;
             }

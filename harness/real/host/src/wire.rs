@@ -15,6 +15,7 @@
 
 mod hello;
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -101,6 +102,10 @@ pub fn split(body: &[u8]) -> io::Result<(&str, &[u8])> {
     Ok((str::from_utf8(&body[..end]).map_err(invalid)?, &body[end + 1..]))
 }
 
+/// A method, and the binary logarithm of a request's size. A retry is in the same class as the first attempt, but a
+/// heartbeat is not in the class of a large request.
+type CallClass = (String, u32);
+
 /// A pool of connections to another server.
 pub struct Peer {
     member: Member,
@@ -108,6 +113,10 @@ pub struct Peer {
     address: Address,
     identity: Option<Arc<Identity>>,
     timeout: Duration,
+    /// How long the last call of each class waited. The next may wait twice as long; otherwise, a call that a slow link
+    /// or disk always delays beyond `timeout` would be retried forever. Only the call that holds the inner lock gets the
+    /// extra time, so that calls to a hung server do not pile up.
+    last_waits: Mutex<BTreeMap<CallClass, Arc<Mutex<Duration>>>>,
     /// The idle connections, most recently used last. Each is stored with the frame number and time of its last call.
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
@@ -117,10 +126,21 @@ pub struct Peer {
 
 impl Peer {
     /// Creates a pool for calls from `member` to server `to`. A call fails if that server is silent for `timeout`.
+    /// If the server still completes handshakes, each retry waits twice as long.
     pub fn new(member: Member, to: usize, address: impl Into<Address>, timeout: Duration) -> Peer {
-        let (idle, back_off, complaints) = Default::default();
+        let (last_waits, idle, back_off, complaints) = Default::default();
         let address = address.into();
-        Peer { member, to, address, identity: None, timeout, idle, back_off, complaints }
+        Peer {
+            member,
+            to,
+            address,
+            identity: None,
+            timeout,
+            last_waits,
+            idle,
+            back_off,
+            complaints,
+        }
     }
 
     pub(crate) fn with_identity(self, identity: Arc<Identity>) -> Peer {
@@ -174,11 +194,21 @@ impl Peer {
             return Err(invalid(format!("{method} exceeds the limit of {limit} bytes: {advice}")));
         }
         let (mut connection, last) = self.take(give_up)?;
-        let timeout = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
+        let class = (method.to_owned(), size.ilog2());
+        let last_wait = Arc::clone(self.last_waits.lock().entry(class).or_default());
+        let mut last_wait = last_wait.try_lock();
+        let usual = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
+        let timeout = last_wait.as_deref().map_or(usual, |wait| usual.max(2 * *wait));
         connection.get_mut().socket().set_patience(timeout, give_up)?;
         let (number, mut reply) = (last + 1, Vec::new());
-        frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])?;
-        if frame::read(&mut connection, self.member.max_message, &mut reply)? != number {
+        let began = Instant::now();
+        let answered =
+            frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])
+                .and_then(|()| frame::read(&mut connection, limit, &mut reply));
+        if let Some(wait) = last_wait.as_deref_mut() {
+            *wait = began.elapsed().min(timeout); // this process may have been paused
+        }
+        if answered? != number {
             return Err(invalid("received a reply to a different call"));
         }
         self.idle.lock().push((connection, number, Instant::now()));

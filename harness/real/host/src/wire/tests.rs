@@ -1,4 +1,4 @@
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
 use std::net::{TcpListener, TcpStream};
 use std::thread;
@@ -88,6 +88,22 @@ fn a_call_to_a_silent_server_ends() {
 }
 
 #[test]
+fn a_call_that_always_outlasts_the_timeout_succeeds_when_retried() {
+    const TIMEOUT: Duration = Duration::from_millis(100);
+    let slow = Service::new().on(|Join(words)| {
+        thread::sleep(TIMEOUT * u32::try_from(words.len()).unwrap());
+        words.concat()
+    });
+    let answer = move |connection: &mut _| member(0).answer(connection, &slow);
+    let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
+    let peer = Peer::new(member(1), 0, address, TIMEOUT);
+    assert!((0..100).any(|_| {
+        let _ = peer.call("Join", &[0]); // a quick heartbeat must not reset the timeout
+        peer.call("Join", &labgob::to_bytes(&["word"; 5][..])).is_ok()
+    }));
+}
+
+#[test]
 fn both_sides_enforce_the_size_limit() {
     let strict = |me| Member { max_message: 9, ..member(me) };
     let refusal = "Join exceeds the limit of 9 bytes: raise `max_message` on all servers";
@@ -132,6 +148,21 @@ fn the_deadline_ends_with_the_handshake() {
     thread::sleep(2 * FRESH);
     caller.write_all(&frame::encode(7, &[]).unwrap()).unwrap();
     assert_eq!(frame::read(&mut connection, 0, &mut Vec::new()).unwrap(), 7);
+}
+
+#[test]
+fn progress_renews_a_deadline_but_a_trickle_does_not() {
+    const PERIOD: Duration = Duration::from_secs(2);
+    let (mut caller, server) = pair();
+    let mut connection = net::accept(server, None, IDLE).unwrap();
+    connection.get_mut().socket().require_progress(100, PERIOD);
+    let mut receive = |size| {
+        thread::sleep(PERIOD / 20);
+        caller.write_all(&vec![0; size]).unwrap();
+        connection.read_exact(&mut vec![0; size]).is_ok()
+    };
+    assert!((0..22).all(|_| receive(100)));
+    assert!(!(0..22).all(|_| receive(1)));
 }
 
 #[test]
