@@ -171,6 +171,32 @@ fn a_leader_that_is_killed_paused_or_cut_off_is_replaced() {
 }
 
 #[test]
+fn servers_report_their_recovery_and_their_leader() {
+    let cluster = cluster("roles", 2);
+    let logs = |server, text: &str| {
+        fs::read_to_string(cluster.path(server, ".log")).unwrap().contains(text)
+    };
+    let names = |server, leader: &str| {
+        call(&cluster, server, &["INFO"]).contains(&format!("\nleader:{leader}\r"))
+    };
+    let agree = |&(term, leader): &(u64, usize)| {
+        logs(leader, &format!("is the leader in T{term}\n"))
+            && logs(1 - leader, &format!("follows S{leader} in T{term}\n"))
+            && cluster.servers().all(|server| names(server, &format!("S{leader}")))
+    };
+    eventually(|| cluster.leader().filter(agree));
+    assert!(logs(0, "S0 starts without data") && !logs(0, "S0 recovers"));
+
+    cluster.kill_all();
+    fs::remove_file(cluster.path(0, ".log")).unwrap();
+    cluster.revive(0).unwrap();
+    eventually(|| logs(0, "S0 is a candidate").then_some(()));
+    assert!(logs(0, "S0 recovers") && logs(0, "with a log that ends at") && names(0, "unknown"));
+    cluster.heal().unwrap();
+    eventually(|| cluster.leader().filter(agree));
+}
+
+#[test]
 fn a_signal_stops_a_server_that_is_still_starting() {
     let cluster = cluster("starting", 1);
     eventually(|| cluster.address(0));

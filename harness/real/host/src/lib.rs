@@ -43,6 +43,7 @@ mod metrics;
 pub mod net;
 mod peers;
 pub mod resp;
+mod role;
 mod server;
 mod socket;
 mod status;

@@ -49,6 +49,12 @@ impl Listener for Printer {
     }
 }
 
+/// Keeps other threads from logging. Call this before logging the reason for an exit, which a supervisor reads from the
+/// last line.
+pub(crate) fn silence_other_threads() {
+    std::mem::forget(std::io::stderr().lock());
+}
+
 /// Rate-limits recurring warnings. In any ten seconds, at most 20 warnings are logged, and none is logged twice.
 #[derive(Default)]
 pub(crate) struct Complaints(Mutex<BTreeMap<String, Instant>>);

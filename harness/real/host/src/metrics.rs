@@ -4,12 +4,13 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use raftapi::Persister;
 use raftapi::harness::Disk as _;
+use raftapi::{Persister, ServerId};
 
 use crate::executor::Executor;
 use crate::http;
 use crate::net::Connection;
+use crate::peers::Peers;
 use crate::server::Running;
 
 /// The Redis version that `INFO` reports. Clients use the version to decide which commands to send. We report the
@@ -18,6 +19,7 @@ const REDIS_VERSION: &str = "6.0.0";
 
 pub(crate) struct Metrics {
     pub(crate) server: Running,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) disk: Arc<Persister>,
     pub(crate) executor: Arc<Executor>,
     pub(crate) commands: AtomicU64,
@@ -56,9 +58,10 @@ impl Metrics {
         format!(
             "# Server\r\nredis_version:{REDIS_VERSION}\r\narch_bits:{}\r\n\r\n\
              # Cluster\r\ncluster_enabled:0\r\n\r\n\
-             # Raft\r\n{}",
+             # Raft\r\n{}{}",
             usize::BITS,
-            lines.concat()
+            lines.concat(),
+            self.server.role(&self.peers).info(ServerId(self.peers.member.me))
         )
     }
 

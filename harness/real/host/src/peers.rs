@@ -33,7 +33,7 @@ const SILENCE: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(5);
 
 pub(crate) struct Peers {
-    member: Member,
+    pub(crate) member: Member,
     identity: Arc<Identity>,
     timeout: Duration,
     /// The other servers, indexed by server number.
@@ -53,6 +53,12 @@ struct Other {
     called_at: Option<Instant>,
     /// Whether Raft's most recent call to the peer failed.
     is_unreachable: bool,
+}
+
+impl Other {
+    fn is_calling(&self) -> bool {
+        self.called_at.is_some_and(|at| at.elapsed() < SILENCE)
+    }
 }
 
 impl Peers {
@@ -146,6 +152,12 @@ impl Peers {
         }
     }
 
+    /// Returns the peer that is calling this server, if all the others are silent.
+    pub(crate) fn only_caller(&self) -> Option<ServerId> {
+        let mut callers = (0..self.others.len()).filter(|n| self.others[*n].lock().is_calling());
+        callers.next().filter(|_| callers.next().is_none()).map(ServerId)
+    }
+
     /// Returns `false` if Raft's most recent call to `server` failed.
     pub(crate) fn is_reachable(&self, server: usize) -> bool {
         self.others.get(server).is_some_and(|other| !other.lock().is_unreachable)
@@ -174,8 +186,7 @@ impl Peers {
     /// Returns `true` if `server` is probably not the leader, in which case a client should not wait for it. The guess
     /// depends on whether we are the leader, whether `server` is a member, and which servers have called us recently.
     fn is_hopeless(&self, server: usize) -> bool {
-        let calls =
-            |other: &Mutex<Other>| other.lock().called_at.is_some_and(|at| at.elapsed() < SILENCE);
+        let calls = |other: &Mutex<Other>| other.lock().is_calling();
         if self.leads.load(Relaxed) {
             return true;
         }
