@@ -34,7 +34,9 @@ use labrecord::model::micros;
 pub use labrpc::{Conditions, Decision, DelayRange, MessageKind, Network, Outgoing};
 pub use labrun::{FailedSeed, Seed, Tally, Test};
 use labworld::choices::ScenarioFault;
-pub use labworld::{Begun, Client, Env, Failure, Group, Running, ServerId, UNRELIABLE, World};
+pub use labworld::{
+    Begun, Client, Env, Failure, Group, Program, Running, ServerId, UNRELIABLE, World,
+};
 pub use linearize::model::Model;
 
 pub use self::history::History;
@@ -64,16 +66,29 @@ pub fn scenario(title: &'static str) -> Test {
 /// handle to every server, and returns the server's RPC handlers. A crash kills the tasks that the
 /// server has spawned, but keeps its [files](crate::fs).
 ///
-/// To start several groups, or to inspect a running server, use [`World::start_group`].
+/// If a server needs a `Persister`, or you want to inspect it, use [`start_with_env`].
 pub fn start(
     world: &World,
     servers: usize,
     boot: impl Fn(usize, Vec<Peer>) -> Service + Send + Sync + 'static,
 ) -> Group {
+    start_with_env(world, servers, move |env| boot(env.me.0, env.peers))
+}
+
+/// Like [`start`], but passes `boot` the server's whole [`Env`], including the `Persister` that
+/// `Raft::new` needs.
+///
+/// `boot` returns a [`Service`], or your own [`Running`] type, which you can then inspect through
+/// [`Group::running`]. To start several groups, use [`World::start_group`].
+pub fn start_with_env<S: Running>(
+    world: &World,
+    servers: usize,
+    boot: impl Fn(Env) -> S + Send + Sync + 'static,
+) -> Group {
     world.start_group("", servers, move |env: Env| -> Arc<dyn Running> {
         // On the wall clock, it would otherwise write into the working directory.
         Volume::of(&env.node.name());
-        Arc::new(boot(env.me.0, env.peers))
+        Arc::new(boot(env))
     })
 }
 

@@ -143,6 +143,16 @@ impl World {
     ///
     /// The servers are named `S0`, `S1`, ... if `name` is empty, and `NAME.S0`, `NAME.S1`, ...
     /// otherwise. If a world has several groups, each needs a unique name.
+    ///
+    /// `program` is usually a closure, which must spell out its argument and return types:
+    ///
+    /// ```
+    /// # use {labrpc::Service, labworld::{Env, Running, World}, std::sync::Arc};
+    /// # fn scenario(world: &World) {
+    /// let boot = |env: Env| -> Arc<dyn Running> { Arc::new(Service::new()) };
+    /// let backups = world.start_group("backups", 3, boot);
+    /// # }
+    /// ```
     pub fn start_group(&self, name: &str, servers: usize, program: impl Program) -> Group {
         let tape = self.tape(name, servers);
         let monitor: Arc<dyn Monitor> = match &tape {
