@@ -1,7 +1,7 @@
 //! A key/value service on Raft: the reference implementation. Students replace it with their own.
 //!
-//! Read the crate `rsm` first: it is the plainest form of a service on Raft. This one also serves `raftd`, for which
-//! it has batches and reads outside the log.
+//! A [`Clerk`] sends each get, put and append to the leader's [`KvServer`], which replies once Raft has committed the
+//! operation. Every operation is linearizable, and a write takes effect once, however often it is retried.
 //!
 //! ```text
 //!            ┌──────────────────────── one server ────────────────────────┐

@@ -27,7 +27,9 @@
 //! Read it with the [extended Raft paper](https://raft.github.io/raft.pdf) beside it. Most files begin with the
 //! sections that they implement. Read the files in this order: `state.rs`, `message.rs`, `election.rs`, `majority.rs`,
 //! `log.rs`, `replication.rs`, `progress.rs`, `persist.rs`, `snapshot.rs`, and `raft.rs` with the public [`Raft`].
-//! Client sessions (§8) are in kvraft.
+//!
+//! To build a service on this crate, start from the repository's `examples/replicated-queue`, or use `kvraft::rsm`,
+//! which adds client sessions (§8) and snapshots to any state machine.
 // lab 6: from here
 //!
 //! Lab 6 adds pre-vote, leadership transfer, reads outside the log (§8) and membership changes (§6), which only
@@ -36,7 +38,6 @@
 // lab 6: to here
 
 mod election;
-mod extensions;
 mod log;
 mod majority;
 mod message;
@@ -46,6 +47,9 @@ mod raft;
 mod replication;
 mod snapshot;
 mod state;
+
+// Last, so that the documentation of `Raft` begins with `new`.
+mod extensions;
 
 #[cfg(test)]
 mod testing;

@@ -23,8 +23,7 @@ use crate::harness::Write;
 /// ignored.
 ///
 /// ```
-/// use labdisk::{Persister, SnapshotWrite};
-///
+/// # use labdisk::{Persister, SnapshotWrite};
 /// let disk = Persister::new();
 /// disk.save(b"log 1..=9".to_vec(), SnapshotWrite::Keep);
 /// disk.save(b"log 10".to_vec(), SnapshotWrite::Replace(b"state at 9".to_vec()));
