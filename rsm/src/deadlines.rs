@@ -1,8 +1,10 @@
-//! How long a caller waits for its entry to commit.
+//! When a caller stops waiting for its entry.
 //!
 //! A partitioned leader does not notice that another was elected, so a caller must give up and ask another server. But
-//! if commits took longer than a fixed timeout, every attempt would fail. The timeout therefore follows the time that
-//! commits take, as TCP's follows the round-trip time. A partitioned leader commits nothing, so its timeout stays put.
+//! if the leader is only slow, each retry adds to its load and fails in the same way. Two rules prevent that:
+//!
+//! - A caller gives up only during a *stall*: a time in which no entry at all is delivered.
+//! - After a stall that ended with a commit, callers put up with one that is twice as long, for a while.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,41 +18,61 @@ const MIN_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(crate) struct Deadlines {
     /// An entry stays here after its caller has given up, so that slow commits are measured too.
-    uncommitted: BTreeMap<LogIndex, Attempt>,
-    /// The timeout for each size class. A fast small command says nothing about a large one.
-    timeouts: BTreeMap<usize, Duration>,
+    undelivered: BTreeMap<LogIndex, Attempt>,
+    last_delivery: Option<Instant>,
+    /// The longest stall since `undelivered` was last empty.
+    longest_stall: Duration,
+    /// The timeout for each size class, and when it expires. A fast small command says nothing about a large one.
+    timeouts: BTreeMap<usize, (Duration, Instant)>,
 }
 
 struct Attempt {
     term: Term,
     size_class: usize,
     began: Instant,
-    timeout: Duration,
+    has_timed_out: bool,
+}
+
+impl Attempt {
+    fn stall(&self, last_delivery: Option<Instant>) -> Duration {
+        last_delivery.map_or(self.began, |last| last.max(self.began)).elapsed()
+    }
 }
 
 impl Deadlines {
     /// Starts the clock for an entry with a command of this many bytes.
     pub(crate) fn on_append(&mut self, entry: EntryId, bytes: usize) {
-        let size_class = bytes.div_ceil(1024).next_power_of_two();
-        let timeout = self.timeouts.get(&size_class).copied().unwrap_or(MIN_TIMEOUT);
-        let attempt = Attempt { term: entry.term, size_class, began: Instant::now(), timeout };
-        self.uncommitted.insert(entry.index, attempt);
+        if self.undelivered.is_empty() {
+            self.longest_stall = Duration::ZERO;
+        }
+        let (term, size_class) = (entry.term, bytes.div_ceil(1024).next_power_of_two());
+        let attempt = Attempt { term, size_class, began: Instant::now(), has_timed_out: false };
+        self.undelivered.insert(entry.index, attempt);
     }
 
-    /// Stops the clock, and allows the next entry of this size twice as long as this one took.
+    /// Records that Raft has delivered an entry. Its caller now waits for as long as the execution takes.
     pub(crate) fn on_commit(&mut self, entry: EntryId) {
-        for (index, attempt) in self.uncommitted.extract_if(..=entry.index, |_, _| true) {
+        let now = Instant::now();
+        for (index, attempt) in self.undelivered.extract_if(..=entry.index, |_, _| true) {
             if (index, attempt.term) == (entry.index, entry.term) {
-                // Limit the growth, since this entry may have waited out a long partition.
-                let timeout = (2 * attempt.began.elapsed()).clamp(MIN_TIMEOUT, 4 * attempt.timeout);
-                self.timeouts.insert(attempt.size_class, timeout);
+                self.longest_stall = self.longest_stall.max(attempt.stall(self.last_delivery));
+                let timeout = 2 * self.longest_stall.min(now - attempt.began);
+                // A client that was sent away tries all the other servers before it returns.
+                let lifetime = timeout * if attempt.has_timed_out { 60 } else { 2 };
+                self.timeouts.insert(attempt.size_class, (timeout, now + lifetime));
             }
         }
+        self.last_delivery = Some(now);
     }
 
-    /// Returns `true` if an entry has not committed in time. Once it has committed, it may take any time to execute.
-    pub(crate) fn is_overdue(&self, entry: EntryId) -> bool {
-        let attempt = self.uncommitted.get(&entry.index);
-        attempt.is_some_and(|attempt| attempt.began.elapsed() >= attempt.timeout)
+    /// Returns `true` if the caller that waits for this entry should give up.
+    pub(crate) fn is_overdue(&mut self, entry: EntryId) -> bool {
+        let Some(attempt) = self.undelivered.get_mut(&entry.index) else { return false };
+        let timeout = match self.timeouts.get(&attempt.size_class) {
+            Some(&(timeout, expiry)) if attempt.began < expiry => timeout.max(MIN_TIMEOUT),
+            _ => MIN_TIMEOUT,
+        };
+        attempt.has_timed_out = attempt.stall(self.last_delivery) >= timeout;
+        attempt.has_timed_out
     }
 }

@@ -69,8 +69,8 @@ impl<M: StateMachine> Rsm<M> {
 
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
-    /// Blocks until then, or until this server stops leading, or until the entry has failed to
-    /// commit within half a second. That timeout grows while commits are slow.
+    /// Blocks until then, or until this server stops leading, or until no entry at all has
+    /// committed for half a second. That timeout grows while commits are slow.
     ///
     /// # Errors
     ///

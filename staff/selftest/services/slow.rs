@@ -165,14 +165,34 @@ fn shardkv_serves_and_moves_a_shard_of_a_slow_group() {
 }
 
 #[test]
-fn a_slow_put_keeps_no_get_at_an_isolated_leader() {
+fn kvrsm_serves_many_slow_writers() {
+    on_seeds(1, || {
+        let cluster = Cluster::of(3, None);
+        let clerks: Vec<_> = (0..50).map(|_| clerk_of(&cluster)).collect();
+        let value = Slow::Link { bytes: 20_000, megabits: 2 }.begin(&cluster);
+        let begin = |clerk: kvrsm::Clerk| {
+            let value = value.clone();
+            thread::spawn(move || put_and_get(&clerk, &value))
+        };
+        let writers: Vec<_> = clerks.into_iter().map(begin).collect();
+        for writer in writers {
+            within(millis(60_000), "a put", || writer.join().unwrap());
+        }
+    });
+}
+
+#[test]
+fn a_slow_put_keeps_no_later_client_at_an_isolated_leader() {
     on_seeds(3, || {
         let cluster = Cluster::of(3, None);
-        let clerk = clerk_of(&cluster);
-        put_and_get(&clerk, &Slow::Link { bytes: 1_000_000, megabits: 10 }.begin(&cluster));
+        let [clerk, writer] = [(); 2].map(|()| clerk_of(&cluster));
+        let value = Slow::Link { bytes: 1_000_000, megabits: 10 }.begin(&cluster);
+        put_and_get(&clerk, &value);
+        cluster.network.set_conditions(Conditions::reliable());
         cluster.partition(&[cluster.expect_leader()]);
         sleep(millis(3000));
         within(millis(600), "a get", || clerk.get(""));
+        within(millis(600), "a put", || put_and_get(&writer, &value));
     });
 }
 
