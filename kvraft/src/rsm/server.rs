@@ -255,7 +255,7 @@ impl<M: StateMachine> ApplyLoop<M> {
         }
         let (ticket, lost) = self.shared.waiting.lock().pending.apply(entry);
         let outcome = self.replica.apply(entry.index, command, ticket.is_some());
-        self.shared.waiting.lock().retries.sessions = self.replica.sessions();
+        self.shared.waiting.lock().retries.on_applied(self.replica.sessions());
         if let Some(ticket) = ticket {
             ticket.complete(outcome);
         }
@@ -273,7 +273,7 @@ impl<M: StateMachine> ApplyLoop<M> {
         self.replica = decode_snapshot(snapshot);
         let applied = self.replica.applied();
         assert!(applied == index, "the snapshot of {index} includes all up to {applied}");
-        self.shared.waiting.lock().retries.sessions = self.replica.sessions();
+        self.shared.waiting.lock().retries.on_applied(self.replica.sessions());
         debug!(target: "kv", "installs the snapshot of {index}");
         if let Some(compaction) = &mut self.compaction {
             compaction.installed();

@@ -180,3 +180,21 @@ fn every_server_answers_a_retry_without_a_new_entry() {
         assert_eq!(leader.raft().view().unwrap().commit_index.0, 2);
     });
 }
+
+#[test]
+fn the_tickets_of_clients_that_never_return_are_freed() {
+    on_many_seeds(|| {
+        let cluster: Cluster<Rsm<Queue>> = Cluster::of(3, None);
+        let old = cluster.expect_leader();
+        let before = labrt::sim::waitables().unwrap();
+        cluster.partition(&[old]);
+        for client in 0..30 {
+            cluster.server(old).submit(ClientId(client), 1, Op::Pop).unwrap_err();
+        }
+        cluster.heal();
+        sleep(millis(70_000));
+        Client::of(&cluster, 30).execute(Op::Pop);
+        sleep(millis(250));
+        assert!(labrt::sim::waitables().unwrap() < before + 10);
+    });
+}
