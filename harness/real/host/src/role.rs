@@ -8,7 +8,7 @@ use raftapi::{RaftView, RoleView, ServerId, Term};
 pub(crate) enum Role {
     Leader(Term),
     Follower(Term, ServerId),
-    /// The Raft has no `view`, but this peer is the only one that is calling it.
+    /// No `view` names the leader, but this peer is the only one that is calling it.
     ProbableFollower(Term, ServerId),
     /// Has no term, so that an isolated server does not log each of its elections.
     Candidate,
@@ -24,11 +24,11 @@ impl Role {
         match view.map(|view| (view.current_term, view.role)) {
             Some((term, RoleView::Leader)) => Role::Leader(term),
             Some((_, RoleView::Candidate)) => Role::Candidate,
-            Some((term, RoleView::Follower { leader })) => {
-                leader.map_or(Role::Leaderless, |leader| Role::Follower(term, leader))
+            Some((term, RoleView::Follower { leader: Some(leader) })) => {
+                Role::Follower(term, leader)
             }
             None if leads => Role::Leader(term),
-            None => only_caller.map_or(Role::Leaderless, |peer| Role::ProbableFollower(term, peer)),
+            _ => only_caller.map_or(Role::Leaderless, |peer| Role::ProbableFollower(term, peer)),
         }
     }
 
@@ -60,11 +60,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_is_guessed_only_without_a_view() {
+    fn the_leader_is_guessed_unless_a_view_names_it() {
         let info =
             |leads, view| Role::of((Term(3), leads), view, Some(ServerId(1))).info(ServerId(0));
         assert_eq!(info(true, None), "leader:S0\r\n");
         assert_eq!(info(false, None), "leader:S1\r\nleader_is_guess:1\r\n");
-        assert_eq!(info(false, Some(RaftView::default())), "leader:unknown\r\n");
+        assert_eq!(info(false, Some(RaftView::default())), info(false, None));
+        let role = RoleView::Follower { leader: Some(ServerId(2)) };
+        assert_eq!(info(false, Some(RaftView { role, ..RaftView::default() })), "leader:S2\r\n");
     }
 }
