@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use labrt::node::Node;
 use labrt::rand::Rng;
-use labrt::sim;
+use labrt::sim::{self, PausePoint};
 use labtester::kv::Incarnations;
-use labworld::{Gaps, World};
+use labworld::World;
+use labworld::choices::ScenarioFault;
+use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use shardapi::{Config, GroupId, SHARDS, Shard};
@@ -19,6 +21,7 @@ use crate::interrupted::Interrupted;
 use crate::operator::Job;
 use crate::service::{Setting, Sharded, Store};
 use crate::solution::Solution;
+use crate::wire::group_of;
 
 /// The number of configuration changes that each run interrupts.
 const CHANGES: usize = 5;
@@ -38,7 +41,10 @@ const OUTAGE: Duration = Duration::from_secs(3);
 /// but too short for a call to time out.
 const LONGEST_PAUSE: Duration = Duration::from_millis(40);
 
-/// The period over which pauses are budgeted. A node's tasks are paused for at most a tenth of each period, so that a
+/// The probability of a pause at each pause point. It is low, so that the budget lasts until the end of a change.
+const PAUSES: f64 = 0.25;
+
+/// The period over which pauses are budgeted. A server's tasks are paused for at most a tenth of each period, so that a
 /// solution does not miss deadlines just because it locks often.
 const PAUSE_PERIOD: Duration = Duration::from_secs(5);
 
@@ -137,23 +143,33 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
 
 /// Injects random pauses into the tasks of controllers and servers, after they release a lock.
 fn pause_tasks(service: &Sharded) {
+    let what =
+        "from now on, the tasks of controllers and servers are held up after they release a lock";
+    if !service.world.injects(ScenarioFault::HOLD_UP, what) {
+        return;
+    }
     let (mut rng, journal) = (service.world.rng("pauses"), Arc::clone(&service.journal));
     let mut spent = BTreeMap::<_, Duration>::new();
-    let length = move || {
+    let length = Mutex::new(move |point: PausePoint| {
+        point.opening.filter(|opening| !opening.is_wakeup)?;
         let node = Node::current().name();
         // Never pause clerks: a writer's put is timed to race with a shard being frozen, and a pause would spoil that
         // timing.
-        if journal.lock().awaited.contains_key(&*node) {
+        if journal.lock().awaited.contains_key(&*node) || !rng.random_bool(PAUSES) {
             return None;
         }
         let length = rng.random_range(Duration::ZERO..LONGEST_PAUSE);
         let period = sim::elapsed().as_secs() / PAUSE_PERIOD.as_secs();
-        let spent = spent.entry((node, period)).or_default();
+        // Each task of a controller has its own budget. Otherwise, a task that polls would use up all of it.
+        let task = group_of(&node).is_none().then_some(point.task);
+        let spent = spent.entry((node, task, period)).or_default();
         *spent += length;
         (*spent <= PAUSE_PERIOD / 10).then_some(length)
-    };
-    let tasks = "the tasks of controllers and servers";
-    service.world.hold_up(tasks, Gaps::AfterUnlocks("shardkv/src"), Box::new(length));
+    });
+    sim::at_every_pause_point("shardkv/src", move |point| {
+        let Some(length) = length.lock()(point) else { return };
+        labrt::time::sleep(length);
+    });
 }
 
 struct Scenario {

@@ -1,4 +1,4 @@
-//! Delays a solution's tasks between their critical sections. The delays expose code that acts on stale values.
+//! Delays a solution's tasks while they hold no lock. The delays expose code that acts on stale values.
 
 use labrt::time::{self, Duration};
 use labrt::{place, sim};
@@ -18,8 +18,6 @@ pub enum Gaps {
     /// Delays a task just before a lock or channel operation in a source file whose path contains the given string. The
     /// task must hold no lock. It is delayed even if it has just woken up or returned from a call into Raft.
     BeforeSteps(&'static str),
-    /// Like `BetweenLocks`, but also delays a task right after it releases a lock, and even if it holds another one.
-    AfterUnlocks(&'static str),
 }
 
 impl World {
@@ -40,7 +38,6 @@ impl World {
         let when = match gaps {
             Gaps::BetweenLocks(_) => "between two locks",
             Gaps::BeforeSteps(_) => "while they hold no lock",
-            Gaps::AfterUnlocks(_) => "after they release a lock",
         };
         if !self
             .injects(ScenarioFault::HOLD_UP, &format!("from now on, {tasks} are held up {when}"))
@@ -56,11 +53,6 @@ impl World {
             Gaps::BetweenLocks(folder) => sim::at_gaps(folder, move |_| sleep()),
             Gaps::BeforeSteps(folder) => sim::at_gaps_and_wakeups("", move |gap| {
                 if place::is_in(gap.before, folder) {
-                    sleep();
-                }
-            }),
-            Gaps::AfterUnlocks(folder) => sim::at_every_pause_point(folder, move |point| {
-                if point.opening.is_some_and(|opening| !opening.is_wakeup) {
                     sleep();
                 }
             }),
