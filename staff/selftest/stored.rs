@@ -227,9 +227,10 @@ fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
 
         let [before, after] = [stored, file].map(|file| fs::read_to_string(file).unwrap());
         assert_ne!(before, after, "the hunt has not added its own runs");
-        // Each of the hunt's two runs may have repeated one.
-        let changed = before.lines().filter(|run| !after.lines().any(|kept| kept == *run));
-        assert!(changed.count() <= 2, "{after}");
+        // The hunt repeats a batch of runs. On a changed solution, such a run keeps its seed, but loses the choices
+        // that no longer apply. It is dropped only if other runs reach all of its states sooner, which is rare.
+        let seeds = before.lines().filter_map(|run| run.split(',').next());
+        assert!(seeds.filter(|seed| !after.contains(seed)).count() <= 2, "{after}");
     }
 }
 
