@@ -114,6 +114,7 @@ impl Socket {
     /// connection, and the other side might never see the last message.
     pub(crate) fn linger(&mut self) -> io::Result<()> {
         self.tcp.shutdown(Shutdown::Write)?;
+        self.renewal = None;
         self.deadline = Some(Instant::now() + Duration::from_secs(1));
         io::copy(self, &mut io::sink()).map(drop)
     }
