@@ -19,10 +19,10 @@ use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{LogIndex, ServerId};
 
+use crate::faults::effects::Effects;
+use crate::faults::environment::{Environment, Every};
+use crate::faults::injector::FaultInjector;
 use crate::generated::hurry;
-use crate::torture::effects::Effects;
-use crate::torture::environment::{Environment, Every};
-use crate::torture::injector::FaultInjector;
 
 const S0: ServerId = ServerId(0);
 const SEEDS: u64 = 3;

@@ -2,6 +2,7 @@
 //!
 //! - [`generated`] implements each lab part's graded `generated_runs` test. Such a test consists of many short runs.
 //!   The other modules are internal, and their tests are worth no points.
+//! - `faults` has the fault injector, which both `generated` and `torture` use.
 //! - `torture` injects all kinds of faults together, at random.
 //! - `search` tries every combination of a few faults.
 //! - `real` runs servers as real processes, and replays the faults of those runs in the simulation.
@@ -44,6 +45,7 @@
 
 #[cfg(test)]
 mod fault_tests;
+mod faults;
 pub mod generated;
 #[doc(hidden)]
 pub mod real;

@@ -4,8 +4,8 @@ use labrt::rand::seed;
 use labtester::{Cluster, topic};
 
 use super::setting::{Part, background};
-use crate::torture::environment::Environment;
-use crate::torture::injector::{FaultInjector, Lateness, Traps};
+use crate::faults::environment::Environment;
+use crate::faults::injector::{FaultInjector, Lateness, Traps};
 
 /// Injects the same faults as a generated run for part 3D, until [`end`](Self::end) is called.
 ///

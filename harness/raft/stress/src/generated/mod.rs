@@ -56,9 +56,9 @@ pub use self::setting::{Part, pick};
 pub use self::stage::Load;
 use self::stage::Stage;
 pub use self::stepped::RULES_TESTED;
-use crate::torture::injector::FaultInjector;
+use crate::faults::injector::FaultInjector;
 #[doc(hidden)]
-pub use crate::torture::injector::Traps;
+pub use crate::faults::injector::Traps;
 
 /// The virtual time limit of a run. It leaves room for the scenes in which the cluster idles for several minutes.
 const TIME_LIMIT: Duration = Duration::from_mins(10);

@@ -14,8 +14,8 @@ use super::kind::{Kind, OtherFaults};
 use super::scenes::Scene;
 use super::stepped::Case;
 use super::stepped::election::Scenario;
-use crate::torture::environment::{Environment, KV, RAFT};
-use crate::torture::injector::Lateness;
+use crate::faults::environment::{Environment, KV, RAFT};
+use crate::faults::injector::Lateness;
 
 /// A part of a lab. A part's generated runs use only the features that the lab has introduced up to and including that
 /// part.

@@ -14,7 +14,7 @@ use super::chain::Requests;
 use super::interruption::Majorities;
 use super::links::{deliver_early, links};
 use super::setting::{Cuts, Setting};
-use crate::torture::injector::{FaultInjector, Traps};
+use crate::faults::injector::{FaultInjector, Traps};
 
 /// A period that is longer than the election timeout of nearly every solution. If a solution's timeout is longer still,
 /// a scene that waits this long for an election simply has no effect.

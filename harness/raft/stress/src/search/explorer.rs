@@ -25,7 +25,7 @@ use raftapi::{EntryId, LogIndex, Persister, ServerId};
 use super::scope::{self, Scope};
 use super::shape;
 use super::state::{Message, RunState, Sent, Server, hash_of};
-use crate::torture::durability::try_disks;
+use crate::faults::durability::try_disks;
 
 /// The cluster counts as quiet after this long without a new message, disk change or applied entry.
 const QUIET: Duration = Duration::from_millis(250);

@@ -15,7 +15,7 @@ use rand::RngExt as _;
 
 use super::explorer::Explorer;
 use super::scope::Scope;
-use crate::torture::injector::leaders;
+use crate::faults::injector::leaders;
 
 /// Adjusts `setup` for a hunt. The seed determines the cluster size, the network speed, and whether the service takes
 /// snapshots.

@@ -8,10 +8,10 @@ use labtester::kv::{Begun, KvCluster};
 use raftapi::harness::Disk as _;
 use rand::RngExt as _;
 
-use super::environment::{Environment, KV};
-use super::injector::FaultInjector;
 use super::raft::{OLD_MESSAGES, announce, conclude};
 use super::task_leaks;
+use crate::faults::environment::{Environment, KV};
+use crate::faults::injector::FaultInjector;
 
 /// The time within which an operation must complete once a majority is up and connected, regardless of earlier faults.
 const PROGRESS: Duration = Duration::from_secs(20);

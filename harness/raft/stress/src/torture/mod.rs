@@ -1,7 +1,7 @@
 //! Randomized stress tests that inject all kinds of faults together, in an environment chosen by the seed.
 //!
 //! The first phase injects every fault in the `Environment`. The checker enforces all of its rules at each event, and
-//! the `durability` module occasionally restarts a majority of the servers from copies of their disks. In the second
+//! `faults::durability` occasionally restarts a majority of the servers from copies of their disks. In the second
 //! phase, the faults stop for a majority, and that majority must make progress by a deadline. The faults then stop for
 //! all servers. Finally, `kill()` must stop every server.
 //!
@@ -11,16 +11,14 @@
 //! - [`Coverage`](labtester::coverage::Coverage) counts the situations that occurred, for the run's record.
 //! - `events.md` lists the events that expose bugs, the checks, and where each is implemented.
 
-pub(crate) mod durability;
-pub(crate) mod effects;
-pub(crate) mod environment;
-pub(crate) mod injector;
 mod kv;
 mod raft;
 mod task_leaks;
 
 use labrt::time::Duration;
 use labrunner::Lab;
+
+use crate::faults::environment;
 
 pub use kv::kv;
 pub use raft::raft;

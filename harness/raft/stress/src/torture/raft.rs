@@ -15,10 +15,10 @@ use labtester::topic;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use super::durability::try_disks_again;
-use super::environment::{Environment, RAFT};
-use super::injector::{FaultInjector, leaders};
 use super::task_leaks;
+use crate::faults::durability::try_disks_again;
+use crate::faults::environment::{Environment, RAFT};
+use crate::faults::injector::{FaultInjector, leaders};
 
 /// The time that it takes, after the faults end, for all delayed messages to arrive.
 pub(super) const OLD_MESSAGES: Duration = Duration::from_secs(9);

@@ -34,7 +34,7 @@ use super::chain::{Means, Requests};
 use super::links::{HEARTBEAT, MOMENT};
 use super::setting::pick;
 use super::stage::TIMEOUT;
-use crate::torture::injector::{StoppedTasks, Trap, Traps};
+use crate::faults::injector::{StoppedTasks, Trap, Traps};
 
 /// The lab-specific operations that an [`Interruption`] needs.
 pub trait Majorities: Requests {

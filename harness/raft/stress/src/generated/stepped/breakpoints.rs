@@ -13,7 +13,7 @@ use labtester::Cluster;
 use parking_lot::Mutex;
 use raftapi::ServerId;
 
-use crate::torture::injector::{LONGEST_PAUSE, PauseFaults};
+use crate::faults::injector::{LONGEST_PAUSE, PauseFaults};
 
 /// The maximum number of visits by one task to one gap that count as separate breakpoints.
 ///

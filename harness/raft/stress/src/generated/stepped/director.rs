@@ -21,11 +21,11 @@ use raftapi::{EntryId, LogIndex, ServerId};
 use rand::RngExt as _;
 
 use super::network::{DELIVER, Delayed, HANDLING, Pending, SteppedNetwork};
+use crate::faults::injector::Shared;
 use crate::generated::clocks::{LONGEST_JUMP, jump};
 use crate::generated::links::HEARTBEAT;
 use crate::generated::setting::Part;
 use crate::generated::stage::Stage;
-use crate::torture::injector::Shared;
 
 /// The maximum number of rounds of message delivery in one exchange. This is enough for a leader to move `nextIndex`
 /// back by a dozen entries, at one entry per round trip.

@@ -11,7 +11,7 @@
 //! - [`election`] pauses a server's tasks at each point of an election.
 //!
 //! No scene requires the servers to follow its script, so none is penalized merely for behaving differently. Instead,
-//! the checker and the [disk probes](crate::torture::durability) catch bugs by examining applied entries and leaders.
+//! the checker and the [disk probes](crate::faults::durability) catch bugs by examining applied entries and leaders.
 
 mod breakpoints;
 mod director;

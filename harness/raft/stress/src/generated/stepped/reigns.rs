@@ -11,8 +11,8 @@ use raftapi::ServerId;
 
 use super::director::{Director, without};
 use super::network::{DELIVER, Delayed};
+use crate::faults::durability::try_votes;
 use crate::generated::setting::Part;
-use crate::torture::durability::try_votes;
 
 const REIGNS: usize = 30;
 

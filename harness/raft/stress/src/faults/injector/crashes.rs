@@ -19,7 +19,7 @@ use raftapi::{ServerId, Term};
 use rand::RngExt as _;
 
 use super::{FaultInjector, Shared};
-use crate::torture::environment::SLOW_SAVE;
+use crate::faults::environment::SLOW_SAVE;
 
 /// Two saves belong to the same step of a server if they are at most this far apart. No message arrives this quickly.
 pub(super) const ONE_STEP: Duration = Duration::from_micros(50);

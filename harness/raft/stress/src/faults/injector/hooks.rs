@@ -22,8 +22,8 @@ use rand::RngExt as _;
 use super::crashes::Order;
 use super::stragglers::Stragglers;
 use super::{Shared, half_steps, newest_leader};
-use crate::torture::durability::try_disks;
-use crate::torture::environment::{CUT_OFF, Environment, SLOW_APPLY};
+use crate::faults::durability::try_disks;
+use crate::faults::environment::{CUT_OFF, Environment, SLOW_APPLY};
 
 /// How long a call from a service into its Raft server may take to return. This allows for pauses and slow disks.
 const RETURNS: Duration = Duration::from_secs(20);

@@ -11,7 +11,7 @@ use labworld::token::Hold;
 use raftapi::ServerId;
 
 use super::FaultInjector;
-use crate::torture::environment::Every;
+use crate::faults::environment::Every;
 
 impl FaultInjector {
     pub(super) fn drift(&self, server: ServerId) {

@@ -12,7 +12,7 @@ use raftapi::ServerId;
 use rand::RngExt as _;
 
 use super::FaultInjector;
-use crate::torture::environment::Every;
+use crate::faults::environment::Every;
 
 fn involves(server: ServerId) -> impl Fn(ServerId, ServerId) -> bool {
     move |from, to| from == server || to == server
