@@ -62,7 +62,7 @@ pub fn resend(end: &ClientEnd, method: &'static str, request: &[u8]) -> Result<V
 /// Sets the probability that the caller of a [late request](crate::Conditions::late_request) waits for the reply
 /// instead of getting [`NoReply`].
 pub fn await_late_requests(network: &Network, probability: f64) {
-    network.shared.state.lock().patience = probability;
+    network.shared.state.lock().await_late_probability = probability;
 }
 
 /// Once the network has carried `bytes`, makes every failing call take `delay` longer. This limits the cost of

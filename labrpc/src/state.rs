@@ -101,7 +101,7 @@ pub(crate) struct State {
     routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
     /// When a request is late, the probability that its caller waits for the reply instead of getting `NoReply`.
-    pub(crate) patience: f64,
+    pub(crate) await_late_probability: f64,
     pub(crate) keeps_order: bool,
     /// The only messages that may suffer random faults, or `None` if any message may.
     pub(crate) faulty: Option<BTreeSet<MessageId>>,
@@ -212,7 +212,11 @@ impl State {
     /// Decides whether the caller of a late request waits for the reply (`true`) or gets `NoReply` (`false`). `number`
     /// is the request's sequence number on `route`.
     pub(crate) fn is_awaited(&self, route: &Route, number: u64) -> bool {
-        fate::is_awaited(self.link(route.request_link).requests.stream, number, self.patience)
+        fate::is_awaited(
+            self.link(route.request_link).requests.stream,
+            number,
+            self.await_late_probability,
+        )
     }
 
     pub(crate) fn server(&self, id: ServerId) -> Option<&Arc<Server>> {

@@ -365,26 +365,26 @@ fn a_large_snapshot_over_slow_links() {
         cluster.connect(away);
         let mut overtaken = 0;
         for _ in 0..4 {
-            let before = newest_snapshot(cluster);
+            let before = max_snapshot_size(cluster);
             for _ in 0..12 {
                 last =
                     cluster.expect_agreement_on(&cluster.command(), 2, AGREEMENT_LIMIT).max(last);
             }
-            overtaken += u32::from(newest_snapshot(cluster) > before);
+            overtaken += u32::from(max_snapshot_size(cluster) > before);
             cluster.sleep(Duration::from_millis(60));
         }
 
         // The follower must still catch up. The pass counts only if the snapshots really were large, and were replaced
         // in the meantime.
         cluster.expect_applied(last, 3);
-        if overtaken > 1 && newest_snapshot(cluster) > 1_000_000 {
+        if overtaken > 1 && max_snapshot_size(cluster) > 1_000_000 {
             cluster.witness(OVERTAKEN);
         }
     });
 }
 
 /// Returns the size of the largest snapshot on any disk, in bytes.
-fn newest_snapshot(cluster: &Cluster) -> usize {
+fn max_snapshot_size(cluster: &Cluster) -> usize {
     let sizes = cluster.servers().map(|server| cluster.persister(server).snapshot_size());
     sizes.max().unwrap_or_default()
 }

@@ -8,7 +8,7 @@ use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
 use labtester::{Cluster, requirements};
 
-use super::{crash_leaders, expect_recovery, lab_3c, restart};
+use super::{crash_leaders, expect_recovery, lab_3c, restart_and_connect};
 use crate::endings::OUTAGE_SURVIVED;
 
 /// A server that crashes as soon as its vote has arrived does not vote for another candidate in the same term after
@@ -66,7 +66,7 @@ fn crash_after_a_newer_term(cluster: &Cluster) {
 
     // Give the follower time to save, and restart it. The checker fails the run if it comes back in an older term.
     cluster.sleep(SURELY_SAVED + Duration::from_millis(5));
-    restart(cluster, follower);
+    restart_and_connect(cluster, follower);
     cluster.expect_agreement_of(3);
 }
 

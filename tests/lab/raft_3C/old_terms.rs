@@ -8,7 +8,7 @@ use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED};
 use labtester::{Cluster, Failure, titles};
 use raftapi::{LogIndex, ServerId};
 
-use super::{lab_3c, restart};
+use super::{lab_3c, restart_and_connect};
 use crate::endings::OUTAGE_SURVIVED;
 
 /// An entry from an earlier term is not committed by counting replicas. The test plays the scenes of Figure 8, whose
@@ -42,7 +42,7 @@ fn copies_of_an_old_entry_commit_nothing() {
 
             // (c) The servers with the first entry return. One of them is elected, and replicates that entry to a
             // majority. It has no entry from its own term, so it must not commit anything.
-            restart(cluster, a);
+            restart_and_connect(cluster, a);
             cluster.connect(b);
             cluster.expect_one_leader();
             cluster.sleep(ELECTION_TIMEOUT);
@@ -51,12 +51,12 @@ fn copies_of_an_old_entry_commit_nothing() {
             // overwrites the first entry. The checker reports any server that has applied that entry.
             cluster.crash(a);
             cluster.crash(b);
-            restart(cluster, e);
+            restart_and_connect(cluster, e);
             cluster.expect_agreement_of(3);
 
             // The first two restart, and must replace the first entry too.
-            restart(cluster, a);
-            restart(cluster, b);
+            restart_and_connect(cluster, a);
+            restart_and_connect(cluster, b);
             cluster.expect_agreement_of(5);
         });
 }

@@ -10,7 +10,8 @@ use labtester::{Cluster, requirements, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{
-    COMMAND, agree, agree_on_many, lab_3d, restart, restart_all, take_snapshots, with_install,
+    COMMAND, agree, agree_on_many, lab_3d, restart_all, restart_and_connect, take_snapshots,
+    with_install,
 };
 
 /// A snapshot is saved as soon as it is taken, even if no other command follows (Raft 7).
@@ -45,7 +46,7 @@ fn an_acknowledged_snapshot_survives_a_crash() {
                 // It comes back, and crashes and restarts each time its reply to a snapshot is delivered. The leader
                 // believes that reply, so the snapshot must already be on disk. The follower must then catch up.
                 let nemesis = cluster.crash_after_replies("Raft.InstallSnapshot", 1.0);
-                restart(cluster, follower);
+                restart_and_connect(cluster, follower);
                 agree(cluster, 3);
                 drop(nemesis);
             }
@@ -137,12 +138,12 @@ fn ask_for_a_second_vote(cluster: &Cluster) {
 
     // Swap the two leaders. The old one has missed the election, so it campaigns in the term that its successor won.
     cluster.disconnect(new_leader);
-    restart(cluster, old_leader);
+    restart_and_connect(cluster, old_leader);
 
     // The voter must remember its vote and refuse, or that term has two leaders. Restarting it every 100 ms also keeps
     // it from starting an election itself.
     for _ in 0..15 {
-        restart(cluster, voter);
+        restart_and_connect(cluster, voter);
         cluster.sleep(Duration::from_millis(100));
     }
     cluster.connect(new_leader);

@@ -13,7 +13,8 @@ use labtester::{Cluster, Purpose, Resource, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{
-    COMMAND, MISSED, agree, expect_small_states, restart, start_many, take_snapshots, with_install,
+    COMMAND, MISSED, agree, expect_small_states, restart_and_connect, start_many, take_snapshots,
+    with_install,
 };
 
 /// A follower that misses this many commands needs a snapshot: the others take one every ten commands.
@@ -370,7 +371,7 @@ fn a_snapshot_counts_as_a_heartbeat() {
         // A follower falls just behind the leader's snapshot, by a crash or by a disconnection. When it returns, the
         // snapshots that it receives must reset its election timer.
         for _ in 0..3 {
-            follow_snapshots(cluster, Cluster::crash, restart);
+            follow_snapshots(cluster, Cluster::crash, restart_and_connect);
             follow_snapshots(cluster, Cluster::disconnect, Cluster::connect);
         }
     });

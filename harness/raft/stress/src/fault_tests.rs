@@ -344,7 +344,7 @@ fn HoldService() {
 
 #[test]
 fn StopAtGaps() {
-    with_faults(Environment { stopping_gaps: 1.0, ..calm() }, |cluster, injector| {
+    with_faults(Environment { paused_gap_fraction: 1.0, ..calm() }, |cluster, injector| {
         two(cluster);
         let silence = watch_silence(cluster);
         injector.begin();

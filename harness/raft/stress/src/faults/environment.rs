@@ -48,7 +48,7 @@ pub(crate) struct Environment {
     pub(crate) isolate_leader: f64,
     /// The fraction of gaps at which tasks may be paused. A *gap* is a place in the solution's code between two
     /// critical sections. Zero disables these pauses.
-    pub(crate) stopping_gaps: f64,
+    pub(crate) paused_gap_fraction: f64,
     /// A part of the path of the source files in which tasks are paused, if not those of `raft` and `kvraft`.
     pub(crate) paused_sources: Option<&'static str>,
     /// The probability that a server crashes right after a paused task has resumed and saved.
@@ -66,7 +66,7 @@ pub(crate) struct Environment {
     pub(crate) snapshot_lags: Vec<u64>,
     /// The probability that a newly applied entry triggers a durability probe. A probe restarts a majority of the
     /// servers from copies of their disks.
-    pub(crate) tried_on_disks: f64,
+    pub(crate) disk_probe_chance: f64,
     /// The fraction of snapshots that are delayed, so that heartbeats can overtake them.
     pub(crate) slow_snapshots: f64,
     /// The probability that a server crashes between two back-to-back saves. This is the initial value: the crash
@@ -102,7 +102,7 @@ impl Environment {
         let mut drawn = Environment {
             servers: [3, 3, 5, 5, 7][rng.random_range(0..5)],
             conditions: network(rng),
-            tried_on_disks: 0.12,
+            disk_probe_chance: 0.12,
             ..Environment::default()
         };
         drawn.recurs(rng, Situation::CrashesAnyTime, 0.6, 200..2000, 1..1500);
@@ -329,7 +329,7 @@ impl fmt::Display for Environment {
         let servers = [
             often(Situation::Pauses, "pauses"),
             often(Situation::Stalls, "services stall"),
-            share(self.stopping_gaps, "tasks pause between critical sections"),
+            share(self.paused_gap_fraction, "tasks pause between critical sections"),
             share(self.crash_after_pauses, "a server crashes once a paused task has saved"),
             chance(Situation::SlowSaves, "slow saves"),
             chance(Situation::SlowDisk, "saves wait for the disk"),

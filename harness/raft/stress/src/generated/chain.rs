@@ -267,16 +267,18 @@ impl Chain<'_> {
     /// Makes these servers time out in turn, until one is elected. In some solutions, a server refuses to vote until
     /// its own election timeout has expired. So if nobody wins in the first pass, each server gets a second attempt.
     fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
-        let urge = |server: &ServerId| {
+        let force_election = |server: &ServerId| {
             self.time_out(*server);
             self.requests.await_leader(among, MOMENT)
         };
-        let urged = if self.means.clock_jumps { among } else { &[] };
+        let candidates = if self.means.clock_jumps { among } else { &[] };
         let leader = self.requests.await_leader(among, Duration::ZERO);
-        leader.or_else(|| urged.iter().chain(urged).find_map(urge)).or_else(|| {
-            let patience = if self.means.clock_jumps { HEARTBEAT } else { TIMEOUT };
-            self.requests.await_leader(among, patience)
-        })
+        leader.or_else(|| candidates.iter().chain(candidates).find_map(force_election)).or_else(
+            || {
+                let patience = if self.means.clock_jumps { HEARTBEAT } else { TIMEOUT };
+                self.requests.await_leader(among, patience)
+            },
+        )
     }
 
     fn time_out(&self, server: ServerId) {

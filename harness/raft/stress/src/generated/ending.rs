@@ -49,7 +49,7 @@ pub(super) fn play(stage: &mut Stage, rng: &mut Rng) {
     // two random servers in turn.
     servers = stage.cluster.shuffled(rng);
     for &server in servers.iter().take(2) {
-        if stage.crown(server) {
+        if stage.make_leader(server) {
             expect_recovery(stage, &all, rng);
         }
     }

@@ -27,9 +27,11 @@ impl Stage {
     }
 
     /// Tries to make a server the leader, and returns whether it succeeded. All servers must be connected.
-    pub(super) fn crown(&self, server: ServerId) -> bool {
+    pub(super) fn make_leader(&self, server: ServerId) -> bool {
         let all = self.all();
-        if self.wait_for_leader(&all, Duration::ZERO) == Some(server) || self.urge(server, &all) {
+        if self.wait_for_leader(&all, Duration::ZERO) == Some(server)
+            || self.force_election(server, &all)
+        {
             return true;
         }
         // Drop only the requests that are sent to this server. The others still hear from the leader, so this server is
@@ -53,14 +55,14 @@ impl Stage {
     /// Each attempt advances that server's clock, so that the server starts an election.
     pub(super) fn elect(&self, among: &[ServerId]) -> Option<ServerId> {
         self.wait_for_leader(among, Duration::ZERO)
-            .or_else(|| among.iter().copied().find(|server| self.urge(*server, among)))
+            .or_else(|| among.iter().copied().find(|server| self.force_election(*server, among)))
             .or_else(|| self.wait_for_leader(among, 2 * TIMEOUT))
     }
 
     /// Advances a server's clock so that it starts an election immediately. Returns `true` if it is then the leader,
     /// and no server in `among` has a newer term. If this run does not allow clock jumps, does nothing and returns
     /// `false`.
-    pub(super) fn urge(&self, server: ServerId, among: &[ServerId]) -> bool {
+    pub(super) fn force_election(&self, server: ServerId, among: &[ServerId]) -> bool {
         // Try twice, because a server whose term is stale may only learn the newest term from its first attempt.
         self.setting.kind.is_hurried()
             && (0..2).any(|_| {

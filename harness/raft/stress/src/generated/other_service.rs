@@ -17,7 +17,7 @@ impl OtherService {
     /// inject such pauses itself.
     pub fn draw() -> OtherService {
         let mut setting = Setting::draw(seed(), Part::CompactService);
-        setting.environment.stopping_gaps = 0.0;
+        setting.environment.paused_gap_fraction = 0.0;
         setting.environment.crash_after_pauses = 0.0;
         if !matches!(setting.payload, Payload::Many(_)) {
             setting.payload = Payload::Plain;
@@ -31,7 +31,7 @@ impl OtherService {
     pub fn with_pauses_in(mut self, sources: &'static str) -> OtherService {
         let environment = &mut self.0.environment;
         environment.paused_sources = Some(sources);
-        environment.stopping_gaps = 0.3;
+        environment.paused_gap_fraction = 0.3;
         choose_crashes_after_pauses(environment, seed());
         self
     }

@@ -188,7 +188,7 @@ impl Setting {
         }
         if is_costly || kind.is_calm() {
             environment.chances.clear();
-            environment.tried_on_disks = 0.0;
+            environment.disk_probe_chance = 0.0;
         } else {
             choose_delays(&mut environment, part, rng);
             if part.has_crashes() && rng.random_bool(0.3) {
@@ -232,7 +232,7 @@ impl Setting {
     /// Returns `true` if the run checks what would be on disk if a server crashed between two back-to-back saves.
     /// Runs that test a service skip this check, because Lab 3 has already tested the underlying Raft.
     pub(super) fn tries_half_steps(&self) -> bool {
-        self.environment.tried_on_disks > 0.0
+        self.environment.disk_probe_chance > 0.0
             || self.kind == Kind::Stepped && self.part.has_crashes()
     }
 
@@ -281,7 +281,7 @@ pub(super) fn background(seed: u64, servers: usize, has_random_faults: bool) -> 
     choose_crashes_after_pauses(&mut environment, seed);
     // Disable durability probes, which start new servers from copies of the disks. A `Background` is used by another
     // lab, and the new servers would lack that lab's configuration.
-    environment.tried_on_disks = 0.0;
+    environment.disk_probe_chance = 0.0;
     environment
 }
 
@@ -381,7 +381,8 @@ fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bo
     environment.length /= 2;
     // A durability probe restarts a majority from copies of its disks. Service runs need no probes, because Lab 3 has
     // already tested the underlying Raft.
-    environment.tried_on_disks = if part.has_crashes() && !part.is_service() { 0.03 } else { 0.0 };
+    environment.disk_probe_chance =
+        if part.has_crashes() && !part.is_service() { 0.03 } else { 0.0 };
     if !part.has_commands() {
         environment.commands = 0;
     }
@@ -390,14 +391,14 @@ fn limit_faults(environment: &mut Environment, part: Part, has_random_faults: bo
 /// Chooses which of a server's components are slow: its tasks, its disk or its service.
 fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
     if rng.random_bool(0.45) {
-        environment.stopping_gaps = rng.random_range(0.08..0.35);
+        environment.paused_gap_fraction = rng.random_range(0.08..0.35);
     }
     let slow_disks = if part == Part::Persistence { 0.3 } else { 0.2 };
     if part.has_crashes() && rng.random_bool(slow_disks) {
         environment.chances.insert(Situation::SlowDisk, rng.random_range(0.1..0.9));
         // With a slow disk, a buggy server may reply before it has saved its state. To catch this bug, run more
         // durability probes. A probe restarts a majority of the servers from copies of their disks.
-        environment.tried_on_disks *= 5.0;
+        environment.disk_probe_chance *= 5.0;
     }
     if part.has_commands() && rng.random_bool(0.2) {
         environment.longest_apply =
@@ -408,7 +409,7 @@ fn choose_delays(environment: &mut Environment, part: Part, rng: &mut Rng) {
 /// Lab 3 does not need these crashes, since its durability probes examine the disks without stopping a server.
 pub(super) fn choose_crashes_after_pauses(environment: &mut Environment, seed: u64) {
     let rng = &mut Stream::new(seed, "generated/crashes after pauses").fixed_rng();
-    let has_crashes = environment.stopping_gaps > 0.0 && rng.random_bool(0.6);
+    let has_crashes = environment.paused_gap_fraction > 0.0 && rng.random_bool(0.6);
     environment.crash_after_pauses = if has_crashes { 0.7 } else { 0.0 };
 }
 
@@ -433,7 +434,7 @@ fn suit_interruptions(environment: &mut Environment, kind: Kind, rng: &mut Rng) 
     // The scenes either hold back messages or pause specific tasks. If they hold back messages, disable random task
     // pauses. Otherwise, make random pauses rare.
     let holds_messages = matches!(kind, Kind::Interrupted(OtherFaults::None | OtherFaults::Usual));
-    environment.stopping_gaps = if holds_messages { 0.0 } else { 0.02 };
+    environment.paused_gap_fraction = if holds_messages { 0.0 } else { 0.02 };
     // Usually take a snapshot after every applied entry. A scene can then control where a server's log begins by
     // stalling that server's service.
     if holds_messages
@@ -468,7 +469,7 @@ impl fmt::Display for Setting {
         if self.kind.is_hurried() {
             write!(f, "; clocks jump ahead, so timeouts expire early")?;
         }
-        if environment.stopping_gaps > 0.0 {
+        if environment.paused_gap_fraction > 0.0 {
             write!(f, "; tasks are paused between critical sections")?;
         }
         Ok(())
@@ -506,11 +507,11 @@ mod tests {
     #[test]
     fn a_part_uses_no_features_of_later_parts() {
         for setting in settings(Part::Elections).chain(settings(Part::Log)) {
-            let Environment { recurring, chances, snapshots, tried_on_disks, .. } =
+            let Environment { recurring, chances, snapshots, disk_probe_chance, .. } =
                 setting.environment;
             let faults = format!("{recurring:?} {chances:?}");
             assert!(!faults.contains("Crash") && !faults.contains("Slow"), "{faults}");
-            assert!(snapshots.is_none() && tried_on_disks == 0.0);
+            assert!(snapshots.is_none() && disk_probe_chance == 0.0);
         }
         assert!(
             settings(Part::Service).all(|setting| setting.environment.max_raft_state.is_none())

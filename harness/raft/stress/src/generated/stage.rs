@@ -191,7 +191,7 @@ impl Requests for Stage {
     }
 
     fn promote(&mut self, server: ServerId) {
-        self.urge(server, &self.all());
+        self.force_election(server, &self.all());
     }
 
     fn await_leader(&self, among: &[ServerId], patience: Duration) -> Option<ServerId> {

@@ -113,7 +113,7 @@ impl FaultInjector {
     /// has acknowledged. After such a save, the tester picks a majority that includes this server, and checks that the
     /// majority still has the last applied entry on disk.
     pub(super) fn try_disks_that_shrink(&self, server: ServerId) {
-        if self.shared.environment.tried_on_disks == 0.0 {
+        if self.shared.environment.disk_probe_chance == 0.0 {
             return;
         }
         let (shared, fate) =
@@ -183,7 +183,7 @@ impl FaultInjector {
                 && rng.random_bool(probability)
                 && choices.fault(Verb::Strike, || format!("{server}, between two saves"))
             {
-                if shared.environment.tried_on_disks > 0.0 {
+                if shared.environment.disk_probe_chance > 0.0 {
                     shared.try_disks_soon(server);
                 }
                 shared.crash_here(server, Situation::CrashesAtSave);

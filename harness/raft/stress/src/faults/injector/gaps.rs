@@ -92,19 +92,19 @@ impl FaultInjector {
     /// between critical sections, and with probability `wakeups` when the task wakes up. Returns `None` if the
     /// environment does not pause tasks.
     pub(crate) fn traps(&self, wakeups: f64) -> Option<Traps> {
-        let stops_tasks = self.shared.environment.stopping_gaps > 0.0;
+        let stops_tasks = self.shared.environment.paused_gap_fraction > 0.0;
         stops_tasks.then(|| Traps { shared: Arc::clone(&self.shared), wakeups })
     }
 
     pub(super) fn stop_at_gaps(&self) {
-        if self.shared.environment.stopping_gaps == 0.0 {
+        if self.shared.environment.paused_gap_fraction == 0.0 {
             return;
         }
         let stops = Arc::new(Stops {
             shared: Arc::clone(&self.shared),
             faults: PauseFaults::new(&self.cluster),
             budget: Mutex::default(),
-            sites: Sites::new(stream("torture/gaps"), self.shared.environment.stopping_gaps),
+            sites: Sites::new(stream("torture/gaps"), self.shared.environment.paused_gap_fraction),
             bells: Mutex::new(vec![None; self.cluster.len()]),
             resumed_at: Mutex::new(vec![None; self.cluster.len()]),
         });

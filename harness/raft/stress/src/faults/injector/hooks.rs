@@ -86,7 +86,7 @@ impl Hooks for ApplyFaults {
         if self.highest.fetch_max(id.index.0, Ordering::Relaxed) < id.index.0 {
             self.shared.suspects.on_first_apply(&cluster, server, id, command);
             let rng = stream("torture/disks");
-            if rng.at(id.index.0).random_bool(self.shared.environment.tried_on_disks) {
+            if rng.at(id.index.0).random_bool(self.shared.environment.disk_probe_chance) {
                 try_disks(&cluster, &self.shared.coverage, server, id, command, rng);
             }
             self.maybe_isolate(server, id.index);
@@ -111,7 +111,7 @@ impl Hooks for ApplyFaults {
         let Environment { recurring, chances, has_pauses, .. } = &self.shared.environment;
         *has_pauses
             || recurring.contains_key(&Situation::Pauses)
-            || self.shared.environment.stopping_gaps > 0.0
+            || self.shared.environment.paused_gap_fraction > 0.0
             || chances.contains_key(&Situation::SlowSaves)
             || chances.contains_key(&Situation::SlowDisk)
             || !self.shared.environment.clocks_are_right()

@@ -38,7 +38,7 @@ pub(in crate::generated) fn comeback(
     stage.load.release();
     stage.write(&all, rng.random_range(0..4), rng);
     // Sometimes let the server lead before it leaves, so that it has stale leader state when it is elected again.
-    if rng.random_bool(0.5) && stage.crown(server) {
+    if rng.random_bool(0.5) && stage.make_leader(server) {
         stage.load.ask(server, rng);
     }
     if let Some(leader) = stage.wait_for_leader(&all, TIMEOUT) {
@@ -93,7 +93,7 @@ pub(in crate::generated) fn comeback(
     if stage.maybe_restart(server, 0.3, rng) {
         stage.injector.shared.coverage.met(Situation::CrashesComingBack);
     }
-    if stage.crown(server) {
+    if stage.make_leader(server) {
         stage.load.release();
         stage.load.give(server, u64::from(held.is_some()), rng);
         stage.cluster.sleep(2 * stage.round_trip());
