@@ -90,8 +90,8 @@ impl fmt::Display for NetEventKind {
 
 type Observer = dyn Fn(&NetEvent<'_>) + Send + Sync;
 
-/// An append-only linked list of observers. It can be read without a lock, which matters because an observer may block
-/// or add another observer while the list is being traversed.
+/// An append-only linked list of observers. It can be read without a lock, which matters because an observer may add
+/// another observer while the list is being traversed.
 #[derive(Default)]
 struct Observers(OnceLock<Box<(Box<Observer>, Observers)>>);
 

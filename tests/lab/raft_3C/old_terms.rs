@@ -14,7 +14,7 @@ use crate::endings::OUTAGE_SURVIVED;
 /// An entry from an earlier term is not committed by counting replicas. The test plays the scenes of Figure 8, whose
 /// S1 to S5 are called `a` to `e` here (Raft 5.4.2).
 #[test]
-#[expect(clippy::many_single_char_names, reason = "they are named as in the figure")]
+#[expect(clippy::many_single_char_names, reason = "`a` to `e` stand for the figure's S1 to S5")]
 fn copies_of_an_old_entry_commit_nothing() {
     lab_3c("Figure 8, scene by scene")
         .worth(1, &[OUTAGE_SURVIVED, LEADER_REPLACED])

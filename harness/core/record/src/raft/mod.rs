@@ -1,7 +1,7 @@
 //! The Raft-specific types in recordings and reports.
 //!
-//! They live here because they are part of the stored format. Only the Raft kit interprets them: the rest of the core
-//! does not refer to any role or extension.
+//! They live here because they are part of the stored format. Only the Raft kit produces and checks them. The rest of
+//! the core just displays them.
 
 pub mod hints;
 pub mod titles;
