@@ -96,15 +96,11 @@ fn find() -> Option<NonNull<Keys>> {
         let headers = unsafe { slice::from_raw_parts(info.dlpi_phdr, info.dlpi_phnum.into()) };
         let header = headers.iter().find(|header| header.p_type == libc::PT_TLS);
         let size = header.and_then(|header| usize::try_from(header.p_memsz).ok()).unwrap_or(0);
-        let first = block.cast::<u8>().align_offset(align_of::<Keys>());
-        let offsets =
-            (first..size.saturating_sub(size_of::<Keys>() - 1)).step_by(align_of::<Keys>());
-        // SAFETY: each address is aligned, and lies within this thread's block. The block also contains padding. The
-        // reads are volatile, so that the compiler makes no assumptions about the padding's value.
-        search.found = unsafe {
-            let mut addresses = offsets.map(|offset| block.byte_add(offset).cast::<Keys>());
-            addresses.find(|address| address.read_volatile() == search.wanted)
-        };
+        let wanted = search.wanted.as_ptr().cast();
+        // SAFETY: this thread's block is `size` bytes long. libc does the search because the block contains padding
+        // and other uninitialized bytes, which Rust code must not read as integers.
+        let found = unsafe { libc::memmem(block.as_ptr(), size, wanted, size_of::<Keys>()) };
+        search.found = NonNull::new(found.cast::<Keys>()).filter(|keys| keys.is_aligned());
         search.found.is_some().into()
     }
 
