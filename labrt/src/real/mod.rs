@@ -239,20 +239,39 @@ fn start(
     spawned_at: &'static Location<'static>,
     job: Job,
 ) {
-    let home = run.node(node);
-    if !home.enter() {
-        return;
-    }
+    let Some(task) = LiveTask::new(&run, node) else { return };
     let serial = run.spawned.fetch_add(1, Relaxed);
-    run.live.fetch_add(1, SeqCst);
-    let nodes = vec![home.clone()];
-    let context = Context { run: run.clone(), serial, name, spawned_at, nodes, last_panic: None };
-    context.start(run.config.stack_size, move || {
-        home.wait_while_paused();
-        task::run(job, if home.is_alive() { Signal::Run } else { Signal::Kill });
-        run.live.fetch_sub(1, SeqCst);
-        home.leave();
+    let (nodes, stack_size) = (vec![task.home.clone()], run.config.stack_size);
+    let context = Context { run, serial, name, spawned_at, nodes, last_panic: None };
+    context.start(stack_size, move || {
+        task.home.wait_while_paused();
+        task::run(job, if task.home.is_alive() { Signal::Run } else { Signal::Kill });
+        drop(task);
     });
+}
+
+/// Counts a task in its run and its node until dropped, which also happens if the task's thread cannot be started.
+struct LiveTask {
+    run: Arc<Run>,
+    home: Arc<Node>,
+}
+
+impl LiveTask {
+    /// Returns `None` if the node is dead.
+    fn new(run: &Arc<Run>, node: NodeId) -> Option<Self> {
+        let home = run.node(node);
+        home.enter().then(|| {
+            run.live.fetch_add(1, SeqCst);
+            LiveTask { run: run.clone(), home }
+        })
+    }
+}
+
+impl Drop for LiveTask {
+    fn drop(&mut self) {
+        self.run.live.fetch_sub(1, SeqCst);
+        self.home.leave();
+    }
 }
 
 /// Records a panic of this task. Returns the line that the panic hook prints, which includes the time and the task.

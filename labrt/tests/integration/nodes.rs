@@ -450,6 +450,16 @@ fn thread_exhaustion_is_distinct_from_other_panics() {
 }
 
 #[test]
+fn a_task_whose_thread_cannot_start_is_not_waited_for() {
+    let outcome = run(Config { engine: Engine::Real, ..Config::with_seed(1) }, || {
+        // std refuses this name, which makes one spawn fail without exhausting the system's threads.
+        drop(thread::Builder::new().name("\0".into()).spawn(|| ()));
+    });
+    assert!(outcome.result.is_err());
+    assert_eq!(outcome.report.warnings, [""; 0]);
+}
+
+#[test]
 fn an_exit_ends_every_task_of_its_node() {
     use labrt::sim::{self, Config, Engine};
     for engine in [Engine::Simulated, Engine::Real] {
