@@ -1,15 +1,12 @@
 //! Defines `RunRecord`, which extends the older [`Record`] with the additional fields that reports and the grader need.
 
-mod stored;
-
 use std::io;
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::stored::HAPPENED;
-use self::stored::Stored;
+use crate::compat::stored::Stored;
 use crate::record::{Record, append_line};
 use crate::stop::Stop;
 

@@ -7,8 +7,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, DoesNotRepeat, RunRecord};
 use crate::record::Record;
+use crate::run_record::{Cause, DoesNotRepeat, RunRecord};
 
 const VERSION: u32 = 2;
 
@@ -19,7 +19,7 @@ const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
 const AT_HOME: &str = "for the student's machine:";
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Stored {
+pub(crate) struct Stored {
     version: Option<u32>,
     #[serde(flatten)]
     record: Record,

@@ -1,10 +1,13 @@
-//! Items that are kept only so that code written for earlier releases still compiles.
+//! Items that are kept for the code and the stored records of earlier releases.
+
+pub(crate) mod stored;
 
 use serde::{Deserialize, Serialize};
 
+use self::stored::HAPPENED;
 use crate::order::{from_line, to_line};
 use crate::record::{About, Record};
-use crate::run_record::{HAPPENED, RunRecord};
+use crate::run_record::RunRecord;
 
 /// The equivalent of `Answer` for version 1 records. `Message` and `Answer` can parse each other's lines.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
