@@ -8,21 +8,25 @@ use std::cell::Cell;
 use std::mem;
 use std::panic::{Location, PanicHookInfo};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use crate::guard::Section;
-use crate::hook::Panic;
-pub use crate::hook::set_panic_hook;
+pub use crate::hook::{Panic, set_panic_hook};
 use crate::kernel;
 use crate::mode::{Mode, mode};
 use crate::place::file_line;
 pub use crate::stack::{call_stack, frames_of_lab_code};
 
-/// The separator between a panic message and the workspace line that led to the panic.
-///
-/// If a panic occurs inside std or a third-party crate, labrt extends the panic message. It appends this separator and
-/// the location of the innermost caller in the workspace. This works only if the binary has line numbers.
-pub const IN_A_CALL_AT: &str = ", in a call at ";
+/// Makes the current run store its fatal panic in `slot`. A run's [`Failure`](crate::sim::Failure) has only part of it.
+#[track_caller]
+pub fn keep_fatal_panic(slot: Arc<OnceLock<Panic>>) {
+    crate::harness_only!("blame::keep_fatal_panic");
+    if mode() == Mode::Real {
+        crate::real::keep_fatal_panic(slot);
+    } else {
+        kernel::with(|kernel| kernel.panic_slot = slot);
+    }
+}
 
 /// The reason why a task is stuck. If the watchdog knows the reason when it fails a run, this value becomes the
 /// failure's payload.
@@ -80,8 +84,8 @@ impl Drop for Claim {
             // There may be no recorded panic, because a killed task also unwinds through this guard.
             let Some((panic, _)) = kernel.panics.last_mut() else { return };
             let Some(place) = panic.place.take_if(|place| !is_in_workspace(place)) else { return };
-            let message = panic.message.split(IN_A_CALL_AT).next().unwrap_or_default();
-            panic.message = format!("{message}, at {place}");
+            panic.message = format!("{}, at {place}", panic.message);
+            panic.caller = None;
             panic.place = Some(file_line(self.0));
         });
     }
@@ -90,18 +94,15 @@ impl Drop for Claim {
 /// Collects the message, location and backtrace of the panic that the hook is handling.
 pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     let place = PLACE.take().or(info.location()).map(file_line);
-    let mut message = kernel::panic_message(info.payload());
+    let message = kernel::panic_message(info.payload());
 
     // Failed harness checks panic with a custom payload instead of a string, and do not need a backtrace.
     let needs_backtrace =
         info.payload_as_str().is_some() && matches!(mode(), Mode::Simulated | Mode::Real);
     let backtrace = needs_backtrace.then(|| Arc::new(Backtrace::force_capture()));
-    if place.as_deref().is_some_and(|place| !is_in_workspace(place))
-        && let Some(caller) = backtrace.as_deref().and_then(caller)
-    {
-        message = format!("{message}{IN_A_CALL_AT}{caller}");
-    }
-    Panic { message, place, backtrace }
+    let is_in_a_library = place.as_deref().is_some_and(|place| !is_in_workspace(place));
+    let caller = backtrace.as_deref().filter(|_| is_in_a_library).and_then(caller);
+    Panic { message, place, caller, backtrace }
 }
 
 /// Returns the `file:line` of a backtrace's innermost workspace frame. Frames without a line number are skipped.

@@ -20,30 +20,40 @@ use crate::real;
 use crate::stack::{call_stack, frames_of_lab_code};
 
 /// The details of a panic, as recorded by the panic hook.
-#[derive(Clone)]
-pub(crate) struct Panic {
-    pub(crate) message: String,
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Panic {
+    /// The text that was passed to `panic!`.
+    pub message: String,
     /// The source line, as `file:line`.
-    pub(crate) place: Option<String>,
+    pub place: Option<String>,
+    /// If `place` is in std or a third-party crate, the innermost calling line in the workspace. It is known only if
+    /// the binary has line numbers.
+    pub caller: Option<String>,
     /// The backtrace, whose symbols are resolved only if needed. This is `None` for a panic raised by a failed harness
     /// check.
-    pub(crate) backtrace: Option<Arc<Backtrace>>,
+    pub backtrace: Option<Arc<Backtrace>>,
 }
 
 impl Panic {
     /// Returns the message and the source line to report. If a library panicked, the line is in the library's caller.
     fn as_reported(&self) -> (String, &str) {
         let place = self.place.as_deref().unwrap_or_default();
-        match self.message.rsplit_once(blame::IN_A_CALL_AT) {
-            Some((message, caller)) => (format!("{message}, at {place}"), caller),
+        match &self.caller {
+            Some(caller) => (format!("{}, at {place}", self.message), caller),
             None => (self.message.clone(), place),
         }
+    }
+
+    pub(crate) fn message_with_caller(&self) -> String {
+        let caller = self.caller.as_ref().map(|caller| format!(", in a call at {caller}"));
+        self.message.clone() + &caller.unwrap_or_default()
     }
 }
 
 impl fmt::Display for Panic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)?;
+        f.write_str(&self.message_with_caller())?;
         self.place.iter().try_for_each(|place| write!(f, ", at {place}"))
     }
 }
@@ -95,7 +105,7 @@ pub fn set_panic_hook() {
     }));
 }
 
-/// Describes a destructor panic that is about to abort the process, in a format that the supervisor recognizes.
+/// Describes a destructor panic that is about to abort the process, in the format of `labsupervisor`'s `compat`.
 ///
 /// If the destructor was running because of an earlier panic, the first line describes that earlier panic. The
 /// remaining lines are indented, and become the hint in the failure report.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use labrecord::words::clip;
-use labrecord::{Cause, Record, RenderOptions, Rendered, RunRecord, Seed, Verdict, shell};
+use labrecord::{Cause, Record, RenderOptions, Rendered, RunRecord, Seed, Verdict};
 use labsupervisor::process::run_captured;
 
 use super::binary::Binary;
@@ -113,7 +113,7 @@ impl Examiner<'_> {
         let stem = outputs::stem(failed);
         // One record can cover a batch of runs, whose seeds are derived from the record's seed. The runner names its
         // output files after the seed of the run that failed. That seed may differ from `failed.seed`.
-        let seed = seed_to_rerun(failed);
+        let seed = failed.details.failing_seed.unwrap_or(failed.seed);
         let own_stem = outputs::stem(&Record { seed, ..failed.base.clone() });
         let path = |ending| PathBuf::from(format!("target/lab/{own_stem}.{ending}"));
         for place in ["target", "target/lab"] {
@@ -149,20 +149,10 @@ impl Examiner<'_> {
             bail!("{}; its last output was {:?}", end.words(&limits), clip(last_line, 300));
         };
         let mut again: RunRecord = serde_json::from_str(last)?;
-        // Check that the rerun failed in the same way. Shrinking changes the `observed` text, so for a shrunk run,
-        // compare the trace instead: the record keeps the original run's trace.
-        let observed =
-            |record: &RunRecord| Some(record.report.as_ref()?.observed.lines().next()?.to_owned());
-        let is_same = match again.shrunk {
-            // Do not compare messages if the binary is readable. A readable binary can load its own debug symbols,
-            // which the binary in the graded run could not. If a library panics, the symbols add the calling line to
-            // the message.
-            _ if binary.is_readable() => {
-                again.trace == failed.trace && again.verdict == failed.verdict
-            }
-            Some(_) => again.trace == failed.trace && again.signature == failed.signature,
-            None => observed(&again) == observed(failed),
-        };
+        // The record of a shrunk run keeps the original run's trace. A readable binary can load its own debug symbols,
+        // which the graded one could not, so it may know a better place for the signature.
+        let is_same = (&again.trace, again.verdict) == (&failed.trace, failed.verdict)
+            && (binary.is_readable() || again.signature == failed.signature);
         if again.report.is_none() || !is_same || again.does_not_repeat.is_some() {
             return Ok(None);
         }
@@ -193,13 +183,6 @@ impl Examiner<'_> {
     }
 }
 
-/// Returns the seed in the `rerun` command of a failure.
-fn seed_to_rerun(failed: &RunRecord) -> Seed {
-    let words = failed.report.iter().flat_map(|report| report.rerun.split_whitespace());
-    let seed = words.filter_map(shell::variable).find(|(name, _)| *name == "LAB_SEED");
-    seed.and_then(|(_, value)| value.parse().ok()).unwrap_or(failed.seed)
-}
-
 /// Returns `true` if a run may have hit a resource limit: its process died, or there was no room for another task's
 /// stack.
 fn may_have_hit_a_limit(record: &RunRecord) -> bool {
@@ -208,8 +191,7 @@ fn may_have_hit_a_limit(record: &RunRecord) -> bool {
 
 /// Returns `true` if the point of failure depends on how much memory is available. A replay of such a run may differ.
 pub(super) fn depends_on_the_machine(failed: &RunRecord) -> bool {
-    may_have_hit_a_limit(failed)
-        || failed.report.as_ref().is_some_and(|report| report.title == labrecord::TOO_MUCH_MEMORY)
+    may_have_hit_a_limit(failed) || failed.is_out_of_memory()
 }
 
 fn contents(file: File) -> Result<String> {

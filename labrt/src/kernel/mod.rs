@@ -24,7 +24,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::mem::ManuallyDrop;
 use std::panic::Location;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use crate::budget::heap;
@@ -201,6 +201,8 @@ pub(crate) struct Kernel {
     /// The panic that failed the run, and the task that raised it. If a destructor later aborts the process during
     /// teardown, the abort message reports this panic.
     pub(crate) fatal_panic: Option<(Panic, Option<TaskInfo>)>,
+    /// Where the harness wants a copy of the fatal panic.
+    pub(crate) panic_slot: Arc<OnceLock<Panic>>,
     /// Nodes that the running task or event has asked to kill.
     pub(crate) kill_requests: Vec<NodeId>,
     pub(crate) warnings: BTreeSet<String>,
@@ -247,6 +249,7 @@ impl Kernel {
             failure: None,
             panics: Vec::new(),
             fatal_panic: None,
+            panic_slot: Arc::default(),
             kill_requests: Vec::new(),
             warnings: BTreeSet::new(),
             locked_calls: BTreeSet::new(),
@@ -491,7 +494,10 @@ impl Kernel {
         let fatal = self.panics.iter().rfind(|(panic, _)| is_fatal(panic));
         self.fatal_panic = fatal.or(self.panics.last()).cloned();
         let (message, place, task) = match self.fatal_panic.clone() {
-            Some((Panic { message, place, .. }, task)) => (message, place, task),
+            Some((panic, task)) => {
+                let _ = self.panic_slot.set(panic.clone());
+                (panic.message_with_caller(), panic.place, task)
+            }
             None => (said.unwrap_or_else(|| "a task panicked".to_owned()), None, None),
         };
         self.fail(FailureKind::Panic, message);

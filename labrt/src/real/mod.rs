@@ -9,8 +9,8 @@ mod wait;
 use std::any::Any;
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe, Location};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -47,6 +47,8 @@ struct Run {
     spawned: AtomicU64,
     live: AtomicUsize,
     failure: Mutex<Option<Failure>>,
+    /// Where the harness wants a copy of the fatal panic.
+    panic_slot: Mutex<Arc<OnceLock<Panic>>>,
     /// The callback installed by [`tap_real`](crate::sim::tap_real).
     tap: Mutex<Option<Parcel>>,
     locals: Mutex<Locals>,
@@ -284,20 +286,25 @@ pub(crate) fn note_panic(panic: Panic) -> String {
     })
 }
 
+pub(crate) fn keep_fatal_panic(slot: Arc<OnceLock<Panic>>) {
+    with(|context| *context.run.panic_slot.lock() = slot);
+}
+
 /// Fails the run because this task panicked with `payload`.
 pub(crate) fn fail_with_panic(payload: Box<dyn Any + Send>) {
     with(|context| {
         let noted = context.last_panic.take();
-        let (Panic { message, place, .. }, task) = noted.unwrap_or_else(|| {
+        let (panic, task) = noted.unwrap_or_else(|| {
             let message = kernel::panic_message(&*payload);
-            (Panic { message, place: None, backtrace: None }, context.info())
+            (Panic { message, ..Panic::default() }, context.info())
         });
+        let _ = context.run.panic_slot.lock().set(panic.clone());
         context.run.failure.lock().get_or_insert(Failure {
             kind: FailureKind::Panic,
             at: context.run.started.elapsed(),
             task: Some(task),
-            message,
-            place,
+            message: panic.message_with_caller(),
+            place: panic.place,
             payload: Some(payload),
             tasks: Vec::new(),
         });
@@ -324,6 +331,7 @@ pub(crate) fn run(
         spawned: AtomicU64::new(0),
         live: AtomicUsize::new(0),
         failure: Mutex::new(None),
+        panic_slot: Mutex::default(),
         tap: Mutex::new(None),
         locals: Mutex::default(),
     });

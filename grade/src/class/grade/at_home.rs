@@ -39,7 +39,7 @@ fn why_it_may_pass(record: &RunRecord) -> Option<&'static str> {
             "this seed may pass: std's threads, clock and hash order differ between machines, and a thread is noticed \
              only if it calls labrt before the run ends. `cargo lint` finds them on any system",
         ),
-        Verdict::Stuck if record.report.as_ref()?.title == labrecord::TOO_MUCH_MEMORY => None,
+        Verdict::Stuck if record.is_out_of_memory() => None,
         Verdict::Stuck if record.cause == Some(Cause::StuckTask) => {
             Some("this seed may pass: the limit is real time, and your machine may be faster")
         }

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use std::{io, slice};
 
-use labrecord::{DoesNotRepeat, Order, Seed, TOO_MUCH_MEMORY, Verdict};
+use labrecord::{DoesNotRepeat, Order, Seed, Verdict};
 use labsupervisor::clock::{LONGEST_SEED, Stopwatch};
 use labsupervisor::event::{Event, Failed, Job, Pending, Running, Session};
 use labsupervisor::loops::{Loops, Watch};
@@ -72,9 +72,7 @@ impl Supervisor<'_> {
         {
             // The first worker died, but the rerun passed. If the OS killed that worker or an allocation failed, the
             // parallel seeds may just have needed too much memory, so print a warning. Any other death fails the test.
-            let is_out_of_memory =
-                record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
-            if !first.lacks_verdict && !is_out_of_memory {
+            if !first.lacks_verdict && !record.is_out_of_memory() {
                 let compare = format!("LAB_CHECK=determinism cargo test {test} -- --exact");
                 record.does_not_repeat = Some(DoesNotRepeat::new(DIED_ONCE.to_owned(), compare));
                 return Ok(Some(first));

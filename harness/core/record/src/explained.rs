@@ -5,6 +5,8 @@
 
 use std::fmt;
 
+use crate::compat::stored;
+use crate::finding::choose;
 use crate::layout::{command_line, labelled_line, wrap};
 use crate::record::{Record, SHOWN_BY_VIEW, effort_line};
 use crate::report::{Report, Verdict};
@@ -163,10 +165,12 @@ impl Conclusion {
         }
         if let Some(earlier) = &record.earlier {
             conclusion.earlier = Some(labelled_line("earlier", &earlier.to_string()));
-            // The hint in the record quotes the earlier violation, so that the hint makes sense without the rest of the
-            // report. Remove the quotation here, because the report's `earlier` line shows the same text.
-            let quotation = format!("; the run shows: {}", earlier.text);
-            conclusion.report.hint = report.hint.replace(&quotation, "");
+            // The record's hint includes its evidence, which a report would then show twice.
+            let choice = choose(&record.details.findings);
+            conclusion.report.hint = match choice.earlier {
+                Some(shown) => choice.hint(Some(shown)),
+                None => stored::without_quotation(&report.hint, &earlier.text),
+            };
         }
         conclusion.advice = advice::of(record).map(|advice| labelled_line("advice", &advice));
         conclusion.replay = replay.map(|replay| command_line("replay", replay));

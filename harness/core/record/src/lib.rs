@@ -22,6 +22,8 @@
 mod advice;
 mod compat;
 mod explained;
+#[doc(hidden)]
+pub mod finding;
 mod layout;
 #[doc(hidden)]
 pub mod mit;
@@ -62,12 +64,12 @@ pub use quorum::Quorum;
 #[doc(hidden)]
 pub use record::{About, GRADED_ELSEWHERE, ViewViolation};
 pub use record::{NOT_CHECKED, Record, SHOWN_BY_VIEW, effort_line, fail_line};
-#[doc(hidden)]
-pub use report::{
-    BLOCKED_HINT, LOCKED_WAIT, LOCKS_HINT, STUCK_TASK, TOO_LONG, TOO_MANY_TASKS, TOO_MUCH_MEMORY,
-};
 pub use report::{ENDLESS_OPERATION, Report, SLOW_OPERATION, Verdict};
+#[doc(hidden)]
+pub use report::{LOCKED_WAIT, LOCKS_HINT, STUCK_TASK, TOO_LONG, TOO_MANY_TASKS, TOO_MUCH_MEMORY};
 pub use run_record::{Cause, DoesNotRepeat, RunRecord};
+#[doc(hidden)]
+pub use run_record::{Details, Stall};
 pub use seed::Seed;
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 #[doc(hidden)]

@@ -130,6 +130,14 @@ impl Run {
         self.operations.append(&mut operations);
     }
 
+    /// Gives the recording the hint that was chosen for the run's report.
+    #[doc(hidden)]
+    pub fn copy_hint(&mut self, record: &crate::Record) {
+        if let Some((verdict, report)) = self.verdict.as_mut().zip(record.report.as_ref()) {
+            verdict.hint.clone_from(&report.hint);
+        }
+    }
+
     /// Records that the linearizability check ran out of budget, so some operations have no linearization point.
     #[doc(hidden)]
     pub fn note_undecided_history(&mut self) {

@@ -26,10 +26,6 @@ pub const TOO_MANY_TASKS: &str = "too many tasks";
 /// The failure title for a stuck task, which the watchdog detects in real time.
 pub const STUCK_TASK: &str = "a task is stuck";
 
-/// The hint for a task that is blocked in the operating system. It is printed after the word "check".
-pub const BLOCKED_HINT: &str = "for a Mutex, RwLock, Condvar, mpsc channel or sleep from std: only one task runs at a \
-    time, so waiting there stops them all";
-
 /// The failure title for a run that exceeds its heap limit.
 pub const TOO_MUCH_MEMORY: &str = "too much memory";
 

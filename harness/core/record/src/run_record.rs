@@ -7,7 +7,9 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::compat::stored::Stored;
+use crate::finding::Finding;
 use crate::record::{Record, append_line};
+use crate::seed::Seed;
 use crate::stop::Stop;
 
 /// The result of running one test on one seed.
@@ -60,6 +62,32 @@ pub struct RunRecord {
     /// is never stored.
     #[doc(hidden)]
     pub cpu_seconds: Option<f64>,
+    #[doc(hidden)]
+    pub details: Details,
+}
+
+/// The facts behind a report's text. Workers send them to their supervisors. Files have only the text, from which
+/// `compat` recovers what it can.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Details {
+    /// Everything that was passed to [`RunRecord::conclude`], after the failed check's own hint.
+    pub(crate) findings: Vec<Finding>,
+    /// The seed of the run that failed, if the record's own seed stands for a batch that began with another run.
+    pub failing_seed: Option<Seed>,
+    /// `None` unless the run could not go on.
+    pub stall: Option<Stall>,
+}
+
+/// A reason outside the simulation why a run could not go on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Stall {
+    /// The run exceeded its heap limit, or an allocation failed.
+    OutOfMemory,
+    /// A task was blocked in the operating system.
+    Blocked,
 }
 
 /// A failure cause that is more specific than the run's [`Verdict`](crate::Verdict).
@@ -114,6 +142,7 @@ impl RunRecord {
             does_not_repeat: None,
             at_home: None,
             cpu_seconds: None,
+            details: Details::default(),
         }
     }
 
@@ -123,13 +152,19 @@ impl RunRecord {
         matches!(self.cause, Some(Cause::Unwritten { .. }))
     }
 
+    /// Returns `true` if the run failed for lack of memory.
+    #[doc(hidden)]
+    pub fn is_out_of_memory(&self) -> bool {
+        self.details.stall == Some(Stall::OutOfMemory)
+    }
+
     /// Appends the record to a file as one line of JSON.
     ///
     /// # Errors
     ///
     /// Returns an error if the file cannot be written.
     pub fn append_to(&self, file: &Path) -> io::Result<()> {
-        append_line(file, serde_json::to_string(self)?)
+        append_line(file, serde_json::to_string(&Stored::for_a_file(self.clone()))?)
     }
 }
 

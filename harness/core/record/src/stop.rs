@@ -3,10 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 use crate::time::Micros;
 
 /// A point at which to stop in a debugger: a server or client, and a virtual time. It is written as `S1@2.996`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stop {
     /// The node's name, such as `S1`, `G2.S0` or `C3`.
     pub node: String,

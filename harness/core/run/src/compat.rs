@@ -1,7 +1,14 @@
 //! Compatibility with code and replay files from earlier releases: deprecated aliases, old test names and old failure
 //! titles.
 
+use std::time::Duration;
+
+use labrecord::finding::{Finding, Source};
+use labrecord::model::micros;
+use labrecord::{EarlierViolation, Record};
+
 use crate::Test;
+use crate::kit::Analysis;
 use crate::method::HuntTarget;
 
 /// The former name of [`HuntTarget`].
@@ -15,6 +22,30 @@ impl Test {
     pub const fn points(self, points: u32) -> Test {
         Test { points, ..self }
     }
+}
+
+/// Lets a user's kit edit the record, and returns those edits as findings. `lock` is the warning about a blocking lock.
+pub(crate) fn findings_of(
+    analysis: &mut dyn Analysis,
+    record: &mut Record,
+    lock: Option<&String>,
+) -> Vec<Finding> {
+    let hint = |record: &Record| record.report.as_ref().map(|report| report.hint.clone());
+    let original = hint(record);
+    if analysis.explain(record).names_lock {
+        record.warnings.retain(|warning| Some(warning) != lock);
+    }
+    let violation = |text| Finding::shown(Source::Violation, "", text);
+    let edited = hint(record).filter(|hint| Some(hint) != original.as_ref());
+    let earlier = record.earlier.take().map(|EarlierViolation { virtual_seconds, text }| {
+        let at = Duration::try_from_secs_f64(virtual_seconds).unwrap_or_default();
+        Finding { at: Some(micros(at)), ..violation(text) }
+    });
+    edited
+        .map(|hint| Finding { hint, ..violation(String::new()) })
+        .into_iter()
+        .chain(earlier)
+        .collect()
 }
 
 /// Old test names in `torture_directed`, each paired with the current test that runs the same scenario.

@@ -7,8 +7,9 @@ use std::fmt::Debug;
 #[doc(hidden)]
 pub use labpage::happened::Protocol;
 use labpage::risk;
+use labrecord::Record;
+use labrecord::finding::Finding;
 use labrecord::model::{Run, Sample};
-use labrecord::{Record, Stop};
 use labrt::time::Duration;
 use labworld::Failure;
 
@@ -71,16 +72,11 @@ pub trait Analysis {
     #[doc(hidden)]
     fn add_beginning(&mut self, _record: &dyn Fn() -> Run) {}
 
-    /// Returns `true` if the suspected cause is that a server failed to do something.
+    /// Returns this analysis's findings. If it returns `None`, they are derived from [`explain`](Self::explain).
     #[doc(hidden)]
-    fn blames_omission(&self) -> bool {
-        false
+    fn findings(&self) -> Option<Vec<Finding>> {
+        None
     }
-
-    /// Discards the findings that blame a server for failing to do something. The runner calls this when it has found
-    /// another explanation for such omissions, such as a task that exited.
-    #[doc(hidden)]
-    fn discard_omissions(&mut self) {}
 
     /// Adds this analysis's findings to the run's record, and returns the suspected cause.
     ///
@@ -88,13 +84,6 @@ pub trait Analysis {
     /// report's hint if the recording shows a different cause.
     fn explain(&mut self, _record: &mut Record) -> Blame {
         Blame::default()
-    }
-
-    /// Returns where and when a rule was violated before the failure. The report shows this violation on the line
-    /// labelled `earlier`.
-    #[doc(hidden)]
-    fn earlier_violation(&self) -> Option<Stop> {
-        None
     }
 
     /// Renders the run's timeline page, and sets [`Record::lost`] to a description of when the failure became likely.
@@ -108,6 +97,7 @@ impl Analysis for Run {
     fn draw(mut self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
         self.risk = risk::of(&self, samples);
         record.lost = self.risk.as_ref().map(ToString::to_string);
+        self.copy_hint(record);
         labpage::page(&self)
     }
 }

@@ -24,6 +24,7 @@
 pub mod abort;
 pub mod arguments;
 pub mod clock;
+mod compat;
 pub mod describe;
 pub mod event;
 pub mod loops;

@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use labrecord::{Order, RunRecord, TOO_MUCH_MEMORY, Verdict};
+use labrecord::{Order, RunRecord, Verdict};
 use parking_lot::Mutex;
 
 /// The short timeout for one step of a task, in milliseconds. Each run is first tried with this timeout instead of the
@@ -62,9 +62,7 @@ impl<'a> Watch<'a> {
             return true;
         }
         // Running out of memory does not depend on the step timeout, so a retry would not help.
-        let is_out_of_memory =
-            record.report.as_ref().is_some_and(|report| report.title == TOO_MUCH_MEMORY);
-        if !self.is_short || record.verdict != Verdict::Stuck || is_out_of_memory {
+        if !self.is_short || record.verdict != Verdict::Stuck || record.is_out_of_memory() {
             return true;
         }
         let place = &record.signature;

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use labrecord::finding::Finding;
 use labrecord::model::{Operation, Run, Sample};
-use labrecord::{EarlierViolation, Record, Stop, Verdict};
-use labrt::time::Duration;
+use labrecord::{Record, RunRecord, Verdict};
 use labrun::Kit;
 use labrun::kit::{Analysis, Blame, Conformance, Protocol, Refusal};
 use labtester::Failure;
@@ -175,46 +175,16 @@ impl Analysis for Analysed {
         self.explanation.add_beginning(&record());
     }
 
-    fn blames_omission(&self) -> bool {
-        let mut rest = self.explanation.clone();
-        rest.discard_omissions();
-        rest.cause() != self.explanation.cause()
+    fn findings(&self) -> Option<Vec<Finding>> {
+        Some(self.explanation.findings(&self.recording, &self.group))
     }
 
-    fn discard_omissions(&mut self) {
-        self.explanation.discard_omissions();
-    }
-
-    /// Adds the explanation to the timeline page and to the run's record.
+    /// The runner uses `findings` instead. This method serves users' kits that wrap this one.
     fn explain(&mut self, record: &mut Record) -> Blame {
-        let outranks_check = self.explanation.outranks_check(&self.recording);
-        let Some(verdict) = &mut self.recording.verdict else { return Blame::default() };
-        if outranks_check {
-            verdict.hint.clear();
-        }
-        if let Some(finding) = &mut self.explanation.earlier {
-            finding.text.insert_str(0, &place(&self.group));
-        }
-        self.explanation.add_to(verdict);
-        if let Some(report) = &mut record.report {
-            report.hint.clone_from(&verdict.hint);
-        }
-        if let Some(finding) = &self.explanation.earlier {
-            record.earlier = Some(EarlierViolation {
-                virtual_seconds: Duration::from_micros(finding.at).as_secs_f64(),
-                text: finding.text.clone(),
-            });
-        }
+        let mut concluded = RunRecord::new(record.clone());
+        concluded.conclude(self.findings().unwrap_or_default());
+        *record = concluded.base;
         Blame { rule: self.explanation.cause(), names_lock: self.explanation.lock.is_some() }
-    }
-
-    fn earlier_violation(&self) -> Option<Stop> {
-        let found = self.explanation.earlier.as_ref()?;
-        let node = match &*self.group {
-            "" => self.recording.peers.get(found.server)?.clone(),
-            group => format!("{group}.{}", ServerId(found.server)),
-        };
-        Some(Stop { node, at: found.at })
     }
 
     fn draw(self: Box<Self>, samples: Vec<Sample>, record: &mut Record) -> String {
@@ -224,6 +194,7 @@ impl Analysis for Analysed {
         if is_checkable && explanation.violation.is_none() && recording.groups.is_empty() {
             record.spec = refusal_about_failure(&recording).map(|refusal| refusal.to_string());
         }
+        recording.copy_hint(record);
         timeline::page(&recording, &postmortem)
     }
 }

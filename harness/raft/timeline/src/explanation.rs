@@ -5,6 +5,7 @@
 //! with the kind of failure, and the report names the first one that could have caused it.
 
 use labrecord::Verdict;
+use labrecord::finding::{Finding as Reported, Source};
 
 use crate::Diagnosis;
 use crate::cause::Cause;
@@ -68,14 +69,6 @@ impl Explanation {
         Explanation::of(beginning, &lasting).violation.map(|found| found.hint)
     }
 
-    /// Drops the conclusions that blame a server for not acting, such as timing violations. Call this if an exited task
-    /// or a bug in the service could explain why the server did not act.
-    #[doc(hidden)]
-    pub fn discard_omissions(&mut self) {
-        self.earlier.take_if(|found| found.rule.is_about_timing() || found.act == Act::Answer);
-        self.diagnosis.take_if(|found| found.hint.cause.is_about_timing());
-    }
-
     /// Finds the first violation that could have caused the failure, and stores the violation in this explanation.
     /// `beginning` is the recording to search. It ends before the failure.
     pub fn add_beginning(&mut self, beginning: &Run) {
@@ -91,57 +84,46 @@ impl Explanation {
 
     /// Returns the rule that is most likely broken.
     pub fn cause(&self) -> Option<&'static str> {
-        self.hint().map(|hint| hint.rule)
-    }
-
-    fn hint(&self) -> Option<Hint<'_>> {
-        if let Some(lock) = &self.lock {
-            return Some(Hint { rule: Cause::Locks.hint(), evidence: lock });
-        }
         // The failing step itself is not evidence for any particular cause, so only an earlier violation is used.
-        if let Some(found) = self.earlier.as_ref().filter(|found| !found.hint.is_empty()) {
-            return Some(Hint { rule: found.hint, evidence: &found.text });
-        }
-        self.diagnosis.as_ref().map(|found| Hint { rule: found.hint.text, evidence: &found.seen })
+        let violation =
+            self.earlier.as_ref().map(|found| found.hint).filter(|hint| !hint.is_empty());
+        let lock = self.lock.as_ref().map(|_| Cause::Locks.hint());
+        lock.or(violation).or(self.diagnosis.as_ref().map(|found| found.hint.text))
     }
 
-    /// Returns `true` if this explanation's hint should replace the failed check's hint. A hint based on a violation or
-    /// a blocking lock is direct evidence, whereas the check saw only the symptom.
+    /// Converts this explanation into findings for the report. `group` names the group of `run` that it is about, and
+    /// is empty if there is only one.
     #[doc(hidden)]
-    pub fn outranks_check(&self, run: &Run) -> bool {
-        let is_fact = self.lock.is_some()
-            || self.earlier.as_ref().is_some_and(|found| !found.hint.is_empty());
-        // The hint for a panic or a deadlock is a source location, which must be kept.
-        let is_place =
-            |verdict: &FailureReport| matches!(verdict.kind, Verdict::Panic | Verdict::Deadlock);
-        // If the run uses Raft extensions, keep the failed check's hint. Only the tester's checks know the extensions'
-        // rules, and the violation found here may be just a result of breaking one of those rules.
-        is_fact && !run.verdict.as_ref().is_some_and(is_place) && run.extensions.is_empty()
+    pub fn findings(&self, run: &Run, group: &str) -> Vec<Reported> {
+        // Only the tester's checks know the rules of Raft's extensions, and what was found here may be just a result
+        // of breaking one of those.
+        let is_conclusive = run.extensions.is_empty();
+        let shown =
+            |source, rule, text| Reported { is_conclusive, ..Reported::shown(source, rule, text) };
+        let lock = self.lock.clone().map(|lock| shown(Source::Lock, Cause::Locks.hint(), lock));
+        let violation = self.earlier.as_ref().map(|found| {
+            let (node, text) = match group {
+                "" => {
+                    (run.peers.get(found.server).cloned().unwrap_or_default(), found.text.clone())
+                }
+                _ => (
+                    format!("{group}.S{}", found.server),
+                    format!("in group {group}: {}", found.text),
+                ),
+            };
+            let is_omission = found.rule.is_about_timing() || found.act == Act::Answer;
+            Reported {
+                is_omission,
+                ..shown(Source::Violation, found.hint, text).on(node, found.at)
+            }
+        });
+        let pattern = self.diagnosis.as_ref().map(|Diagnosis { seen, hint }| Reported {
+            is_conclusive: false,
+            is_omission: hint.cause.is_about_timing(),
+            ..shown(Source::Pattern, hint.text, seen.clone())
+        });
+        [lock, violation, pattern].into_iter().flatten().collect()
     }
-
-    /// Appends this explanation's hint and the supporting evidence to `report.hint`. Does nothing if there is no hint.
-    pub fn add_to(&self, report: &mut FailureReport) {
-        let Some(Hint { rule, evidence }) = self.hint() else { return };
-        let advice = format!("check {rule}");
-        // The failed check may have given the same advice already. Clear that copy, so that the advice appears once.
-        if report.hint == advice {
-            report.hint.clear();
-        }
-        add_line(&mut report.hint, &format!("{advice}; the run shows: {evidence}"));
-    }
-}
-
-/// A rule to check, and the evidence from the run that points to it.
-struct Hint<'a> {
-    rule: &'static str,
-    evidence: &'a str,
-}
-
-pub(crate) fn add_line(text: &mut String, line: &str) {
-    if !text.is_empty() {
-        text.push('\n');
-    }
-    text.push_str(line);
 }
 
 /// Returns `true` if the violation concerns who may vote or become leader.

@@ -66,8 +66,8 @@ pub(crate) fn print(
     terminal::progress("shrinking and recording the failed run (Ctrl-C to skip)");
     let mut printed = outcome.printed.clone();
     supervisor.explain(&outcome.name, &mut failed, &mut printed);
-    rejected::blame(&scoring.warning, &mut failed.record);
-    rejected::locate_blocking(&scoring.course, &mut failed.record);
+    failed.record.conclude(rejected::forbidden_code(&scoring.warning, &failed.record));
+    failed.record.conclude(rejected::blocking_uses(&scoring.course, &failed.record));
     failed.record.warnings.retain(|warning| !terminal::has_remarked(warning));
 
     let next = list::where_to_begin(&failed.record);

@@ -2,7 +2,8 @@
 
 use std::env;
 
-use labrecord::{BLOCKED_HINT, RunRecord, Verdict};
+use labrecord::finding::{Finding, Source};
+use labrecord::{RunRecord, Stall, Verdict};
 use labscan::course::Course;
 use labscan::work::Work;
 use labscan::{Warning, scanner};
@@ -16,31 +17,22 @@ pub(crate) fn text(warning: &Warning, parts: &[&str]) -> String {
     text
 }
 
-/// If the source scan found code that bypasses the simulation, adds a first hint that points to that code.
-///
-/// Using std's clock, for example, can make otherwise correct code appear to break rules. The other hints are kept,
-/// because the scan cannot tell whether the code it found affected this run.
-pub(crate) fn blame(warning: &Warning, record: &mut RunRecord) {
-    // Leave a panic's hint unchanged, because it gives the panic's actual location rather than a guess.
-    if !matches!(record.verdict, Verdict::Panic | Verdict::Tester)
-        && let Some(forbidden) = &warning.forbidden
-        && let Some(report) = &mut record.report
-    {
-        report.hint = format!("fix this first: {forbidden}\n{}", report.hint);
-    }
+/// Returns the code that bypasses the simulation, if the source scan found any. Using std's clock, for example, can
+/// make otherwise correct code appear to break rules.
+pub(crate) fn forbidden_code(warning: &Warning, record: &RunRecord) -> Option<Finding> {
+    // A panic's hint is its actual location, which a guess must not precede.
+    let is_panic = matches!(record.verdict, Verdict::Panic | Verdict::Tester);
+    let forbidden = warning.forbidden.as_ref().filter(|_| !is_panic)?;
+    Some(Finding::new(Source::Scan, format!("fix this first: {forbidden}")))
 }
 
-/// If a task is blocked outside labrt, extends the hint to list where the solution uses std's locks and channels. The
-/// source scan's warning omits these uses, because the grader allows them.
-pub(crate) fn locate_blocking(course: &Course, record: &mut RunRecord) {
+/// If a task is blocked outside labrt, lists where the solution uses std's locks and channels. The source scan's
+/// warning omits these uses, because the grader allows them.
+pub(crate) fn blocking_uses(course: &Course, record: &RunRecord) -> Option<Finding> {
     const SHOWN: usize = 3;
-    if let Some(lab) = course.labs.iter().find(|lab| lab.parts.contains(&record.part))
-        && let Some(report) = &mut record.report
-        && report.hint.ends_with(BLOCKED_HINT)
-        && let Ok(work) = Work::read(&course.root, &Vec::from_iter(course.crates_used(lab)))
-    {
-        for place in scanner::blocking_uses(&work.files).iter().take(SHOWN) {
-            report.hint.extend(["\n", place]);
-        }
-    }
+    record.details.stall.filter(|stall| *stall == Stall::Blocked)?;
+    let lab = course.labs.iter().find(|lab| lab.parts.contains(&record.part))?;
+    let work = Work::read(&course.root, &Vec::from_iter(course.crates_used(lab))).ok()?;
+    let places: Vec<_> = scanner::blocking_uses(&work.files).into_iter().take(SHOWN).collect();
+    Some(Finding::new(Source::Place, places.join("\n")))
 }

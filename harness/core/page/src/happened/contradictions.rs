@@ -7,6 +7,8 @@
 
 use std::cmp::Reverse;
 
+use labrecord::Verdict;
+use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Operation, Run, seconds};
 use labrecord::words::list;
 
@@ -21,22 +23,16 @@ use super::{RECENTLY, Subject, UNAPPLIED};
 /// leader change cannot explain so many.
 const MANY: usize = 8;
 
-/// A step that is incorrect regardless of what else the solution does.
-#[derive(Debug)]
-pub struct Contradiction {
-    /// The name of the server or client that took the step.
-    pub node: String,
-    /// The virtual time of the step.
-    pub at: Micros,
-    /// A description of the contradiction, as a sentence without its final period.
-    pub text: String,
-    /// Advice on where to look for the bug, phrased to follow the word "check".
-    pub hint: &'static str,
+fn contradiction(node: String, at: Micros, text: String, hint: &str) -> Finding {
+    Finding::shown(Source::Operation, hint, text).on(node, at)
 }
 
 /// Returns the first contradiction that is related to a run's failure.
-pub fn first(run: &Run) -> Option<Contradiction> {
+pub(super) fn first(run: &Run) -> Option<Finding> {
     let subject = Subject::of(run, &())?;
+    if !matches!(subject.verdict.kind, Verdict::Safety | Verdict::Liveness) {
+        return None;
+    }
     let all = subject.exchanges();
     let by_caller = grouped(&all, Exchange::caller);
     let attempts = |operation: &Operation| {
@@ -76,7 +72,7 @@ pub fn first(run: &Run) -> Option<Contradiction> {
 }
 
 /// Finds a write that was acknowledged before any server had applied it.
-fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contradiction> {
+fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Finding> {
     subject.groups.iter().find_map(|group| {
         let (event, text) = group.logged(UNAPPLIED).find(|(event, _)| event.at <= subject.end)?;
         let node = group.peer(event.server?);
@@ -87,12 +83,12 @@ fn unapplied_write(subject: &Subject<'_>, all: &[Exchange<'_>]) -> Option<Contra
         }
         let hint = "when a write is acknowledged: only once its own entry is applied. Another leader may put a \
             different entry at its index, and a duplicate table may mistake it for an earlier request";
-        Some(Contradiction { text: format!("{text}; the last reply came from {node}"), node, at: event.at, hint })
+        Some(contradiction(node.clone(), event.at, format!("{text}; the last reply came from {node}"), hint))
     })
 }
 
 /// Finds a put that was rejected on one attempt and accepted on another.
-fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
+fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Finding> {
     let is_result = |exchange: &&Exchange<'_>| {
         matches!(meaning(exchange), Meaning::Success | Meaning::Rejection)
     };
@@ -115,11 +111,11 @@ fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradicti
     });
     let text =
         format!("{}'s {} got two different answers: {one}, and {other}", put.client, put.call);
-    Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
+    Some(contradiction(last.callee(), replied(last), text, hint))
 }
 
 /// Finds an operation that returned a result, although it received only error replies or no reply at all.
-fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Option<Contradiction> {
+fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Option<Finding> {
     let Operation { client, call, answer: result, to, .. } = operation;
     let mut replies = attempts.iter().filter(|attempt| has_arrived(attempt));
     if attempts.is_empty() || replies.clone().any(|reply| meaning(reply) != Meaning::Error) {
@@ -129,13 +125,10 @@ fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Optio
     let why = replies.next_back().map_or("none of its calls got a reply".to_owned(), |last| {
         format!("every reply was an error, most recently {} from {}", answer(last), last.callee())
     });
-    Some(Contradiction {
-        node: client.clone(),
-        at: (*to)?,
-        text: format!("{client}'s {call} returned{result}, although {why}"),
-        hint: "when the clerk returns: after an error or a call without a reply, it must send the request again, \
-            however often that happens",
-    })
+    let text = format!("{client}'s {call} returned{result}, although {why}");
+    let hint = "when the clerk returns: after an error or a call without a reply, it must send the request again, \
+        however often that happens";
+    Some(contradiction(client.clone(), (*to)?, text, hint))
 }
 
 /// Finds a replica group that keeps answering a pending operation with "wrong group", although the tester's failure
@@ -144,7 +137,7 @@ fn refused_by_owner(
     subject: &Subject<'_>,
     operation: &Operation,
     attempts: &[Exchange<'_>],
-) -> Option<Contradiction> {
+) -> Option<Finding> {
     let is_owners = |exchange: &&Exchange<'_>| {
         subject.names.contains(&exchange.group.name) && has_arrived(exchange)
     };
@@ -175,5 +168,5 @@ fn refused_by_owner(
     let hint = "what that group was last told about the shard. A controller must install a shard before it \
         publishes the move, and must leave a shard alone if its owner stays the same. If it does both, check how the \
         group handles these requests, and what its snapshot keeps";
-    Some(Contradiction { node: last.callee(), at: replied(last), text, hint })
+    Some(contradiction(last.callee(), replied(last), text, hint))
 }

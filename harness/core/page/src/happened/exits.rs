@@ -2,7 +2,7 @@
 //!
 //! A task may end by design, so an exit is reported as a plain fact, without a hint.
 
-use labrecord::Stop;
+use labrecord::finding::{Finding, Source};
 use labrecord::model::{Event, EventKind, Micros, Run};
 use labrecord::words::list;
 
@@ -19,22 +19,11 @@ const PROMPTLY: Micros = 1_000;
 /// The maximum number of a server's exited tasks to name.
 const NAMED_EXITS: usize = 3;
 
-/// The background tasks that have exited on one server.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Exits {
-    /// Where to stop in a debugger: on this server, at the last step of whichever task exited first.
-    pub stop: Stop,
-    /// Which tasks exited and when, as a sentence without its final period.
-    pub text: String,
-    /// `true` if the server was doing some kind of work until one of these tasks exited, and never did it again.
-    /// Otherwise, the run does not show whether the exits matter.
-    pub has_ended_work: bool,
-}
-
 /// Describes the exited tasks of the first server that meets two conditions. The server must be involved in the
 /// failure, and it must have stopped some of its usual work after one of its tasks exited.
-pub fn first(run: &Run) -> Option<Exits> {
+///
+/// The finding is conclusive if the server was doing some kind of work until one of these tasks exited.
+pub(super) fn first(run: &Run) -> Option<Finding> {
     let subject = &Subject::of(run, &())?;
     let all = &subject.exchanges();
     subject.groups.iter().find_map(|group| {
@@ -54,8 +43,8 @@ pub fn first(run: &Run) -> Option<Exits> {
         // Name several exited tasks. The first exit may be harmless, and the last may just result from an earlier one.
         let own = || exits().filter(|(exit, _)| exit.server == first.server).take(NAMED_EXITS);
         let text = format!("on {node}, {}", list(own().map(|(_, text)| text)));
-        let has_ended_work = own().any(|(exit, _)| ends_work(group, exit));
-        Some(Exits { stop: Stop { node, at: first.at }, text, has_ended_work })
+        let is_conclusive = own().any(|(exit, _)| ends_work(group, exit));
+        Some(Finding { is_conclusive, ..Finding::shown(Source::Exit, "", text).on(node, first.at) })
     })
 }
 

@@ -19,10 +19,10 @@
 mod activity;
 mod calls;
 mod content;
-pub mod contradictions;
+mod contradictions;
 mod events;
 mod exchange;
-pub mod exits;
+mod exits;
 mod faults;
 mod group;
 mod replies;
@@ -32,6 +32,7 @@ mod subject;
 use std::collections::VecDeque;
 
 use labrecord::WIDTH;
+use labrecord::finding::Finding;
 use labrecord::model::{Micros, Run, seconds};
 
 pub use self::content::short;
@@ -172,6 +173,11 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     steps.sort_by_key(|step| step.at);
     steps.extend(activity::of(&subject));
     steps
+}
+
+/// Returns the findings that apply to any lab. They assume that clients behave as the labs require.
+pub fn findings(run: &Run) -> Vec<Finding> {
+    contradictions::first(run).into_iter().chain(exits::first(run)).collect()
 }
 
 /// Formats these steps one per line, each with its time. Returns `None` if there are none.

@@ -1,7 +1,8 @@
-//! Chooses the point at which a report suggests stopping in a debugger.
+//! Finds the exact points at which a debugger can show the steps that an analysis has named.
 
 use std::collections::BTreeMap;
 
+use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Run};
 use labrecord::{Stop, Verdict};
 
@@ -32,18 +33,24 @@ impl Stops {
         Some(Stops { at_failure: at_failure(&subject), verdict: subject.verdict.kind, arrivals })
     }
 
-    /// Returns the best place to stop in a debugger: the arrival of the first message that may have caused
-    /// `violation`. If `violation` is `None`, the test's failure takes its place. If the run panicked, the best place
-    /// is the panic itself.
-    pub fn best(self, violation: Option<Stop>) -> Option<Stop> {
-        if self.verdict == Verdict::Panic {
-            return self.at_failure;
+    /// Adds a stop at the failure itself, and moves each stop back to the message that may have caused its step. If the
+    /// run panicked, the only stop is the panic.
+    pub fn place(&self, findings: &mut Vec<Finding>) {
+        findings.push(Finding { stop: self.at_failure.clone(), ..Finding::default() });
+        for found in findings {
+            if self.verdict == Verdict::Panic {
+                found.stop.clone_from(&self.at_failure);
+            } else if found.source != Source::Exit {
+                found.stop = found.stop.take().map(|stop| self.at_cause(stop));
+            }
         }
-        let Stop { node, at } = violation.or(self.at_failure)?;
+    }
+
+    fn at_cause(&self, Stop { node, at }: Stop) -> Stop {
         let recently = at.saturating_sub(REACTION)..at;
         let arrivals = self.arrivals.get(&node).into_iter().flatten();
         let first = arrivals.filter(|arrival| recently.contains(arrival)).min();
-        Some(Stop { node, at: first.map_or(recently.start, |arrival| arrival + 1) })
+        Stop { node, at: first.map_or(recently.start, |arrival| arrival + 1) }
     }
 }
 

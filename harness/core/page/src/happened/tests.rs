@@ -316,7 +316,7 @@ fn contradiction(call: &str, answer: &str, replies: &[&str]) -> Option<String> {
         "client": "C1", "key": "a", "call": call, "reads": call == "get", "answer": answer,
         "from": 0, "to": 4_000_000, "mark": "culprit",
     });
-    contradictions::first(&answered(operation, replies)).map(|found| found.text)
+    contradictions::first(&answered(operation, replies)).map(|found| found.evidence)
 }
 
 #[test]
@@ -360,7 +360,7 @@ fn only_the_refusals_of_the_owner_are_a_contradiction() {
         let operations = own.operations.clone();
         let groups = vec![Group { name: "G2".to_owned(), run: Run { verdict: None, ..own } }];
         let run = Run { servers: 0, groups, operations, ..failed(&["C1", owner]) };
-        contradictions::first(&run).map(|found| found.text)
+        contradictions::first(&run).map(|found| found.evidence)
     };
     let refused = r#"{"Ok":{"Err":"WrongGroup"}}"#;
     let text = "G2 owns the shard, but refused C1's put in every reply: 8 with Ok(Err(WrongGroup))";
@@ -388,7 +388,7 @@ fn an_exit_ends_work_only_if_the_work_went_on_until_then() {
     let has_ended_work = |calls: &[Call], events: &[Event]| {
         let exit = EventKind::Log { topic: EXITED.to_owned(), text: "a task exited".to_owned() };
         let events = [events, &[event(5, Some(1), exit)]].concat();
-        exits::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).unwrap().has_ended_work
+        exits::first(&Run { calls: calls.to_vec(), events, ..failed(&[]) }).unwrap().is_conclusive
     };
     let applied = |second| {
         event(second, Some(1), EventKind::Applied { index: 1, term: 1, command: String::new() })

@@ -8,7 +8,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::record::Record;
-use crate::run_record::{Cause, DoesNotRepeat, RunRecord};
+use crate::run_record::{Cause, Details, DoesNotRepeat, RunRecord, Stall};
+use crate::shell;
 
 const VERSION: u32 = 2;
 
@@ -39,6 +40,14 @@ pub(crate) struct Stored {
     at_home: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cpu_seconds: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    details: Option<Details>,
+}
+
+impl Stored {
+    pub(crate) fn for_a_file(record: RunRecord) -> Stored {
+        Stored { details: None, ..record.into() }
+    }
 }
 
 impl From<RunRecord> for Stored {
@@ -54,6 +63,7 @@ impl From<RunRecord> for Stored {
             does_not_repeat: new.does_not_repeat,
             at_home: new.at_home,
             cpu_seconds: new.cpu_seconds,
+            details: Some(new.details).filter(|details| *details != details_of(&new.base)),
         }
     }
 }
@@ -75,6 +85,7 @@ impl TryFrom<Stored> for RunRecord {
                 does_not_repeat: stored.does_not_repeat,
                 at_home: stored.at_home,
                 cpu_seconds: stored.cpu_seconds,
+                details: stored.details.unwrap_or(old.details),
             }),
             Some(other) => Err(format!(
                 "unsupported record version {other}: this release writes version {VERSION}"
@@ -115,6 +126,7 @@ impl From<Record> for RunRecord {
             at_home: take(warnings, AT_HOME, |lines| Some(lines.to_owned())),
             is_generated: old.environment.is_some(),
             cause: old.report.as_ref().and_then(|report| cause_of(&report.title)),
+            details: details_of(&old),
             ..RunRecord::new(old)
         }
     }
@@ -128,6 +140,25 @@ fn take<T>(warnings: &mut Vec<String>, prefix: &str, parse: fn(&str) -> Option<T
         numbered.find_map(|(n, text)| Some((n, parse(text.strip_prefix(prefix)?)?)))?;
     warnings.remove(n);
     Some(field)
+}
+
+/// Recovers the details that a file has only in the text of its report.
+fn details_of(record: &Record) -> Details {
+    let Some(report) = &record.report else { return Details::default() };
+    let mut variables = report.rerun.split_whitespace().filter_map(shell::variable);
+    let seed = variables.find(|(name, _)| *name == "LAB_SEED");
+    Details {
+        failing_seed: seed
+            .and_then(|(_, seed)| seed.parse().ok())
+            .filter(|own| *own != record.seed),
+        stall: (report.title == "too much memory").then_some(Stall::OutOfMemory),
+        ..Details::default()
+    }
+}
+
+/// Removes the quotation of the earlier violation from a stored hint.
+pub(crate) fn without_quotation(hint: &str, earlier: &str) -> String {
+    hint.replace(&format!("; the run shows: {earlier}"), "")
 }
 
 /// Infers a version 1 record's cause from its failure title. These strings match stored records, so they must not

@@ -2,19 +2,20 @@
 
 use std::sync::atomic::Ordering;
 
+use labrecord::finding::{Finding, Source};
 use labrecord::model::micros;
 use labrecord::words::clip;
-use labrecord::{About, Cause, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed};
-use labrt::place;
+use labrecord::{About, Cause, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Verdict};
 use labrt::sim::Engine;
+use labrt::{blame, place};
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker;
 
-use crate::explain::{LONGEST_RECORDED, child, notes};
+use crate::explain::{LONGEST_RECORDED, child, failures, notes};
 use crate::explore::search;
 use crate::method::Method;
 use crate::output::reporter::Reporter;
-use crate::run::{Run, RunOptions, TestCase, budget};
+use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::variables::Values;
 use crate::settings::{Settings, Timelines};
 
@@ -71,22 +72,31 @@ impl TestCase {
         } else if run.cause == Some(Cause::StuckTask) {
             tell(&record, Some(Pending::Confirmation));
         } else {
-            let is_explicable =
-                budget::repeats(failure) && !record.is_unwritten() && !run.does_not_repeat;
+            let is_explicable = run.repeats() && !record.is_unwritten() && !run.does_not_repeat;
             let warning = is_explicable.then(|| self.warning_of_chance(seed, &record));
             tell(&record, warning.clone().map(Pending::Explanation));
 
             // Add the call stack now, because this failure may not be explained later. Only one failure is explained in
             // full, but the JSON and JUnit formats include a report for every failed test.
-            let muted = worker::mute();
-            let stack = self.call_stack(seed, options, run);
-            drop(muted);
-            if let Some((report, stack)) = record.report.as_mut().zip(stack) {
-                report.hint.push_str(&stack);
+            if let Some(stack) = self.call_stack(options, run) {
+                record.conclude([stack]);
                 tell(&record, warning.map(Pending::Explanation));
             }
         }
         record
+    }
+
+    /// Returns the callers of the solution's panic, if the run ended with one.
+    ///
+    /// Returns `None` when the test runs under the `grade` command. `grade sweep` finds too many failures to look up
+    /// each one's symbols. During grading, a test binary cannot read its own debug symbols.
+    pub(super) fn call_stack(&self, options: &RunOptions, run: &Run) -> Option<Finding> {
+        let is_wanted = run.is_worth_analysing() && !options.settings.supervised;
+        run.failure.as_ref().filter(|failure| is_wanted && failure.verdict == Verdict::Panic)?;
+        let (panic, solution) = (run.panic.as_ref()?, self.test.solution);
+        let place = failures::own_caller(panic, solution).or(panic.place.as_deref())?;
+        let lines = blame::call_stack(panic.backtrace.as_ref()?, place, solution);
+        Some(Finding::new(Source::Place, lines.join("\n")))
     }
 
     /// Returns `true` if this process reports only verdicts, and leaves explanations to another process.
@@ -184,6 +194,7 @@ impl TestCase {
             ..record.base
         };
         record.is_generated = self.test.runs_per_seed > 1 || record.environment.is_some();
+        record.details.stall = run.stall;
         record.cause = failure.as_ref().and(run.cause.clone());
         record
     }

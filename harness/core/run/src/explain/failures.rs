@@ -1,6 +1,6 @@
 //! Builds reports for failures that do not come from the tester's checks, such as panics, deadlocks and timeouts.
 
-use labrt::blame::{IN_A_CALL_AT, Stall, is_in_workspace};
+use labrt::blame::{Panic, Stall, is_in_workspace};
 use labrt::place::is_in_crates;
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
@@ -13,13 +13,20 @@ use crate::explain::unwritten;
 use crate::test::Test;
 
 /// Converts a simulator failure into a test failure.
-pub(crate) fn unforeseen(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failure {
+pub(crate) fn unforeseen(
+    end: &sim::Failure,
+    panic: Option<&Panic>,
+    report: &sim::Summary,
+    test: &Test,
+) -> Failure {
     let sim::Failure { at: when, task, message, .. } = end;
     let when = *when;
     let task = task.as_ref();
     match end.kind {
         FailureKind::Panic if !test.is_lab() => outside_a_lab(end),
-        FailureKind::Panic => panicked(task, when, message, end.place.as_deref(), test.solution),
+        FailureKind::Panic => {
+            panicked(task, when, message, end.place.as_deref(), panic, test.solution)
+        }
         FailureKind::Deadlock if task.is_some() => Failure::new(Verdict::Deadlock, "deadlock")
             .servers(task.and_then(|task| server(&task.node)))
             .expected("every lock that a task waits for is eventually released")
@@ -64,7 +71,10 @@ pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
         Some(Stall::OutOfMemory) => Failure::new(Verdict::Stuck, labrecord::TOO_MUCH_MEMORY)
             .expected("no task allocates hundreds of megabytes within a few steps")
             .hint("how that size is computed, or which loop keeps allocating"),
-        Some(Stall::Blocked) => stuck.hint(labrecord::BLOCKED_HINT),
+        Some(Stall::Blocked) => stuck.hint(
+            "for a Mutex, RwLock, Condvar, mpsc channel or sleep from std: only one task runs at a \
+             time, so waiting there stops them all",
+        ),
         None => stuck
             .hint("what the task has done since then: time advances only while it waits in labrt"),
     };
@@ -170,11 +180,17 @@ fn outside_a_lab(end: &sim::Failure) -> Failure {
     if node == "main" || is_client(node) { failure } else { failure.always() }
 }
 
+/// If a library panicked in a call from the solution, returns the line of that call.
+pub(super) fn own_caller<'a>(panic: &'a Panic, solution: &[&str]) -> Option<&'a str> {
+    panic.caller.as_deref().filter(|caller| is_in_crates(caller, solution))
+}
+
 fn panicked(
     task: Option<&TaskInfo>,
     when: Duration,
     what: &str,
     place: Option<&str>,
+    panic: Option<&Panic>,
     solution: &[&str],
 ) -> Failure {
     let hint = place.unwrap_or("the message above");
@@ -196,13 +212,10 @@ fn panicked(
     } else {
         (Verdict::Panic, "a server panicked")
     };
-    // The panic message may name the call that led to the panic. If that call is in the solution, use its location as
-    // the hint. Only builds with line numbers report this location, so the verdict must not depend on it.
-    let (what, hint) = match what.rsplit_once(IN_A_CALL_AT) {
-        Some((what, caller)) if is_in_crates(caller, solution) => {
-            (format!("{what}, at {hint}"), caller)
-        }
-        _ => (what.to_owned(), hint),
+    // Only builds with line numbers know the caller, so the verdict must not depend on it.
+    let (what, hint) = match panic.and_then(|panic| Some((panic, own_caller(panic, solution)?))) {
+        Some((panic, caller)) => (format!("{}, at {hint}", panic.message), caller),
+        None => (what.to_owned(), hint),
     };
     Failure::new(verdict, title)
         .servers(task.and_then(|task| server(&task.node)))
@@ -239,8 +252,14 @@ mod tests {
                 node: node.to_owned(),
                 spawned_at: Location::caller(),
             };
-            let failure =
-                panicked(Some(&task), Duration::ZERO, "no entry", Some(place), &["raft", "kvraft"]);
+            let failure = panicked(
+                Some(&task),
+                Duration::ZERO,
+                "no entry",
+                Some(place),
+                None,
+                &["raft", "kvraft"],
+            );
             (failure.verdict, failure.title)
         };
         let std = "/rustc/0123/library/alloc/src/collections/btree/map.rs:1:1";

@@ -7,30 +7,28 @@ pub(crate) mod failures;
 mod notes;
 pub(crate) mod record;
 mod shrink;
-mod stack;
 pub mod unwritten;
 mod when;
 
 use std::panic::{self, AssertUnwindSafe};
 
 use lablog::lines::Forwarding;
-use labpage::happened::{self, Stops, contradictions, exits};
-use labrecord::model::{self, FailureReport, Micros, micros};
+use labpage::happened::{self, Stops};
+use labrecord::finding::Finding;
+use labrecord::model::{FailureReport, micros};
 use labrecord::shell::{self, MAKE};
 use labrecord::words::clip;
-use labrecord::{
-    Cause, DoesNotRepeat, EarlierViolation, Record, Report, RunRecord, Seed, Shrunk, Stop, Verdict,
-};
+use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
-use labrt::time::Duration;
 use labsupervisor::worker;
 use labworld::report::Attachment;
 
 use self::shrink::{Smaller, shrink};
-use crate::kit::{Analysis, Blame};
+use crate::compat;
+use crate::kit::Analysis;
 use crate::method::Method;
 use crate::output::artefacts;
-use crate::run::{Run, RunOptions, TestCase, budget};
+use crate::run::{Run, RunOptions, TestCase};
 use crate::settings::Timelines;
 use crate::settings::variables::Values;
 
@@ -100,23 +98,21 @@ impl TestCase {
         if is_explicable && is_whole {
             smaller = guarded(record, |record| shrink(self, seed, options, run, record));
         }
-        let stack = self.call_stack(seed, options, run);
+        let mut stack = self.call_stack(options, run);
         // If the failure is a panic, discard a shrunk run that panics with a different call stack. Both runs panic at
         // the same line, but that line may be in a helper function that two different bugs reach.
-        smaller.take_if(|shrunk| self.call_stack(seed, &shrunk.options, &shrunk.run) != stack);
+        smaller.take_if(|shrunk| self.call_stack(&shrunk.options, &shrunk.run) != stack);
         if let Some(smaller) = &smaller {
             self.switch_to(seed, smaller, record);
-        }
-        if let Some(report) = &mut record.report {
-            report.hint.extend(stack);
         }
 
         let (options, run) =
             smaller.as_ref().map_or((options, run), |shrunk| (&shrunk.options, &shrunk.run));
         let mut page = None;
         if is_explicable {
-            page = guarded(record, |record| self.analyse(seed, options, run, record));
+            page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
+        record.conclude(stack);
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));
         smaller.map(|smaller| smaller.options)
@@ -137,13 +133,15 @@ impl TestCase {
         record.environment = environment;
     }
 
-    /// Reruns with recording enabled, adds the findings to the record, and returns the timeline page.
+    /// Reruns with recording enabled, adds the findings to the record, and returns the timeline page. The page
+    /// shows the hint, so this takes the call `stack` and adds it too.
     fn analyse(
         &self,
         seed: Seed,
         options: &RunOptions,
         run: &Run,
         record: &mut RunRecord,
+        stack: &mut Option<Finding>,
     ) -> Option<Attachment> {
         if !is_recorded(options, run) {
             return None;
@@ -184,12 +182,8 @@ impl TestCase {
             ));
         }
 
-        // The search for contradictory replies assumes that clients behave as the labs require. Tests of other
-        // protocols skip it, because their clients may behave differently.
         let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
-        let contradiction =
-            has_lab_rules.then(|| add_contradiction(&mut recording, record)).flatten();
-        let exits = has_lab_rules.then(|| exits::first(&recording)).flatten();
+        let mut findings = if has_lab_rules { happened::findings(&recording) } else { Vec::new() };
 
         // Suggest where to stop in a debugger only for lab tests, because only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
@@ -207,26 +201,18 @@ impl TestCase {
             analysis.add_beginning(&|| self.recording(seed, &beginning, trace, verdict.as_ref()));
             analysis
         };
-        if contradiction.is_some() || exits.as_ref().is_some_and(|exits| exits.has_ended_work) {
-            analysis.discard_omissions();
-        }
-        let blame = if run.is_vacuous { Blame::default() } else { analysis.explain(record) };
-        if blame.names_lock {
+        if !run.is_vacuous {
             let lock = run.report.blocking_lock.as_ref().map(|(_, lock)| lock);
-            record.warnings.retain(|warning| Some(warning) != lock);
+            let own = analysis.findings();
+            findings
+                .extend(own.unwrap_or_else(|| compat::findings_of(&mut *analysis, record, lock)));
         }
-        let violation = analysis.earlier_violation().or(contradiction);
-        record.stop = stops.and_then(|stops| stops.best(violation));
-        if let Some(exits) = exits.filter(|_| record.earlier.is_none()) {
-            // An exit can explain why a server did nothing, but not why it did something wrong.
-            if blame.rule.is_none() || analysis.blames_omission() {
-                record.earlier = Some(earlier(exits.stop.at, exits.text));
-            }
-            // The task may have ended by design, so the debugger goes there only if the report has no hint to follow.
-            if blame.rule.is_none() && record.stop.is_some() {
-                record.stop = Some(exits.stop);
-            }
+        match stops {
+            Some(stops) => stops.place(&mut findings),
+            None => findings.iter_mut().for_each(|found| found.stop = None),
         }
+        record.conclude(findings.into_iter().chain(stack.take()));
+
         let samples = when::samples(self, seed, options, run);
         let has_moment = when::has_moment(&samples);
         let text = analysis.draw(samples, record);
@@ -235,28 +221,6 @@ impl TestCase {
         let ending = if options.settings.replay.is_some() { "replay.html" } else { "html" };
         Some(Attachment { what: "timeline", ending, text })
     }
-}
-
-/// Finds the first contradiction between the service's replies, adds it to the report, and returns where it happened.
-///
-/// The contradiction's hint replaces the failed check's hint. The check saw only a symptom, whereas a contradiction is
-/// direct evidence of a bug.
-fn add_contradiction(recording: &mut model::Run, record: &mut RunRecord) -> Option<Stop> {
-    let contradictions::Contradiction { node, at, text, hint } = contradictions::first(recording)?;
-    let (verdict, report) = recording.verdict.as_mut().zip(record.report.as_mut())?;
-    // Replace the hint only for safety and liveness failures. For other failures, the hint is a source location and
-    // must be kept.
-    if !matches!(verdict.kind, Verdict::Safety | Verdict::Liveness) {
-        return None;
-    }
-    verdict.hint = format!("check {hint}; the run shows: {text}");
-    report.hint.clone_from(&verdict.hint);
-    record.earlier = Some(earlier(at, text));
-    Some(Stop { node, at })
-}
-
-fn earlier(at: Micros, text: String) -> EarlierViolation {
-    EarlierViolation { virtual_seconds: Duration::from_micros(at).as_secs_f64(), text }
 }
 
 /// Runs one analysis step and catches any panic, keeping whatever the step has already added to the record. A buggy
@@ -277,8 +241,7 @@ fn is_recorded(options: &RunOptions, run: &Run) -> bool {
     };
     // Recording requires a rerun of the seed. Do not record if the rerun might fail at a different step, or would take
     // seconds to fail (as it does if a task is stuck).
-    let repeats = run.failure.as_ref().is_none_or(budget::repeats);
-    is_wanted && repeats && options.settings.engine == Engine::Simulated
+    is_wanted && run.repeats() && options.settings.engine == Engine::Simulated
 }
 
 /// Converts the run's failure to the form used in recordings.

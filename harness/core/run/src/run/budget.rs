@@ -72,7 +72,7 @@ impl Budget {
             let steps = (earned + STEPS_IN_ADVANCE).min(self.steps.unwrap_or(u64::MAX));
             let traffic = measures.bytes.load(Relaxed);
             let failure = if usage.memory > memory {
-                too_much_memory(usage, shares)
+                return Ruling::Fail(Box::new(OutOfMemory(too_much_memory(usage, shares))));
             } else if usage.steps > steps {
                 too_many_steps(usage, shares, &measures)
             } else if traffic > TRAFFIC {
@@ -90,11 +90,8 @@ impl Budget {
     }
 }
 
-/// Returns `true` if a rerun would hit this failure at the same step. A rerun may hit the memory limit at a different
-/// step, because its recording uses additional memory.
-pub(crate) fn repeats(failure: &Failure) -> bool {
-    failure.repeats() && failure.title != TOO_MUCH_MEMORY
-}
+/// The payload with which a run fails at its heap limit.
+pub(super) struct OutOfMemory(pub(super) Failure);
 
 fn steps_for(elapsed: Duration, measures: &Measures) -> u64 {
     let seconds = (elapsed + measures.skipped_time()).as_secs() + 1;

@@ -17,7 +17,6 @@ use labrecord::Verdict;
 use labrecord::words::list;
 
 use crate::cause::Cause;
-use crate::explanation::add_line;
 use crate::finding::Act;
 use crate::messages::{are_understood, is_partial};
 use crate::model::{EventKind, Extension, Micros, Role, Run};
@@ -58,12 +57,6 @@ impl Cause {
 }
 
 impl Diagnosis {
-    /// Appends this diagnosis to a report's `observed` and `hint` texts, as one more line in each.
-    pub fn add_to(&self, observed: &mut String, hint: &mut String) {
-        add_line(observed, &self.seen);
-        add_line(hint, &format!("check {}", self.hint.text));
-    }
-
     /// Like [`of`](Self::of), but for a recording that contains only the end of the run.
     ///
     /// Only a few diagnoses are possible in that case. The others rely on the absence of a message or event, which a

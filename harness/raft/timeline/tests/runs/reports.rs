@@ -21,13 +21,17 @@ fn the_hint_of_the_check_stays_first() {
 
 #[test]
 fn only_a_violation_outranks_the_hint_of_a_check() {
-    let outranks = |run: &timeline::Run| Explanation::of(run, &findings(run)).outranks_check(run);
+    let outranks = |run: &timeline::Run| {
+        Explanation::of(run, &findings(run))
+            .findings(run, "")
+            .iter()
+            .any(|found| found.is_conclusive)
+    };
     let lost = |kind| {
         run(&format!("stored; 4000 S1 restores 1 term:2,last:T0i0; 900000 fails {kind} index:2"))
     };
     assert!(outranks(&lost("safety")));
     assert!(!outranks(&run("rejected")), "a pattern is only a guess");
-    assert!(!outranks(&lost("panic")), "its hint is the place of the panic");
     assert!(!outranks(&timeline::Run { extensions: vec![Extension::PreVote], ..lost("safety") }));
 }
 
