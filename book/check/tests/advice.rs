@@ -8,9 +8,6 @@ use std::{env, fs};
 use regex::Regex;
 use walkdir::WalkDir;
 
-/// Number of questions that a report quotes.
-const QUESTIONS: usize = 3;
-
 fn path(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
 }
@@ -35,9 +32,9 @@ fn entry(line: &str) -> Option<(Vec<&str>, String)> {
     // A cell with bold text describes a special case, not a title.
     let titles =
         cells.next().filter(|cell| !["title", "---"].contains(cell) && !cell.contains("**"))?;
-    let questions: Vec<&str> = cells.next()?.split("<br>").take(QUESTIONS).collect();
+    let questions = cells.next()?.trim_end_matches(" |").to_owned();
     let titles = titles.split("<br>").filter_map(|title| title.split(", in ").next());
-    Some((titles.flat_map(|title| title.split(", or ")).collect(), questions.join(" ")))
+    Some((titles.flat_map(|title| title.split(", or ")).collect(), questions))
 }
 
 #[test]

@@ -51,6 +51,8 @@ mod track;
 pub mod words;
 
 #[doc(hidden)]
+pub use advice::Exclusion;
+#[doc(hidden)]
 pub use compat::Message;
 #[doc(hidden)]
 pub use explained::{RenderOptions, Rendered};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use labrecord::Exclusion;
 use labrpc::{NetEvent, NetEventKind};
 use parking_lot::Mutex;
 
@@ -48,6 +49,7 @@ pub struct Measures {
     skipped: Mutex<Duration>,
     direct_calls: AtomicU64,
     retries: Mutex<Retries>,
+    exclusions: Mutex<BTreeSet<Exclusion>>,
 }
 
 /// A set of named counters that a scenario maintains itself. Register it with
@@ -75,6 +77,17 @@ impl Measures {
         *self.skipped.lock() = Duration::ZERO;
         self.direct_calls.store(0, Ordering::Relaxed);
         *self.retries.lock() = Retries::default();
+        self.exclusions.lock().clear();
+    }
+
+    pub(crate) fn exclude(&self, fact: Exclusion) {
+        self.exclusions.lock().insert(fact);
+    }
+
+    /// Returns `true` if this fact holds for the run, which has ended.
+    #[doc(hidden)]
+    pub fn excludes(&self, fact: Exclusion) -> bool {
+        self.exclusions.lock().contains(&fact)
     }
 
     /// Records a direct call from the test to a server, such as a call to Raft's `start`. The call gives the server new

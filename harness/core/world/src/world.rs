@@ -1,8 +1,12 @@
 //! The state that all servers and clients in a run share: the network, random streams, counters and recording.
 
 use std::any::Any;
-use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
 
+use labdisk::Persister;
+use labdisk::harness::Disk as _;
+use labrecord::Exclusion;
 use labrecord::model::Run;
 use labrpc::{Conditions, Network};
 use labrt::time::{self, Duration};
@@ -58,9 +62,24 @@ pub(crate) struct Shared {
     pub(crate) observers: Arc<Observers>,
     /// The names of all servers, in all groups.
     pub(crate) servers: Mutex<Vec<String>>,
+    /// The disks of all servers, including those of earlier incarnations.
+    disks: Mutex<Vec<Weak<Persister>>>,
     pub(crate) clients: Clients,
     endings: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
     singletons: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
+}
+
+impl Shared {
+    fn note_exclusions(&self) {
+        let Shared { measures, disks, .. } = self;
+        let disks: Vec<_> = disks.lock().iter().filter_map(Weak::upgrade).collect();
+        if !disks.is_empty() && disks.iter().all(|disk| disk.snapshots() == 0) {
+            measures.exclude(Exclusion::NoSnapshot);
+        }
+        if measures.lives.load(Relaxed) <= measures.servers.load(Relaxed) as u64 {
+            measures.exclude(Exclusion::NoRestart);
+        }
+    }
 }
 
 /// The network-wide conditions.
@@ -104,6 +123,7 @@ impl World {
             recording,
             observers: Arc::default(),
             servers: Mutex::default(),
+            disks: Mutex::default(),
             clients: Clients::new(),
             endings: Mutex::default(),
             singletons: Mutex::default(),
@@ -119,6 +139,7 @@ impl World {
 
         impl Drop for Cleanup<'_> {
             fn drop(&mut self) {
+                self.0.note_exclusions();
                 let endings = std::mem::take(&mut *self.0.endings.lock());
                 drop(endings);
                 self.0.clients.forget_checks();
@@ -131,6 +152,12 @@ impl World {
         for ending in endings {
             ending();
         }
+    }
+
+    /// Notes that the test's own scenario has passed, so that a later failure gets no advice about its purpose.
+    #[doc(hidden)]
+    pub fn begin_ending(&self) {
+        self.measures().exclude(Exclusion::InEnding);
     }
 
     /// Registers a callback that runs if the scenario finishes without a failure. Callbacks run in
@@ -343,6 +370,12 @@ impl World {
             });
         }
         Some(recording.add_group(group, servers))
+    }
+
+    pub(crate) fn add_disk(&self, disk: Persister) -> Arc<Persister> {
+        let disk = Arc::new(disk);
+        self.shared.disks.lock().push(Arc::downgrade(&disk));
+        disk
     }
 
     pub(crate) fn blame(&self, group: &str) {

@@ -209,6 +209,7 @@ impl Lab {
             }
             let cluster = start_cluster(world, "", &setup, Boot::of(&setup));
             scenario(&cluster);
+            world.begin_ending();
             (self.ending)(&cluster);
         });
     }

@@ -1,9 +1,12 @@
-//! General advice for reports that have no hint. The advice is not inferred from the run.
+//! General advice for reports that have no hint. The advice is not inferred from the run, but whatever the run
+//! rules out is omitted.
 //!
 //! Some tests check a single rule, and `tests.tsv` describes those tests. `symptoms.tsv` lists the usual causes of each
 //! failure. To change `symptoms.tsv`, edit the book's "Bugs by symptom", and then regenerate the file with
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
 
+use self::Exclusion::{InEnding, NoRestart, NoSnapshot};
+use crate::record::Record;
 use crate::report::Verdict;
 use crate::run_record::RunRecord;
 
@@ -16,13 +19,60 @@ const SYMPTOMS_PAGE: &str = "book/en/src/debugging/symptoms.md";
 const METHOD: &str = "general: find the first event that you did not expect, and work backwards \
     from there to the code that caused it.\nbook/en/src/debugging/index.md#working-backwards";
 
+/// A fact about a failed run that rules out some advice. It is stored among the record's counters, so that a report
+/// that is rendered later gives the same advice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Exclusion {
+    /// No server has saved a snapshot.
+    NoSnapshot,
+    /// No server has restarted.
+    NoRestart,
+    /// The test's own scenario had passed, and the checks that many tests share had begun.
+    InEnding,
+}
+
+impl Exclusion {
+    const ALL: [Exclusion; 3] = [NoSnapshot, NoRestart, InEnding];
+
+    fn counter(self) -> &'static str {
+        match self {
+            NoSnapshot => "failures-without-a-snapshot",
+            NoRestart => "failures-without-a-restart",
+            InEnding => "failures-in-the-ending",
+        }
+    }
+
+    /// Records which exclusions hold for the run that the report describes.
+    pub fn store(record: &mut Record, holds: impl Fn(Exclusion) -> bool) {
+        for exclusion in Exclusion::ALL {
+            record.coverage.remove(exclusion.counter());
+            record.coverage.extend(holds(exclusion).then(|| (exclusion.counter().to_owned(), 1)));
+        }
+    }
+
+    /// Returns `true` if a text from the tables is about what did not happen.
+    fn concerns(self, text: &str) -> bool {
+        let words: &[&str] = match self {
+            NoSnapshot => &["snapshot", "Snapshot", "trimmed"],
+            NoRestart => &["restart", "crash"],
+            InEnding => &[],
+        };
+        words.iter().any(|word| text.contains(word))
+    }
+}
+
 /// Returns general advice for a graded test whose failure report has no hint. The last line of the advice links to a
 /// section of the book.
 pub(crate) fn of(record: &RunRecord) -> Option<String> {
     let report =
         record.report.as_ref().filter(|report| report.hint.is_empty() && record.points > 0)?;
-    let advice = purpose(&record.part, &record.test, record.verdict)
-        .or_else(|| usual_causes(&record.part, &report.title));
+    let mut excluded = Exclusion::ALL.to_vec();
+    excluded.retain(|exclusion| record.coverage.contains_key(exclusion.counter()));
+    // A missing snapshot may be the very reason that a log is too large.
+    excluded.retain(|exclusion| (*exclusion, record.verdict) != (NoSnapshot, Verdict::Budget));
+    let advice = purpose(&record.part, &record.test, record.verdict, &excluded)
+        .or_else(|| usual_causes(&record.part, &report.title, &excluded));
     Some(advice.unwrap_or_else(|| METHOD.to_owned()))
 }
 
@@ -40,26 +90,33 @@ fn rows(table: &'static str) -> impl Iterator<Item = Row> {
     })
 }
 
-fn purpose(part: &str, test: &str, verdict: Verdict) -> Option<String> {
+fn purpose(part: &str, test: &str, verdict: Verdict, excluded: &[Exclusion]) -> Option<String> {
     let name = test.rsplit("::").next()?;
     let Row { section, text, .. } = rows(TESTS).find(|row| row.key == name)?;
     let applies = match part {
         "3A" | "3B" | "3C" | "3D" => true,
-        // Every 4A and 4B test ends by retrying an operation, and 4B tests also end with a restart. A safety failure
-        // may come from those final steps, so advice about the test's purpose could mislead.
+        // The rows for 4A and 4B are about time and space, and say nothing about a wrong result.
         "4A" | "4B" => verdict != Verdict::Safety,
         // `tests.tsv` does not cover other parts, so the matching row describes a different test with the same name.
         _ => false,
     };
-    applies.then(|| format!("this test checks that {text}\n{section}"))
+    let is_excluded = excluded.iter().any(|fact| *fact == InEnding || fact.concerns(text));
+    (applies && !is_excluded).then(|| format!("this test checks that {text}\n{section}"))
 }
 
-fn usual_causes(part: &str, title: &str) -> Option<String> {
-    let mut sections = sections(part).iter().chain(&["in-every-lab"]);
-    let Row { section, text, .. } = sections.find_map(|section| {
-        rows(SYMPTOMS).find(|row| row.section == *section && matches(row.key, title))
-    })?;
-    Some(format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
+fn usual_causes(part: &str, title: &str, excluded: &[Exclusion]) -> Option<String> {
+    const QUESTIONS: usize = 3;
+    sections(part).iter().chain(&["in-every-lab"]).find_map(|section| {
+        let row = rows(SYMPTOMS).find(|row| row.section == *section && matches(row.key, title))?;
+        // A failure that is itself about a missing snapshot, or about a restart that was only tried, keeps its advice.
+        let is_possible = |question: &&str| {
+            excluded.iter().all(|absent| !absent.concerns(question) || absent.concerns(row.key))
+        };
+        let questions: Vec<_> =
+            row.text.split("<br>").filter(is_possible).take(QUESTIONS).collect();
+        let text = Some(questions.join(" ")).filter(|text| !text.is_empty())?;
+        Some(format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
+    })
 }
 
 /// Returns `true` if a failure title matches a `pattern` from the book. A pattern may have `...` in place of a number,
@@ -109,10 +166,22 @@ mod tests {
             ("6C", "too many milliseconds for 9 reads in a row", "#rafts-extensions-lab-6"),
             ("7A", "this never happened: a client is served", "#in-every-lab"),
         ] {
-            let advice = usual_causes(part, title).unwrap();
+            let advice = usual_causes(part, title, &[]).unwrap();
             assert!(advice.starts_with("general") && advice.ends_with(section), "{advice}");
         }
-        assert_eq!(usual_causes("1A", "no agreement"), None);
+        assert_eq!(usual_causes("1A", "no agreement", &[]), None);
+    }
+
+    #[test]
+    fn what_the_run_excludes_is_not_advised() {
+        let advice = |part, title| usual_causes(part, title, &[NoSnapshot]).unwrap();
+        assert!(advice("3D", "no agreement").ends_with("#the-log"));
+        assert!(!advice("4B", "what clients saw is not linearizable").contains("snapshot"));
+        assert!(advice("3D", "a snapshot was not saved").contains("snapshot"));
+        for fact in Exclusion::ALL {
+            let test = "a_vote_survives_beside_a_snapshot";
+            assert_eq!(purpose("3D", test, Verdict::Liveness, &[fact]), None);
+        }
     }
 
     #[test]
@@ -126,7 +195,7 @@ mod tests {
     #[test]
     fn a_single_purpose_test_says_how_to_pass_it() {
         let test = "raft_3D::transfer::a_snapshot_replaces_stale_entries";
-        assert!(purpose("3D", test, Verdict::Budget).unwrap().contains("lastIncludedTerm"));
-        assert_eq!(purpose("4D", "kvrsm_4D::snapshot_size", Verdict::Budget), None);
+        assert!(purpose("3D", test, Verdict::Budget, &[]).unwrap().contains("lastIncludedTerm"));
+        assert_eq!(purpose("4D", "kvrsm_4D::snapshot_size", Verdict::Budget, &[]), None);
     }
 }

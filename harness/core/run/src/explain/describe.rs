@@ -5,11 +5,14 @@ use std::sync::atomic::Ordering;
 use labrecord::finding::{Finding, Source};
 use labrecord::model::micros;
 use labrecord::words::clip;
-use labrecord::{About, Cause, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Verdict};
+use labrecord::{
+    About, Cause, Exclusion, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Verdict,
+};
 use labrt::sim::Engine;
 use labrt::{blame, place};
 use labsupervisor::event::{Event, Failed, Pending};
 use labsupervisor::worker;
+use labworld::Failure;
 
 use crate::explain::{LONGEST_RECORDED, child, failures, notes};
 use crate::explore::search;
@@ -21,10 +24,19 @@ use crate::settings::{Settings, Timelines};
 
 /// The maximum length of a report's `observed` text, in characters. A panic message can quote an entire log, and
 /// messages to the supervisor have a size limit.
-pub(super) const LONGEST_OBSERVED: usize = 50_000;
+const LONGEST_OBSERVED: usize = 50_000;
 
 /// How many times a short run is rerun to check that its failure depends only on the seed.
 const RERUNS: u64 = 6;
+
+/// Makes the record's report describe this run's failure.
+pub(super) fn add_report(record: &mut RunRecord, run: &Run, failure: &Failure, rerun: String) {
+    let report = record.report.insert(failure.report(rerun));
+    report.observed = clip(&report.observed, LONGEST_OBSERVED);
+    // Only graded tests give advice. A coverage condition concerns a whole batch of runs.
+    let gives_advice = record.points > 0 && !run.is_vacuous;
+    Exclusion::store(record, |fact| gives_advice && run.measures.excludes(fact));
+}
 
 impl TestCase {
     /// Builds the record for a run. Reports the failure if the run failed, and otherwise prints the run's warnings.
@@ -50,9 +62,8 @@ impl TestCase {
             notes::print(self, &run.measures, || self.rerun(which, &record, &strict()));
             return record;
         };
-        let mut report = failure.report(self.rerun(which, &record, &Values::from_env()));
-        report.observed = clip(&report.observed, LONGEST_OBSERVED);
-        record.report = Some(report);
+        let rerun = self.rerun(which, &record, &Values::from_env());
+        add_report(&mut record, run, failure, rerun);
         record.does_not_repeat = run.does_not_repeat.then(|| self.warning_of_chance(seed, &record));
 
         let tell = |record: &RunRecord, pending| {

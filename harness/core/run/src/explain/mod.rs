@@ -17,7 +17,6 @@ use labpage::happened::{self, Stops};
 use labrecord::finding::Finding;
 use labrecord::model::{FailureReport, micros};
 use labrecord::shell::{self, MAKE};
-use labrecord::words::clip;
 use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
 use labsupervisor::worker;
@@ -123,10 +122,10 @@ impl TestCase {
         let Some((failure, original)) = run.failure.as_ref().zip(record.report.as_ref()) else {
             return;
         };
-        let mut report = failure.report(original.rerun.clone());
-        report.observed = clip(&report.observed, describe::LONGEST_OBSERVED);
-        record.shrunk = Some(Shrunk { observed: report.observed.clone(), ..shrunk.clone() });
-        record.report = Some(report);
+        let rerun = original.rerun.clone();
+        describe::add_report(record, run, failure, rerun);
+        let observed = record.report.as_ref().map(|report| report.observed.clone());
+        record.shrunk = observed.map(|observed| Shrunk { observed, ..shrunk.clone() });
 
         let Record { warnings, environment, .. } = self.record(seed, run).base;
         record.warnings = warnings;

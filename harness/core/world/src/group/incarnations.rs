@@ -129,7 +129,7 @@ impl Group {
         let dying = {
             let mut servers = shared.servers.lock();
             let entry = &mut servers[server.0];
-            entry.persister = Arc::new(entry.persister.copy());
+            entry.persister = shared.world.add_disk(entry.persister.copy());
             entry.incarnation.take()
         };
         let Some(mut dying) = dying else { return };

@@ -185,7 +185,7 @@ impl Group {
             was_connected: false,
             belief: Belief { up: true, connected: false },
             side: 0,
-            persister: Arc::new(Persister::new()),
+            persister: world.add_disk(Persister::new()),
             incarnation: None,
         };
         let shared = Shared {

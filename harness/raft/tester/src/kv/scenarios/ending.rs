@@ -28,6 +28,7 @@ impl KvCluster {
     /// [`expect_no_indispensable_server`](crate::Cluster::expect_no_indispensable_server).
     pub fn expect_any_majority_to_serve(&self) {
         self.witness_scenario();
+        self.world().begin_ending();
         let [mut writer, mut reader] = [(); 2].map(|()| self.client().unshrinkable());
         self.expect_no_indispensable_server(|present, value| {
             writer.reach(present);
@@ -42,6 +43,7 @@ impl KvCluster {
     pub fn expect_snapshots_to_replace_the_log(&self) {
         self.witness_scenario();
         self.expect_short_logs_at_rest();
+        self.world().begin_ending();
         self.allow_long_logs();
         self.set_patience(PATIENCE);
         let history = self.shared.history.history();
