@@ -315,7 +315,9 @@ impl Kernel {
     pub(super) fn note_blocked_by_waiting_tasks(&mut self) {
         for (_, slot) in self.live_tasks() {
             let task = self.task(slot);
-            if let Some(at) = task.wait.location.filter(|_| task.state == State::Parked) {
+            // A task that the tester has paused, or whose save it has slowed down, is not at fault.
+            let own_wait = task.wait.location.filter(|at| !crate::place::is_in(at, "harness/"));
+            if let Some(at) = own_wait.filter(|_| task.state == State::Parked) {
                 self.note_blocked_by(slot, task.wait.what, at);
             }
         }

@@ -82,13 +82,17 @@ pub struct Choice<'a> {
 
 /// Ranks the findings about one failure. Of two findings from the same source, the first is preferred.
 pub fn choose(findings: &[Finding]) -> Choice<'_> {
-    use Source::{Check, Exit, Lock, Operation};
+    use Source::{Check, Exit, Lock, Operation, Pattern, Violation};
     // A server has a good reason not to act if its task has exited, or if its service is at fault.
     let is_excused = findings
         .iter()
         .any(|found| matches!(found.source, Operation | Exit) && found.is_conclusive);
     let mut ranked: Vec<_> =
         findings.iter().filter(|found| !(is_excused && found.is_omission)).collect();
+    // A held lock can make a server silent, but cannot make it send a wrong message.
+    let is_wrong =
+        |found: &Finding| matches!(found.source, Violation | Pattern) && !found.is_omission;
+    ranked.retain(|found| found.source != Lock || !findings.iter().any(is_wrong));
     ranked.sort_by_key(|found| found.source);
     let (given, inferred) = ranked.split_at(ranked.partition_point(|found| found.source < Lock));
 
@@ -168,6 +172,8 @@ mod tests {
             ([fact(Check, "a"), guess(Pattern, "a")], "check a", "Pattern"),
             ([fact(Operation, "clerk"), fact(Violation, "votes")], "check votes", "Violation"),
             ([fact(Operation, "clerk"), late()], "check clerk", "Operation"),
+            ([fact(Lock, "locks"), late()], "check locks", "Violation"),
+            ([fact(Lock, "locks"), fact(Violation, "votes")], "check votes", "Violation"),
             ([fact(Exit, ""), late()], "", "Exit"),
             ([guess(Exit, ""), late()], "check timers", "Violation"),
             ([fact(Lock, "locks"), fact(Scan, "std")], "check std\ncheck locks", "Lock"),

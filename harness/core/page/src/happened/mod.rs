@@ -31,9 +31,9 @@ mod subject;
 
 use std::collections::VecDeque;
 
-use labrecord::WIDTH;
-use labrecord::finding::Finding;
+use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Run, seconds};
+use labrecord::{LOCKS_HINT, Verdict, WIDTH};
 
 pub use self::content::short;
 pub use self::group::Group;
@@ -177,7 +177,17 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
 
 /// Returns the findings that apply to any lab. They assume that clients behave as the labs require.
 pub fn findings(run: &Run) -> Vec<Finding> {
-    contradictions::first(run).into_iter().chain(exits::first(run)).collect()
+    [blocking_lock(run), contradictions::first(run), exits::first(run)]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// Finds a lock that was still blocking a task when the test stopped waiting.
+fn blocking_lock(run: &Run) -> Option<Finding> {
+    let verdict = run.verdict.as_ref().filter(|verdict| verdict.kind == Verdict::Liveness)?;
+    let lock = run.blocking_lock.as_ref().filter(|lock| lock.until >= verdict.at)?;
+    Some(Finding::shown(Source::Lock, LOCKS_HINT, lock.text.clone()))
 }
 
 /// Formats these steps one per line, each with its time. Returns `None` if there are none.

@@ -48,7 +48,12 @@ pub(crate) fn unforeseen(
                 "the loop around that line: virtual time advances only while tasks wait, so what \
                  it polls for never happens",
             ),
-        FailureKind::TimeLimit => out_of_time(end, report, test),
+        FailureKind::TimeLimit => {
+            let limit = Failure::liveness(labrecord::TOO_LONG)
+                .expected(format!("the test ends within {} of virtual time", span(test.time_limit)))
+                .observed(format!("the test was still running {}", at(when)));
+            at_limit(limit, end, report)
+        }
         FailureKind::Stuck => stuck(end, None),
         FailureKind::ForeignThread => {
             Failure::new(Verdict::Nondeterministic, "a thread is not part of the simulation")
@@ -56,10 +61,13 @@ pub(crate) fn unforeseen(
                 .observed(message)
                 .hint("for std::thread::spawn, and use labrt::thread::spawn instead")
         }
-        FailureKind::TooManyTasks => Failure::budget(labrecord::TOO_MANY_TASKS)
-            .expected("tasks end when their work is done, even while the network is down")
-            .observed(format!("{}: {message}", at(when)))
-            .hint("why these tasks never exit"),
+        FailureKind::TooManyTasks => {
+            let limit = Failure::budget(labrecord::TOO_MANY_TASKS)
+                .expected("tasks end when their work is done, even while the network is down")
+                .observed(format!("{}: {message}", at(when)))
+                .hint("why these tasks never exit");
+            at_limit(limit, end, report)
+        }
     }
 }
 
@@ -81,24 +89,26 @@ pub(crate) fn stuck(end: &sim::Failure, stall: Option<Stall>) -> Failure {
     failure.observed(format!("{} {}", of(end.task.as_ref()), end.message))
 }
 
-fn out_of_time(end: &sim::Failure, report: &sim::Summary, test: &Test) -> Failure {
-    /// A lock is blamed for a timeout only if it blocked a task during this final period of the test. The lock need not
-    /// be blocking a task when time runs out. A slow call under the lock may have just returned, and the next call may
-    /// not have blocked any task yet.
+/// Returns the failure for a run that reached one of its limits. If a task waits while it holds a lock, everything else
+/// piles up behind it, and which limit is reached first is an accident.
+pub(crate) fn at_limit(limit: Failure, end: &sim::Failure, report: &sim::Summary) -> Failure {
+    /// The lock need not be blocking a task at the very end. A slow call under the lock may have just returned, and the
+    /// next call may not have blocked any task yet.
     const RECENTLY: Duration = Duration::from_secs(5);
-    let limit = format!("the test ends within {} of virtual time", span(test.time_limit));
-    let running = format!("the test was still running {}", at(end.at));
-    // Count only lock holders that will not wake up by themselves. A correct server holds its lock during a slow save,
-    // but that wait ends on its own.
+    // Count only lock holders that will not wake up by themselves. The tasks are known only at the time limit.
     let waits_with_lock = end.tasks.iter().any(|task| !task.will_run && !task.holds.is_empty());
+    let is_blocking = |until| match end.kind {
+        FailureKind::TimeLimit => waits_with_lock && until + RECENTLY > end.at,
+        _ => until >= end.at,
+    };
     match &report.blocking_lock {
-        Some((until, lock)) if waits_with_lock && *until + RECENTLY > end.at => {
-            Failure::liveness(labrecord::LOCKED_WAIT)
-                .expected(format!("{limit}, so no task holds a contended lock for long"))
-                .observed(format!("{running}\n{lock}"))
+        Some((until, lock)) if is_blocking(*until) => {
+            Failure::new(limit.verdict, labrecord::LOCKED_WAIT)
+                .expected("no task waits for long while it holds a lock that others need")
+                .observed(format!("{lock}\nthe run was stopped {}: {}", at(end.at), limit.title))
                 .hint(labrecord::LOCKS_HINT)
         }
-        _ => Failure::liveness(labrecord::TOO_LONG).expected(limit).observed(running),
+        _ => limit,
     }
 }
 

@@ -71,8 +71,9 @@ impl Budget {
             let earned = steps_for(usage.elapsed, &measures);
             let steps = (earned + STEPS_IN_ADVANCE).min(self.steps.unwrap_or(u64::MAX));
             let traffic = measures.bytes.load(Relaxed);
-            let failure = if usage.memory > memory {
-                return Ruling::Fail(Box::new(OutOfMemory(too_much_memory(usage, shares))));
+            let is_memory = usage.memory > memory;
+            let failure = if is_memory {
+                too_much_memory(usage, shares)
             } else if usage.steps > steps {
                 too_many_steps(usage, shares, &measures)
             } else if traffic > TRAFFIC {
@@ -84,14 +85,17 @@ impl Budget {
                 let is_sampled = habits.lock().audit(usage, shares, is_near);
                 return if is_near || is_sampled { Ruling::Tally } else { Ruling::Continue };
             };
-            Ruling::Fail(Box::new(failure))
+            Ruling::Fail(Box::new(Exceeded { failure, is_memory }))
         };
         budget::audit(SURGE * room, Box::new(auditor));
     }
 }
 
-/// The payload with which a run fails at its heap limit.
-pub(super) struct OutOfMemory(pub(super) Failure);
+/// The payload with which a run fails at one of these limits.
+pub(super) struct Exceeded {
+    pub(super) failure: Failure,
+    pub(super) is_memory: bool,
+}
 
 fn steps_for(elapsed: Duration, measures: &Measures) -> u64 {
     let seconds = (elapsed + measures.skipped_time()).as_secs() + 1;
