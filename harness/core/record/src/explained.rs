@@ -11,7 +11,7 @@ use crate::layout::{command_line, labelled_line, wrap};
 use crate::record::{Record, SHOWN_BY_VIEW, effort_line};
 use crate::report::{Report, Verdict};
 use crate::run_record::{DoesNotRepeat, RunRecord};
-use crate::{advice, shell};
+use crate::{SHRINK_MORE, advice, shell};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 
@@ -91,7 +91,8 @@ impl RunRecord {
             } else {
                 "This report describes the original run (`rerun`), not the shrunk one (`replay`)"
             };
-            lines.push(labelled_line("shrunk", &format!("{shrunk}\n{scope}")));
+            let more = if shrunk.minimal { "" } else { SHRINK_MORE };
+            lines.push(labelled_line("shrunk", &format!("{shrunk}\n{scope}\n{more}")));
         }
         lines.extend(self.warning_lines());
         lines.extend(self.artefacts.iter().map(|(what, path)| labelled_line(what, path)));

@@ -73,6 +73,8 @@ pub use run_record::{Cause, DoesNotRepeat, RunRecord};
 #[doc(hidden)]
 pub use run_record::{Details, Stall};
 pub use seed::Seed;
+#[doc(hidden)]
+pub use shrunk::SHRINK_MORE;
 pub use shrunk::{EarlierViolation, Reduction, Shrunk};
 #[doc(hidden)]
 pub use stop::Stop;

@@ -7,6 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::time::{micros, seconds};
 
+/// How to go on after shrinking has used up its time.
+pub const SHRINK_MORE: &str =
+    "To shrink for longer, add LAB_SHRINK=60 (seconds) or more to `rerun`";
+
 /// The first protocol violation in a run, when it precedes the failure that the test reported.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(from = "StoredViolation")]

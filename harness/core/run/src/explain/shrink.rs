@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use labrecord::{Cause, Reduction, RunRecord, Seed, Shrunk};
+use labrecord::{Cause, Reduction, RunRecord, SHRINK_MORE, Seed, Shrunk};
 use labsupervisor::event::Event;
 use labsupervisor::worker;
 use labworld::choices::{Events, Happened, ScenarioFault, Subset};
@@ -75,24 +75,21 @@ pub(crate) fn shrink(
     }
     search.run();
     let is_minimal = !search.allowance.is_used_up();
-    if let Some(shrunk) = search.save(is_minimal) {
-        return Some(Smaller { options: search.options, run: search.best, shrunk });
+    let shrunk = search.save(is_minimal);
+    let smaller =
+        shrunk.map(|shrunk| Smaller { options: search.options, run: search.best, shrunk });
+    if smaller.is_none() && !is_minimal {
+        record
+            .warnings
+            .push(format!("shrinking stopped before it found a smaller run. {SHRINK_MORE}"));
     }
-    if !is_minimal {
-        record.warnings.push(
-            "shrinking stopped before it found a smaller run; `rerun` has no time limit".to_owned(),
-        );
-    }
-    None
+    smaller
 }
 
 fn allowance(settings: &Settings) -> Option<Allowance> {
-    let chosen = settings.shrink?;
-    Some(match settings.seeds {
-        _ if variables::is_set("LAB_SHRINK") => Allowance::of(chosen),
-        Seeds::One(_) => Allowance::of(Duration::MAX),
-        Seeds::Derived(_) => Allowance::of(HURRIED),
-    })
+    let is_hurried =
+        matches!(settings.seeds, Seeds::Derived(_)) && !variables::is_set("LAB_SHRINK");
+    settings.shrink.map(|chosen| Allowance::of(if is_hurried { HURRIED } else { chosen }))
 }
 
 struct Search<'a> {
