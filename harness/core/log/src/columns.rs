@@ -39,7 +39,9 @@ impl Columns {
         }
         let room = self.width.saturating_sub(margin.len() + indent.len() + sign.len());
         let mut lines = String::new();
-        for piece in wrap(&text, room.max(Columns::TEXT / 2)) {
+        for piece in
+            text.trim_end().split('\n').flat_map(|line| wrap(line, room.max(Columns::TEXT / 2)))
+        {
             let _ = writeln!(lines, "{margin}{indent}{sign}{piece}");
             margin = " ".repeat(Columns::MARGIN);
         }

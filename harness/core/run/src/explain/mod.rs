@@ -15,7 +15,7 @@ use std::panic::{self, AssertUnwindSafe};
 use lablog::lines::Forwarding;
 use labpage::happened::{self, Stops};
 use labrecord::finding::Finding;
-use labrecord::model::{FailureReport, micros};
+use labrecord::model::{self, FailureReport, micros};
 use labrecord::shell::{self, MAKE};
 use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
@@ -37,6 +37,9 @@ const LONGEST_RECORDED: u64 = 150_000;
 
 /// If a run is longer than `LONGEST_RECORDED`, only this many of its final steps are recorded.
 const END: u64 = 30_000;
+
+const NO_LINES: &str = "the timeline lacks your log lines, because evaluating their arguments changes the run. \
+    One may take a lock, build a hash table or panic";
 
 impl TestCase {
     /// Returns `true` if the run failed, but one of `tries` reruns of its seed has a different outcome.
@@ -154,17 +157,19 @@ impl TestCase {
         let trace = run.report.trace_hash;
         let replay = record.shrunk.as_ref().map(|shrunk| self.replay_command(shrunk, record));
         let verdict = verdict(run, record, replay);
-        let record_run = || self.recording(seed, &recorded, trace, verdict.as_ref());
-        // Try to include the `log` crate's messages in the timeline. Evaluating their arguments can have side effects,
-        // so if the trace differs, record the run again without them.
+        let record_run = |options: &_| self.recording(seed, options, trace, verdict.as_ref());
+        // Try to include the solution's log lines in the timeline. Evaluating their arguments can have side effects,
+        // so if the trace differs, record the run without those of `log`, and then without any.
+        let is_faithful = |logged: &model::Run| logged.trace == format!("{trace:016x}");
         let forwarding = worker::is_exclusive().then(Forwarding::begin).flatten();
-        let with_log = forwarding.map(|_forwarding| record_run());
-        let mut recording = with_log
-            .filter(|logged| logged.trace == format!("{trace:016x}"))
-            .unwrap_or_else(record_run);
+        let with_log = forwarding.map(|_forwarding| record_run(&recorded)).filter(is_faithful);
+        let logged = with_log.or_else(|| Some(record_run(&recorded)).filter(is_faithful));
+        let muted = logged.is_none().then_some(self.test.solution);
+        let mut recording = logged.unwrap_or_else(|| record_run(&RunOptions { muted, ..recorded }));
 
-        let is_same = recording.trace == format!("{trace:016x}");
+        let is_same = is_faithful(&recording);
         if is_same {
+            record.warnings.extend(muted.map(|_| NO_LINES.to_owned()));
             let steps = happened::of(&recording, self.test.kit.protocol());
             record.happened = happened::lines(&steps);
             for step in steps {
@@ -195,7 +200,8 @@ impl TestCase {
             // Only the end of this long run was recorded. Long runs are often livelocks, whose cause usually comes
             // before the recorded part, so record and check the beginning too.
             let verdict = recording.verdict.clone();
-            let beginning = RunOptions { step_limit: Some(LONGEST_RECORDED), ..options.clone() };
+            let beginning =
+                RunOptions { step_limit: Some(LONGEST_RECORDED), muted, ..options.clone() };
             let mut analysis = self.test.kit.analyse_end(recording, is_same);
             analysis.add_beginning(&|| self.recording(seed, &beginning, trace, verdict.as_ref()));
             analysis

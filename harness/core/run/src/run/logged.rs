@@ -57,10 +57,12 @@ impl TestCase {
                 return Ok(Run { does_not_repeat: true, ..logged });
             }
         }
-        let failure =
-            logged.failure.map(|failure| format!(" The logged run failed: {}.", failure.title));
-        let warning = format!("warning: {}: {CHANGED}{}", self.name, failure.unwrap_or_default());
-        worker::say(&(wrap(&warning, 4) + "\n"), Some(CHANGED));
+        let mut warning = wrap(&format!("warning: {}: {CHANGED}", self.name), 4) + "\n";
+        if let Some(failure) = logged.failure {
+            let report = failure.report(String::new()).to_string();
+            warning.extend(["The logged run failed: ", &report, "\n"]);
+        }
+        worker::say(&warning, Some(CHANGED));
         Ok(plain)
     }
 }

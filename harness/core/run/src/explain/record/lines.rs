@@ -5,6 +5,7 @@ use std::sync::Arc;
 use lablog::lines::{self, Line, Listener};
 use labrecord::model::EventKind;
 use labrt::node::Node;
+use labrt::place::is_in_crates;
 use labrt::{sim, thread};
 use labworld::names;
 use labworld::recording::Recording;
@@ -12,11 +13,19 @@ use labworld::topic::{CLIENT, FAULT, START, TEST};
 use tracing::{Event, Metadata};
 
 /// Records the log lines of one run. It must be the default subscriber on the thread that executes the run.
-pub(super) struct Scribe(pub(super) Arc<Recording>);
+pub(super) struct Scribe {
+    pub(super) recording: Arc<Recording>,
+    /// The solution's crates, if their lines must not even be evaluated.
+    pub(super) muted: Option<&'static [&'static str]>,
+}
 
 impl Listener for Scribe {
-    fn wants(&self, _: &Metadata<'_>) -> bool {
-        true
+    fn wants(&self, metadata: &Metadata<'_>) -> bool {
+        match self.muted {
+            None => true,
+            Some([]) => is_from_harness(metadata),
+            Some(solution) => !metadata.file().is_some_and(|file| is_in_crates(file, solution)),
+        }
     }
 
     fn hear(&self, event: &Event<'_>) {
@@ -26,7 +35,7 @@ impl Listener for Scribe {
         let metadata = event.metadata();
         let topic = lines::topic(event);
         // Until recording begins, keep only faults and the test's own messages.
-        if !self.0.main().has_begun() && ![FAULT, TEST].contains(&topic) {
+        if !self.recording.main().has_begun() && ![FAULT, TEST].contains(&topic) {
             return;
         }
         let node = Node::current().name();
@@ -34,16 +43,18 @@ impl Listener for Scribe {
         let server = names::server(name);
         // Use the module path to decide whether the tester logged this line. The topic is not enough, because a server
         // may use the tester's topics. The node is not enough either, because harness crates also log on server nodes.
-        let is_harness = metadata.module_path().is_some_and(|path| path.starts_with("lab"));
+        let is_harness = is_from_harness(metadata);
         let is_testers = is_harness || (server.is_none() && !names::is_client(name));
 
         let text = Line::of(event);
         let task = thread::current().name().map(str::to_owned);
         match topic {
-            TEST if is_testers => self.0.main().add_of_task(None, task, EventKind::Test(text)),
+            TEST if is_testers => {
+                self.recording.main().add_of_task(None, task, EventKind::Test(text));
+            }
             // A fault can explain the behaviour of any group, so record it for all of them.
             FAULT if is_testers => {
-                for tape in self.0.tapes() {
+                for tape in self.recording.tapes() {
                     tape.add_of_task(None, task.clone(), EventKind::Fault(text.clone()));
                 }
             }
@@ -51,8 +62,12 @@ impl Listener for Scribe {
             START | CLIENT | "apply" if is_harness => {}
             _ => {
                 let line = EventKind::Log { topic: topic.to_owned(), text };
-                self.0.tape_of(group).add_of_task(server, task, line);
+                self.recording.tape_of(group).add_of_task(server, task, line);
             }
         }
     }
+}
+
+fn is_from_harness(metadata: &Metadata<'_>) -> bool {
+    metadata.module_path().is_some_and(|path| path.starts_with("lab"))
 }

@@ -47,8 +47,9 @@ impl TestCase {
         let body = case.body(seed, options, &Arc::default(), &choices, &Arc::default());
         let recording = Arc::new(Recording::after(options.unrecorded_steps));
         let (recorded, solution) = (Arc::clone(&recording), self.test.solution);
+        let scribe = Scribe { recording: Arc::clone(&recording), muted: options.muted };
         let outcome = sim::run(config, move || {
-            let lines = tracing::subscriber::set_default(Lines(Scribe(Arc::clone(&recorded))));
+            let lines = tracing::subscriber::set_default(Lines(scribe));
             let _stop = Stop { recording: Arc::clone(&recorded), solution, _lines: lines };
             body(Some(recorded));
         });
