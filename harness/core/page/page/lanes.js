@@ -217,11 +217,14 @@ class Lanes {
     const { c, view } = this;
     c.globalAlpha = this.dim;
     c.fillStyle = colours.warn;
+    const together = [];
     this.onScreen(this.recording.faults).forEach((fault, i, faults) => {
+      together.push(fault);
       const x = view.x(fault.at), next = faults[i + 1] ? view.x(faults[i + 1].at) : view.width;
       if (faults[i + 1] && Math.floor(next) === Math.floor(x)) return;
       c.fillRect(x - 0.5, row.y + 3, 1.5, row.h - 6);
-      if (next - x > 30) this.text(this.recording.sentence(fault), x + 4, row.y + row.h / 2, { colour: colours.warn, max: next - x - 7 });
+      const sentences = together.splice(0).slice(0, 12).map((each) => this.recording.sentence(each));
+      if (next - x > 30) this.text(sentences.join("; "), x + 4, row.y + row.h / 2, { colour: colours.warn, max: next - x - 7 });
     });
     c.globalAlpha = 1;
   }

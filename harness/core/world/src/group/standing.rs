@@ -72,6 +72,15 @@ impl Group {
         self.servers().filter(|server| servers[server.0].connected).collect()
     }
 
+    /// Groups the [reachable](Self::reachable) servers by their side of the partition.
+    #[doc(hidden)]
+    pub fn sides(&self) -> Vec<Vec<ServerId>> {
+        let servers = self.shared.servers.lock();
+        let mut reachable: Vec<_> = self.servers().filter(|id| servers[id.0].connected).collect();
+        reachable.sort_by_key(|id| servers[id.0].side);
+        reachable.chunk_by(|a, b| servers[a.0].side == servers[b.0].side).map(Vec::from).collect()
+    }
+
     /// Returns whether the server is actually connected. A server whose disconnection was omitted by shrinking is still
     /// connected; see [`reachable`](Self::reachable).
     pub fn is_reachable(&self, server: ServerId) -> bool {

@@ -13,6 +13,7 @@ use labrt::sim::{self, Config};
 use labtester::disk;
 use labtester::system::System;
 use parking_lot::Mutex;
+use raftapi::harness::Disk as _;
 use raftapi::{Persister, RaftView, ServerId};
 use timeline::Run;
 use timeline::model::{EventKind, Micros};
@@ -49,17 +50,14 @@ const MOST_IF_PASSED: usize = 4 << 20;
 
 impl Tape {
     pub(super) fn saved(&self, server: ServerId, persister: &Persister) {
+        // Follow the snapshots even before the recording begins, or its first save would seem to have a new one.
+        let (mut saves, (_, snapshot)) = (self.saves.lock(), persister.contents());
+        let last = saves.snapshots.insert(server, Arc::clone(&snapshot));
         if !self.group.has_begun() {
             return;
         }
-        let (state, stored) = (persister.read_raft_state(), persister.read_snapshot());
-        let mut saves = self.saves.lock();
-        let last = saves.snapshots.entry(server).or_default();
-        let same = **last == stored;
-        if !same {
-            *last = Arc::new(stored);
-        }
-        let (bytes, snapshot) = (state.len(), Arc::clone(last));
+        let state = persister.read_raft_state();
+        let (bytes, same) = (state.len(), last.unwrap_or_default() == snapshot);
         let saved = EventKind::Saved { bytes, snapshot: snapshot.len(), same, disk: None };
         self.add(server, saved);
         let event = self.group.run().events.len() - 1;

@@ -172,7 +172,13 @@ impl Cluster {
         tried: &[EntryId],
         deadline: &str,
     ) -> Failure {
-        let connected = list(&self.reachable());
+        let sides: Vec<String> = self.sides().iter().map(|side| list(side)).collect();
+        let links = match &sides[..] {
+            [] => "no server connected".to_owned(),
+            [all] => format!("{all} connected"),
+            _ => format!("the partition {}", sides.join(" | ")),
+        };
+        let apply = if servers == 1 { "server applies" } else { "servers apply" };
         let result = match tried.last() {
             None => "no server accepted it".to_owned(),
             Some(id) => self.checker().ask(|history| {
@@ -204,7 +210,7 @@ impl Cluster {
         };
         let command = show(command);
         let failure = Failure::liveness(titles::NO_AGREEMENT)
-            .expected(format!("{servers} servers apply {command} {deadline}, with {connected} connected (Raft 5.3)"))
+            .expected(format!("{servers} {apply} {command} {deadline}, with {links} (Raft 5.3)"))
             .observed(format!(
                 "{result}; the test waited from {} s to {} s; {}",
                 seconds(began),
