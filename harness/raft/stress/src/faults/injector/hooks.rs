@@ -46,7 +46,7 @@ impl Hooks for ApplyFaults {
     fn on_start(&self, server: ServerId, node: &Node) {
         let rate = self.shared.environment.clocks[server.0];
         let drifts = (rate - 1.0).abs() > f64::EPSILON && !Fault::Drift.is_dead();
-        if !self.shared.is_over() && drifts {
+        if !self.shared.is_over() && drifts && !self.shared.accurate.has(server) {
             node.set_clock_rate(rate);
         }
     }

@@ -24,6 +24,7 @@ use labtester::cluster::{Cluster, Incarnation, ServiceKind};
 use labtester::coverage::{Coverage, Situation};
 use labtester::fault::Phase;
 use labtester::task;
+use labworld::group::ServerSet;
 use labworld::group::driver::Driver;
 use labworld::token::{Hold, Token};
 use raftapi::{ServerId, Term};
@@ -105,6 +106,8 @@ pub(crate) struct Shared {
     elections: (Sender<()>, Receiver<()>),
     /// One token per server. While it is held, that server's service is stalled.
     holds: Vec<Token>,
+    /// The servers whose clock drift shrinking has removed.
+    accurate: ServerSet,
     trap: parking_lot::Mutex<Option<OpenTrap>>,
     past: parking_lot::Mutex<Past>,
     pub(crate) suspects: Arc<Suspects>,
@@ -164,6 +167,7 @@ impl FaultInjector {
             past: parking_lot::Mutex::default(),
             suspects: Arc::default(),
             elections: channel::bounded(1),
+            accurate: ServerSet::default(),
             holds: cluster.servers().map(|_| Token::default()).collect(),
         });
         let watched = cluster.clone();

@@ -19,9 +19,12 @@ impl FaultInjector {
         if (rate - 1.0).abs() > f64::EPSILON
             && let Some(running) = self.cluster.running(server)
             && !Fault::Drift.is_dead()
-            && self.cluster.choices().fault(Verb::Drift, || format!("{server} at {rate:.2}"))
         {
-            running.node.set_clock_rate(rate);
+            if self.cluster.choices().fault(Verb::Drift, || format!("{server} at {rate:.2}")) {
+                running.node.set_clock_rate(rate);
+            } else {
+                self.shared.accurate.set(server, true);
+            }
         }
     }
 
