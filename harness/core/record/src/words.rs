@@ -6,6 +6,9 @@ pub use crate::time::seconds;
 /// or of a timeline track.
 pub const SUBJECT: &str = "subject";
 
+/// The timeline track that has a span for each directed scenario, and a marker for each of its steps.
+pub const SCENARIO: &str = "directed steps";
+
 /// Returns `true` if this is the name of a client, such as `C3`.
 #[inline]
 pub fn is_client(name: &str) -> bool {

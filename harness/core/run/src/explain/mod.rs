@@ -6,6 +6,7 @@ mod describe;
 pub(crate) mod failures;
 mod notes;
 pub(crate) mod record;
+mod scenario;
 mod shrink;
 pub mod unwritten;
 mod when;
@@ -17,6 +18,7 @@ use labpage::happened::{self, Stops};
 use labrecord::finding::Finding;
 use labrecord::model::{self, FailureReport, micros};
 use labrecord::shell::{self, MAKE};
+use labrecord::words::SCENARIO;
 use labrecord::{Cause, DoesNotRepeat, Record, Report, RunRecord, Seed, Shrunk};
 use labrt::sim::{self, Engine};
 use labsupervisor::worker;
@@ -193,6 +195,9 @@ impl TestCase {
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();
 
+        let scenarios =
+            recording.tracks.iter().find(|track| is_same && track.name == SCENARIO).cloned();
+
         // The rule checks need the whole run: they would misjudge a recording that starts partway through.
         let mut analysis: Box<dyn Analysis> = if is_whole {
             self.test.kit.analyse(recording, is_same)
@@ -217,6 +222,9 @@ impl TestCase {
             None => findings.iter_mut().for_each(|found| found.stop = None),
         }
         record.conclude(findings.into_iter().chain(stack.take()));
+        if let Some(steps) = scenarios.and_then(|track| scenario::steps(&track, record)) {
+            record.environment.get_or_insert_default().extend(["\n", &steps]);
+        }
 
         let samples = when::samples(self, seed, options, run);
         let has_moment = when::has_moment(&samples);

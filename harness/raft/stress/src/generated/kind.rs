@@ -39,7 +39,7 @@ pub(super) enum OtherFaults {
 }
 
 impl Kind {
-    /// Picks the kind of a Lab 3 run. `raft/mutants/RULES.md` lists the bugs that need each kind.
+    /// Picks the kind of a Lab 3 run. Each kind is needed to catch some class of bugs.
     pub(super) fn of_raft(part: Part, rng: &mut Rng) -> Kind {
         let [stepped, calm, faulty, stopped, chain, heavy, long, ordinary] = match part {
             // 3A needs no `StoppedTasks` runs, because its election scenarios already pause tasks to look for races.

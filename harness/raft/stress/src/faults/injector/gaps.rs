@@ -171,10 +171,10 @@ impl Stops {
     /// calling `wait`, if the task may not be paused.
     fn pause(&self, server: ServerId, point: PausePoint, wait: impl FnOnce(Duration)) -> bool {
         let deadline = self.budget.lock().deadline(point.task, sim::elapsed());
-        let Some(deadline) = deadline.filter(|_| self.faults.begin(server, point)) else {
+        let Some(deadline) = deadline.filter(|end| self.faults.pause(server, point, || wait(*end)))
+        else {
             return false;
         };
-        wait(deadline);
         self.resumed_at.lock()[server.0] = Some(sim::elapsed());
         self.budget.lock().on_resumed(point.task, deadline, sim::elapsed());
         true

@@ -34,8 +34,8 @@ impl PauseFaults {
         }
     }
 
-    /// Records that the running task is about to be paused. Returns `false` if shrinking has removed this fault.
-    pub(crate) fn begin(&self, server: ServerId, point: PausePoint) -> bool {
+    /// Pauses the running task by calling `wait`. Returns `false` instead if shrinking has removed this fault.
+    pub(crate) fn pause(&self, server: ServerId, point: PausePoint, wait: impl FnOnce()) -> bool {
         let place = || match point.opening.map(|opening| opening.gap) {
             None => format!("after it was spawned at {}", point.spawned_at),
             Some(Gap { after, .. }) if point.is_unlock => {
@@ -50,6 +50,8 @@ impl PauseFaults {
         }
         tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: place() });
         self.measures.count("stops-between-locks", 1);
+        wait();
+        tracing::info!(target: topic::FAULT, "resume a task of {server}");
         true
     }
 }

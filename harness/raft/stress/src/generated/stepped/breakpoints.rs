@@ -115,9 +115,11 @@ impl Tracer {
                 return;
             }
             let Some(reached) = trace.lock().visit(point) else { return };
-            if Some(reached) == target && faults.begin(server, point) {
-                trace.lock().has_paused = true;
-                let _ = resumed.recv();
+            if Some(reached) == target {
+                faults.pause(server, point, || {
+                    trace.lock().has_paused = true;
+                    let _ = resumed.recv();
+                });
             }
         });
         tracer

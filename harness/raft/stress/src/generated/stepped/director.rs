@@ -7,6 +7,7 @@ mod elections;
 
 use std::cell::{Cell, RefCell};
 use std::cmp::Reverse;
+use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use labrt::rand::Rng;
 use labrt::sim;
 use labrt::time::Duration;
 use labtester::elections::SURELY_SAVED;
+use labtester::text::list;
 use labtester::{Cluster, marks, topic};
 use raftapi::{EntryId, LogIndex, ServerId};
 use rand::RngExt as _;
@@ -53,6 +55,18 @@ pub(super) enum Content {
     NothingFrom(Entry),
     Snapshot,
     EntryOrSnapshot(Entry),
+}
+
+impl fmt::Display for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Content::Anything => f.write_str("a request"),
+            Content::Entry(entry) => write!(f, "a request with {}", entry.id),
+            Content::NothingFrom(entry) => write!(f, "a request without {}", entry.id),
+            Content::Snapshot => f.write_str("a snapshot"),
+            Content::EntryOrSnapshot(entry) => write!(f, "{} or a snapshot", entry.id),
+        }
+    }
 }
 
 /// What happens to a leader's other requests while a scenario waits for a particular one.
@@ -118,7 +132,9 @@ impl<'a> Director<'a> {
     }
 
     /// Advances a server's clock until it sends a request.
+    #[track_caller]
     pub(super) fn time_out(&self, server: ServerId) {
+        let _step = self.network.script.step(|| format!("make {server} time out"));
         self.await_call(server, LONGEST_JUMP);
     }
 
@@ -135,7 +151,10 @@ impl<'a> Director<'a> {
 
     /// Submits `commands` new commands to a leader, and returns the entry for the last one. Submits nothing in part 3A,
     /// which tests only elections.
+    #[track_caller]
     pub(super) fn start(&self, leader: ServerId, commands: usize) -> Option<Entry> {
+        let _step =
+            self.network.script.step(|| format!("call start on {leader}, commands: {commands}"));
         let mut last = None;
         for _ in (0..commands).filter(|_| self.part.has_commands()) {
             let mark = self.commands.replace(self.commands.get() + 1);
@@ -149,6 +168,8 @@ impl<'a> Director<'a> {
     /// Submits a command from a separate task, which a race may pause inside `start`.
     #[track_caller]
     pub(super) fn start_concurrently(&self, leader: ServerId) -> Delayed {
+        let _step =
+            self.network.script.step(|| format!("call start on {leader} from another task"));
         self.network.delay_reaction(leader, || {
             let Some(node) = self.cluster.node_if_up(leader) else { return };
             let mark = self.commands.replace(self.commands.get() + 1);
@@ -163,12 +184,14 @@ impl<'a> Director<'a> {
     }
 
     /// Delivers a leader's requests to these peers, and their replies, until `is_done` returns `true`.
+    #[track_caller]
     pub(super) fn exchange_until(
         &self,
         leader: ServerId,
         peers: &[ServerId],
         is_done: impl Fn() -> bool,
     ) -> Option<()> {
+        let _step = self.network.script.step(|| format!("let {leader} talk to {}", list(peers)));
         let mut heartbeats = 0..HEARTBEATS;
         for _ in 0..MAX_HOPS {
             if is_done() {
@@ -183,7 +206,9 @@ impl<'a> Director<'a> {
     }
 
     /// Lets a leader send its next heartbeats, which stay pending.
+    #[track_caller]
     pub(super) fn heartbeat(&self, leader: ServerId) -> Option<()> {
+        let _step = self.network.script.step(|| format!("make {leader} send heartbeats"));
         if self.network.is_interrupted() || !self.cluster.leads(leader) {
             return None;
         }
@@ -197,14 +222,24 @@ impl<'a> Director<'a> {
 
     /// Submits a new command to a leader, and lets it replicate the command to `peers`. Returns as soon as the leader
     /// has applied it.
+    #[track_caller]
     pub(super) fn commit(&self, leader: ServerId, peers: &[ServerId]) -> Option<Entry> {
+        let _step = self
+            .network
+            .script
+            .step(|| format!("let {leader} commit a command with {}", list(peers)));
         let entry = self.start(leader, 1)?;
         self.exchange_until(leader, peers, || self.applied(leader) >= entry.id.index)?;
         Some(entry)
     }
 
     /// Delivers messages until these followers have applied everything that their leader has applied.
+    #[track_caller]
     pub(super) fn catch_up(&self, leader: ServerId, followers: &[ServerId]) -> Option<()> {
+        let _step = self
+            .network
+            .script
+            .step(|| format!("let {leader} bring {} up to date", list(followers)));
         let index = self.applied(leader);
         self.exchange_until(leader, followers, || {
             followers.iter().all(|follower| self.applied(*follower) >= index)
@@ -223,12 +258,15 @@ impl<'a> Director<'a> {
     ///
     /// The leader's non-matching requests to `follower` are delivered or dropped, depending on `others`. On success,
     /// only matching requests to `follower` are still pending.
+    #[track_caller]
     pub(super) fn await_request(
         &self,
         (leader, follower): (ServerId, ServerId),
         content: Content,
         others: Others,
     ) -> Option<()> {
+        let _step =
+            self.network.script.step(|| format!("wait until {leader} sends {follower} {content}"));
         let snapshot = self.cluster.persister(leader).shared_snapshot();
         let is_request = |message: &Pending<'_>| message.goes(&[leader], &[follower]);
         let is_long = |message: &Pending<'_>| {
@@ -285,12 +323,19 @@ impl<'a> Director<'a> {
         content: Content,
         others: Others,
     ) -> Option<Delayed> {
+        let _step =
+            self.network.script.step(|| format!("delay {content} from {} to {}", link.0, link.1));
         self.network.delay_prompted(link.0, &[link.1], || self.await_request(link, content, others))
     }
 
     /// Delivers the pending messages from `senders` to `receivers`. If there are none, waits briefly for one, and
     /// returns `None` if none is sent.
+    #[track_caller]
     pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
+        let _step = self
+            .network
+            .script
+            .step(|| format!("deliver messages from {} to {}", list(senders), list(receivers)));
         self.network.deliver_soon(|message| message.goes(senders, receivers))
     }
 
@@ -298,7 +343,9 @@ impl<'a> Director<'a> {
     /// `caller` pending.
     ///
     /// Some solutions send each response as a separate request. For those solutions, the requests are delivered too.
+    #[track_caller]
     pub(super) fn deliver_answer(&self, server: ServerId, caller: ServerId) -> Option<()> {
+        let _step = self.network.script.step(|| format!("deliver {server}'s reply to {caller}"));
         let is_answer = |message: &Pending<'_>| {
             message.goes(&[server], &[caller])
                 && (message.kind == MessageKind::Reply || self.cluster.answers_are_calls())
@@ -307,13 +354,17 @@ impl<'a> Director<'a> {
     }
 
     /// Waits briefly for these servers to reply to `caller`, and drops the replies.
+    #[track_caller]
     pub(super) fn lose_answers(&self, servers: &[ServerId], caller: ServerId) {
+        let _step =
+            self.network.script.step(|| format!("drop replies from {} to {caller}", list(servers)));
         if self.network.is_pending(|message| message.goes(servers, &[caller])) {
             self.network.lose(|message| message.goes(servers, &[caller]));
         }
     }
 
     /// Makes each of these servers take a snapshot of everything that it has applied.
+    #[track_caller]
     pub(super) fn compact(&self, servers: &[ServerId]) {
         for &server in servers {
             self.compact_to(server, self.applied(server));
@@ -321,11 +372,15 @@ impl<'a> Director<'a> {
     }
 
     /// Lets a server take a snapshot of all but the last `lag` entries that it has applied.
+    #[track_caller]
     pub(super) fn compact_before(&self, server: ServerId, lag: usize) {
         self.compact_to(server, LogIndex(self.applied(server).0.saturating_sub(lag as u64)));
     }
 
+    #[track_caller]
     pub(super) fn compact_to(&self, server: ServerId, index: LogIndex) {
+        let _step =
+            self.network.script.step(|| format!("call snapshot on {server}, up to {index}"));
         if index > LogIndex(0) {
             tracing::info!(target: topic::TEST, "{server} takes a snapshot up to {index}");
             self.cluster.take_snapshot(server, index);
@@ -334,7 +389,9 @@ impl<'a> Director<'a> {
     }
 
     /// Crashes and restarts these servers. Half of the time, it first waits long enough for them to save their terms.
+    #[track_caller]
     pub(super) fn restart(&self, servers: &[ServerId]) {
+        let _step = self.network.script.step(|| format!("restart {}", list(servers)));
         // A paused task may be about to save, so give it the time that any other would have had.
         self.network.resume();
         let waits = self.chance(0.5) || self.is_racing();
@@ -357,7 +414,11 @@ impl<'a> Director<'a> {
     ///
     /// The servers get only that one command, and take no snapshots. This therefore also checks that a lagging server
     /// can catch up without further commands or a new snapshot.
+    #[track_caller]
     pub(super) fn synchronize(&self) -> Option<ServerId> {
+        let _step = self.network.script.step(|| {
+            "drop all messages, and let all servers agree on a leader and its log".to_owned()
+        });
         self.network.clear();
         let all = self.shuffled();
         let newest =

@@ -20,6 +20,7 @@ mod network;
 mod races;
 mod reigns;
 mod rules;
+mod script;
 
 use labrt::rand::Rng;
 

@@ -8,6 +8,7 @@ use labrpc::MessageKind;
 use labrpc::harness::{LateAction, act_on_late};
 use labrt::time::Duration;
 use labtester::cluster::LinkConditions;
+use labtester::text::list;
 use labtester::{Cluster, marks};
 use labworld::names;
 use raftapi::{ServerId, Term};
@@ -15,6 +16,7 @@ use raftapi::{ServerId, Term};
 pub(super) use self::delays::Delayed;
 use super::breakpoints::Tracer;
 use super::races::Sweep;
+use super::script::Script;
 use crate::generated::links::{HELD, MOMENT, deliver_early, links};
 
 /// The number of hops needed for an election and its first heartbeat: pre-vote requests, vote requests and heartbeats,
@@ -46,6 +48,7 @@ impl Pending<'_> {
 /// A network that holds back every message until the scenario delivers it.
 pub(super) struct SteppedNetwork<'a> {
     pub(super) cluster: &'a Cluster,
+    pub(super) script: Script<'a>,
     held: Cell<Option<LinkConditions>>,
     /// The IDs of the calls whose messages have been set aside as [`Delayed`].
     delayed: RefCell<Vec<u64>>,
@@ -63,6 +66,7 @@ impl<'a> SteppedNetwork<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> SteppedNetwork<'a> {
         SteppedNetwork {
             cluster,
+            script: Script::new(cluster),
             held: Cell::new(Some(cluster.hold_back_messages_on(links(cluster, |_, _| true), HELD))),
             delayed: RefCell::default(),
             sweep: RefCell::default(),
@@ -74,6 +78,7 @@ impl<'a> SteppedNetwork<'a> {
 
     /// Restores the links, and delivers the remaining messages.
     pub(super) fn finish(self) {
+        let _step = self.script.step(|| "let all messages flow, and expect recovery".to_owned());
         drop(self.held);
         deliver_early(self.cluster, |_, _, _| true);
     }
@@ -85,7 +90,10 @@ impl<'a> SteppedNetwork<'a> {
 
     /// Delivers one hop: the pending requests from `caller` to `peers`, and the pending replies from `peers` to
     /// `caller`. Returns `false` if there are none.
+    #[track_caller]
     pub(super) fn hop(&self, caller: ServerId, peers: &[ServerId]) -> bool {
+        let _step =
+            self.script.step(|| format!("deliver one hop between {caller} and {}", list(peers)));
         let answers_are_calls = self.cluster.answers_are_calls();
         let deliver = || {
             self.deliver(|message| {
@@ -116,7 +124,9 @@ impl<'a> SteppedNetwork<'a> {
         }
     }
 
+    #[track_caller]
     pub(super) fn exchange(&self, caller: ServerId, peers: &[ServerId]) {
+        let _step = self.script.step(|| format!("let {caller} talk to {}", list(peers)));
         self.exchange_until(caller, peers, || false);
     }
 
@@ -150,7 +160,9 @@ impl<'a> SteppedNetwork<'a> {
     }
 
     /// Drops the pending messages that satisfy `is_chosen`.
+    #[track_caller]
     pub(super) fn lose(&self, is_chosen: impl Fn(&Pending<'_>) -> bool) {
+        let _step = self.script.step(|| "drop pending messages".to_owned());
         self.act(|message| if is_chosen(message) { LateAction::Lose } else { LateAction::Wait });
     }
 

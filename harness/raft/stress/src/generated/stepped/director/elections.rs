@@ -1,9 +1,9 @@
 //! The steps with which stepped scenes force elections.
 
 use labrt::sim;
+use labtester::Failure;
 use labtester::expect::PROGRESS;
 use labtester::text::{at, list, span};
-use labtester::{Failure, topic};
 use raftapi::{ServerId, Term};
 
 use super::{Director, without};
@@ -21,12 +21,14 @@ impl Director<'_> {
 
     /// Makes a server a candidate in `term`, and leaves its vote requests pending. If it sends pre-vote requests first,
     /// those are delivered to `voters`.
+    #[track_caller]
     pub(in super::super) fn nominate(
         &self,
         candidate: ServerId,
         term: Term,
         voters: &[ServerId],
     ) -> Option<()> {
+        let _step = self.network.script.step(|| format!("make {candidate} a candidate in {term}"));
         let network = &self.network;
         // The candidate may need several timeouts to reach `term`. Drop its messages before each one, so that only the
         // last timeout's requests stay pending.
@@ -64,7 +66,10 @@ impl Director<'_> {
     /// the grounds that it has recently heard from a leader.
     ///
     /// If one of them is a leader and the solution implements check-quorum, that leader steps down.
+    #[track_caller]
     pub(in super::super) fn expire(&self, servers: &[ServerId]) {
+        let _step =
+            self.network.script.step(|| format!("make {} time out, unheard", list(servers)));
         for &server in servers {
             if self.cluster.leads(server) {
                 jump(self.cluster, server, TIMEOUT, || !self.cluster.leads(server));
@@ -76,7 +81,10 @@ impl Director<'_> {
     }
 
     /// Makes a leader step down by delivering a reply with a newer term from one of the `others`.
+    #[track_caller]
     pub(in super::super) fn depose(&self, leader: ServerId, others: &[ServerId]) -> Option<()> {
+        let _step =
+            self.network.script.step(|| format!("tell {leader} of a newer term, if it leads"));
         let Some((term, true)) = self.cluster.look(leader) else { return Some(()) };
         let others = without(others, leader);
         let messenger = *others.iter().max_by_key(|server| self.network.term(**server))?;
@@ -88,7 +96,10 @@ impl Director<'_> {
     }
 
     /// Lets a server ask these voters for their votes in a new term. If it wins, its first heartbeats stay pending.
+    #[track_caller]
     pub(in super::super) fn elect(&self, candidate: ServerId, voters: &[ServerId]) -> Option<()> {
+        let _step =
+            self.network.script.step(|| format!("let {candidate} campaign among {}", list(voters)));
         self.depose(candidate, voters)?;
         self.network.lose(|_| true);
         let electorate = [voters, &[candidate]].concat();
@@ -105,19 +116,26 @@ impl Director<'_> {
 
     /// Delivers a candidate's vote requests to `voters`, and delivers their replies. Returns `None` if the candidate
     /// does not win.
+    #[track_caller]
     pub(in super::super) fn collect_votes(
         &self,
         candidate: ServerId,
         voters: &[ServerId],
     ) -> Option<()> {
+        let _step = self
+            .network
+            .script
+            .step(|| format!("let {candidate} collect votes from {}", list(voters)));
         self.network.exchange_until(candidate, voters, || self.cluster.leads(candidate));
         self.cluster.leads(candidate).then_some(())
     }
 
     /// Makes these servers campaign one by one until one wins, and returns the winner. If the winner wrongly lacks a
     /// committed entry, its next command will overwrite that entry.
+    #[track_caller]
     pub(in super::super) fn elect_among(&self, group: &[ServerId]) -> Option<ServerId> {
-        tracing::info!(target: topic::TEST, "scene: {} try to take over", list(group));
+        let _step =
+            self.network.script.step(|| format!("let {} campaign until one wins", list(group)));
         group.iter().copied().find(|server| self.elect(*server, group).is_some())
     }
 
@@ -130,11 +148,16 @@ impl Director<'_> {
         voters: &[ServerId],
         receivers: &[ServerId],
     ) -> Option<Delayed> {
+        let _step = self.network.script.step(|| {
+            format!("delay {candidate}'s vote requests for {term} to {}", list(receivers))
+        });
         self.network.delay_prompted(candidate, receivers, || self.nominate(candidate, term, voters))
     }
 
     /// Tries to make `leader` lead all servers, with no messages pending. Returns the term that it ends up in.
+    #[track_caller]
     pub(in super::super) fn install_leader(&self, leader: ServerId) -> Term {
+        let _step = self.network.script.step(|| format!("make {leader} the leader"));
         let all = self.all_but(&[]);
         self.network.clear();
         if self.next_term(&[leader]) < self.next_term(&all) || self.heartbeat(leader).is_none() {
@@ -146,7 +169,10 @@ impl Director<'_> {
 
     /// Checks that a server that is not the leader campaigns once it hears from nobody. It may be the only server that
     /// can win. This drops all messages.
+    #[track_caller]
     pub(in super::super) fn expect_campaign(&self, server: ServerId) {
+        let _step =
+            self.network.script.step(|| format!("expect {server} to campaign, unless it leads"));
         self.network.clear();
         let Some((term, false)) = self.cluster.look(server) else { return };
         let since = sim::elapsed();

@@ -28,6 +28,10 @@ pub(super) fn check(director: &Director<'_>, servers: &[ServerId]) {
     let (voter, winner, loser) = (servers[0], servers[1], servers[2]);
     let mut repeats = 0;
     for _ in 0..ATTEMPTS {
+        network.script.begin(|| "a lost election".to_owned());
+        network
+            .script
+            .cast(|| format!("the voter is {voter}, the winner {winner}, the loser {loser}"));
         let term = next(director.install_leader(voter));
         director.nominate(winner, term, &[voter]);
         director.nominate(loser, term, &[voter]);

@@ -11,7 +11,7 @@
 
 use std::fmt;
 
-use labtester::topic;
+use labtester::text::list;
 use raftapi::{ServerId, Term};
 
 use crate::generated::links::MOMENT;
@@ -83,7 +83,15 @@ struct Race<'a, 'b> {
 impl Race<'_, '_> {
     fn run(&self, target: Option<Breakpoint>) -> Vec<Breakpoint> {
         let Director { cluster, network, .. } = self.director;
-        tracing::info!(target: topic::TEST, "scene: {} {}", self.subject, self.activity);
+        let Race { subject, activity, near, far, .. } = self;
+        network.script.begin(|| format!("a race while {subject} {activity}"));
+        network.script.cast(|| {
+            format!(
+                "the subject is {subject}, the near side {}, the far side {}",
+                list(near),
+                list(far)
+            )
+        });
         cluster.measures().count("election-races", 1);
         let term = self.prepare();
 

@@ -5,6 +5,7 @@ use std::panic::Location;
 use labrpc::harness::{LateAction, act_on_late};
 use labrt::channel;
 use labtester::task;
+use labtester::text::list;
 use raftapi::ServerId;
 
 use super::{HANDLING, SteppedNetwork};
@@ -38,6 +39,9 @@ impl SteppedNetwork<'_> {
         senders: &[ServerId],
         receivers: &[ServerId],
     ) -> Option<Delayed> {
+        let _step = self
+            .script
+            .step(|| format!("delay messages from {} to {}", list(senders), list(receivers)));
         let calls = self.await_calls(|message| message.goes(senders, receivers));
         calls.first()?;
         // Scenarios list the server under test last.
@@ -152,7 +156,9 @@ impl SteppedNetwork<'_> {
 
     /// Delivers messages that were delayed. Returns `None` if none of them is still in flight.
     #[expect(clippy::needless_pass_by_value, reason = "they arrive only once")]
+    #[track_caller]
     pub(in super::super) fn release(&self, delayed: Delayed) -> Option<()> {
+        let _step = self.script.step(|| "release what was delayed".to_owned());
         self.delayed.borrow_mut().retain(|call| !delayed.calls.contains(call));
         let has_arrived = self.deliver(|message| delayed.calls.contains(&message.call));
         let Some(end) = delayed.paused else { return has_arrived.then_some(()) };

@@ -2,7 +2,6 @@
 
 use labrecord::Seed;
 use labrt::rand::Stream;
-use labtester::topic;
 use raftapi::ServerId;
 
 use super::{Context, Path, RULES, RULES_TESTED, Rule};
@@ -104,8 +103,7 @@ impl Case {
     }
 
     pub(in crate::generated) fn play(self, director: &Director<'_>) {
-        let setting = director.cluster.measures().environment.lock().clone().unwrap_or_default();
-        let mut player = Player { director, setting, leader: director.synchronize() };
+        let mut player = Player { director, leader: director.synchronize() };
         match self.program {
             Program::Contexts { .. } => {
                 for context in self.contexts(director.part, labrt::rand::seed()) {
@@ -125,18 +123,13 @@ impl Case {
 /// Plays scenarios one after another on the same cluster.
 struct Player<'a, 'b> {
     director: &'a Director<'b>,
-    /// The description of the run, for reports.
-    setting: String,
     leader: Option<ServerId>,
 }
 
 impl Player<'_, '_> {
     fn play(&mut self, context: Context) {
-        let Player { director, setting, .. } = self;
-        let cluster = director.cluster;
-        tracing::info!(target: topic::TEST, "scene: {context}");
-        *cluster.measures().environment.lock() =
-            Some(format!("{setting}; the last scenario tested that {context}"));
+        let (director, cluster) = (self.director, self.director.cluster);
+        director.network.script.begin(|| format!("the scenario for: {context}"));
         let play = RULES[context.rule].play;
         if self.leader.and_then(|leader| play(director, context, leader)).is_some() {
             cluster.witness(RULES_TESTED);
@@ -161,7 +154,13 @@ impl Player<'_, '_> {
         let contexts: Vec<Context> = Context::all().filter(fits).collect();
         let sweep = &director.network.sweep;
         sweep.replace(Some(Sweep::new(ends, director.cluster.rng("generated/races"))));
-        self.setting.push_str("; tasks are paused between critical sections");
+        director
+            .cluster
+            .measures()
+            .environment
+            .lock()
+            .get_or_insert_default()
+            .push_str("; tasks are paused between critical sections");
         for _ in 0..most_plays {
             self.play(contexts[director.draw(0..contexts.len())]);
             if !sweep.borrow_mut().as_mut().is_some_and(Sweep::advance) {

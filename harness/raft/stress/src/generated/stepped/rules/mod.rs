@@ -13,7 +13,7 @@
 //! decision by the pivot results in two leaders in one term or in the loss of an applied entry. With four servers, the
 //! majorities overlap in a second pivot, which gets the same treatment where possible.
 //!
-//! `raft/mutants/RULES.md` has the table of rules and contexts. Details that it does not list are drawn at random.
+//! `raft/book/en/scenarios.md` has the table of rules and contexts. Details that it does not list are drawn at random.
 
 mod case;
 mod commits;
@@ -27,6 +27,7 @@ use std::fmt;
 use std::sync::OnceLock;
 
 use labtester::premises::Premise;
+use labtester::text::list;
 use raftapi::ServerId;
 
 use self::Condition::{Compacted, EarlierTerm, Restart, SameCandidate};
@@ -368,6 +369,7 @@ impl Context {
     }
 
     /// Makes these servers take a snapshot if the context has `Compacted`, and then restarts them if it has `Restart`.
+    #[track_caller]
     fn compact_and_restart(self, director: &Director<'_>, servers: &[ServerId]) {
         if self.has(Compacted) {
             director.compact(servers);
@@ -427,6 +429,7 @@ enum Side {
 
 impl Cast {
     /// Assigns the roles at random, except that the leader becomes the first server on the given side.
+    #[track_caller]
     fn new(director: &Director<'_>, leader: ServerId, side: Side) -> Cast {
         let mut pivots = director.shuffled();
         let outside = pivots.len() - director.majority();
@@ -439,6 +442,12 @@ impl Cast {
         pivots.insert(place, leader);
         let near = pivots.drain(..outside).collect();
         let far = pivots.drain(..outside).collect();
+        director.network.script.cast(|| {
+            let [pivots, near, far] = [&pivots, &near, &far].map(|side: &Vec<_>| list(side));
+            format!(
+                "the pivot is {pivots}, the near side {near}, the far side {far}; {leader} leads"
+            )
+        });
         Cast { pivots, near, far }
     }
 
@@ -457,6 +466,7 @@ impl Cast {
 
 impl Director<'_> {
     /// Makes a leader send its snapshot to a follower that has missed a committed entry. The request stays pending.
+    #[track_caller]
     fn await_snapshot(&self, link: (ServerId, ServerId), others: Others) -> Option<()> {
         self.compact_for(link);
         self.await_request(link, Content::Snapshot, others)
@@ -464,6 +474,7 @@ impl Director<'_> {
 
     /// Compacts a leader's log, and drops its pending requests to a follower. If that follower has missed a committed
     /// entry, it now needs the snapshot.
+    #[track_caller]
     fn compact_for(&self, (leader, follower): (ServerId, ServerId)) {
         self.compact(&[leader]);
         self.network.lose(|message| message.goes(&[leader], &[follower]));
