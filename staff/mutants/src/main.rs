@@ -31,7 +31,7 @@
 //!
 //! - `MATRIX.csv` records the first tests that catch each mutant within its own part. Pass
 //!   `--every-part --first-runs 10` to find every test that catches it.
-//! - `RULES.md`, in Lab 3, lists the safety rules and the contexts in which each is tested.
+//! - `RULES.md`, in Lab 3, says how the safety rules are tested, and which bugs need each kind of run.
 //! - `EQUIVALENT.md` lists changes with no observable effect, and explains why.
 //! - `SURVIVORS.md` lists the mutants that survive `make cargo-mutants`, and explains why.
 //! - `mistakes.toml` lists common mistakes. For each design, it names a patch or explains why the
