@@ -17,7 +17,10 @@ class App {
     this.exact = null;
     const { groupOf } = this.recording, blamed = groupOf[story.subject.servers[0]];
     const wrong = story.findings.find(({ server }) => groupOf[server] && (!blamed || groupOf[server] === blamed)); // not a client
-    const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1);
+    const { culprit, run: { calls, peers } } = this.recording;
+    const answers = calls.filter((call) => peers[call.from] === culprit?.client && call.reply?.arrived <= culprit.to);
+    const answering = answers.sort((a, b) => a.reply.arrived - b.reply.arrived).at(-1)?.to;
+    const suspect = this.recording.blocked[0]?.server ?? wrong?.server ?? story.subject.servers.at(-1) ?? answering;
     this.server = suspect ?? groups.find((group) => group.isRaft)?.first ?? 0;
     this.unfolded = new Set(suspect === undefined || !this.recording.hasGroups ? [] : [this.group.name]);
     this.call = null;
