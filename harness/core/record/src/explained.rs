@@ -15,6 +15,11 @@ use crate::{SHRINK_MORE, advice, shell};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 
+const IN_FULL: &str = "... (in full above)";
+
+/// This many of an operation's last steps always stay in the conclusion.
+const LAST_STEPS: usize = 2;
+
 /// Options for rendering a report, including details that the run's record does not contain.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RenderOptions<'a> {
@@ -101,11 +106,7 @@ impl RunRecord {
             lines.push(command_line("debug", &command));
         }
 
-        for (number, event) in self.happened.as_deref().unwrap_or_default().lines().enumerate() {
-            let line = format!("  {:<10} {event}", if number == 0 { "happened" } else { "" });
-            // Each event starts with its time, so indent continuation lines past the time column.
-            lines.push(wrap(&line, 24));
-        }
+        lines.extend(events("happened", self.happened.as_deref().unwrap_or_default().lines()));
         lines.extend(self.spec.iter().map(|refusal| labelled_line("spec", refusal)));
         lines.extend(self.lost.iter().map(|lost| labelled_line("lost", lost)));
         lines
@@ -144,18 +145,26 @@ impl fmt::Display for Report {
     }
 }
 
-/// The final section of a report. All fields except `report` are already formatted.
+/// The final section of a report. All fields except `report` and `progress` are already formatted.
 struct Conclusion {
     preface: Vec<String>,
     report: Report,
     earlier: Option<String>,
+    progress: Vec<String>,
     advice: Option<String>,
     replay: Option<String>,
 }
 
 impl Conclusion {
     fn new(report: Report) -> Conclusion {
-        Conclusion { preface: Vec::new(), report, earlier: None, advice: None, replay: None }
+        Conclusion {
+            preface: Vec::new(),
+            report,
+            earlier: None,
+            progress: Vec::new(),
+            advice: None,
+            replay: None,
+        }
     }
 
     fn of(record: &RunRecord, report: &Report, replay: Option<&str>) -> Conclusion {
@@ -173,6 +182,13 @@ impl Conclusion {
                 None => stored::without_quotation(&report.hint, &earlier.text),
             };
         }
+        conclusion.progress = record
+            .details
+            .progress
+            .iter()
+            .flat_map(|steps| steps.lines())
+            .map(String::from)
+            .collect();
         conclusion.advice = advice::of(record).map(|advice| labelled_line("advice", &advice));
         conclusion.replay = replay.map(|replay| command_line("replay", replay));
         conclusion
@@ -189,6 +205,7 @@ impl Conclusion {
         // location, and the problem matcher in `.vscode/tasks.json` expects them on adjacent lines.
         lines.extend(field("hint", hint));
         lines.extend(self.earlier.clone());
+        lines.extend(events("progress", self.progress.iter().map(String::as_str)));
         lines.extend(self.advice.clone());
         lines.extend(self.replay.clone());
         lines.extend((!rerun.is_empty()).then(|| command_line("rerun", rerun)));
@@ -206,24 +223,40 @@ impl Conclusion {
         if self.height() > rows {
             overflow.extend(self.replay.take());
         }
-        let fields: [fn(&mut Report) -> &mut String; 3] = [
-            |report| &mut report.observed,
-            |report| &mut report.expected,
-            |report| &mut report.hint,
-        ];
-        for field in fields {
-            let excess = self.height().saturating_sub(rows);
-            let whole = field(&mut self.report);
-            if let Some(shorter) = shortened(whole, excess) {
-                overflow.push(labelled_line("in full", whole));
-                *whole = shorter;
+        overflow.extend(self.shorten(rows, |report| &mut report.observed));
+        if self.height() > rows && !self.progress.is_empty() {
+            overflow.push(labelled_line("expected", &std::mem::take(&mut self.report.expected)));
+        }
+        if self.height() > rows && !self.progress.is_empty() {
+            overflow.extend(self.advice.take());
+        }
+        if self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
+            overflow.extend(events("in full", self.progress.iter().map(String::as_str)));
+            IN_FULL.clone_into(&mut self.progress[0]);
+            while self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
+                self.progress.remove(1);
             }
         }
+        overflow.extend(self.shorten(rows, |report| &mut report.expected));
+        overflow.extend(self.shorten(rows, |report| &mut report.hint));
         if self.height() > rows {
             overflow.extend(self.advice.take());
         }
         overflow
     }
+
+    fn shorten(&mut self, rows: usize, field: fn(&mut Report) -> &mut String) -> Option<String> {
+        let excess = self.height().saturating_sub(rows);
+        let whole = field(&mut self.report);
+        let shorter = shortened(whole, excess)?;
+        Some(labelled_line("in full", &std::mem::replace(whole, shorter)))
+    }
+}
+
+fn events<'a>(label: &str, events: impl Iterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    // Each event starts with its time, so indent continuation lines past the time column.
+    let labels = [label].into_iter().chain(std::iter::repeat(""));
+    labels.zip(events).map(|(label, event)| wrap(&format!("  {label:<10} {event}"), 24))
 }
 
 /// Truncates text to save up to `excess` lines on screen. Returns `None` if that would save nothing.
@@ -235,7 +268,7 @@ fn shortened(whole: &str, excess: usize) -> Option<String> {
         return None;
     }
     lines.truncate(lines.len().saturating_sub(excess + 1).max(LEAST));
-    lines.push("... (in full above)");
+    lines.push(IN_FULL);
     Some(lines.join("\n"))
 }
 

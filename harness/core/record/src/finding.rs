@@ -27,10 +27,12 @@ pub enum Source {
     Lock,
     /// A server broke a rule of the protocol.
     Violation,
-    /// A client's operation skipped a step, or its replies contradict each other.
-    Operation,
+    /// A service or its clerk contradicts itself.
+    Contradiction,
     /// Messages repeat without making progress.
     Pattern,
+    /// A step of the failed operation is missing or out of order.
+    Progress,
     /// A background task has exited, perhaps by design.
     Exit,
 }
@@ -82,17 +84,20 @@ pub struct Choice<'a> {
 
 /// Ranks the findings about one failure. Of two findings from the same source, the first is preferred.
 pub fn choose(findings: &[Finding]) -> Choice<'_> {
-    use Source::{Check, Exit, Lock, Operation, Pattern, Violation};
+    use Source::{Check, Contradiction, Exit, Lock, Pattern, Progress, Violation};
     // A server has a good reason not to act if its task has exited, or if its service is at fault.
     let is_excused = findings
         .iter()
-        .any(|found| matches!(found.source, Operation | Exit) && found.is_conclusive);
+        .any(|found| matches!(found.source, Contradiction | Exit) && found.is_conclusive);
     let mut ranked: Vec<_> =
         findings.iter().filter(|found| !(is_excused && found.is_omission)).collect();
     // A held lock can make a server silent, but cannot make it send a wrong message.
     let is_wrong =
         |found: &Finding| matches!(found.source, Violation | Pattern) && !found.is_omission;
     ranked.retain(|found| found.source != Lock || !findings.iter().any(is_wrong));
+    // A check gives a hint only if it knows the cause, so a likely step adds nothing.
+    let is_known = findings.iter().any(|found| found.source == Check && !found.hint.is_empty());
+    ranked.retain(|found| found.source != Progress || found.is_conclusive || !is_known);
     ranked.sort_by_key(|found| found.source);
     let (given, inferred) = ranked.split_at(ranked.partition_point(|found| found.source < Lock));
 
@@ -170,10 +175,11 @@ mod tests {
             ([fact(Place, "a"), fact(Violation, "votes")], "check a\ncheck votes", "Violation"),
             ([fact(Check, "a"), guess(Pattern, "b")], "check a\ncheck b", "Pattern"),
             ([fact(Check, "a"), guess(Pattern, "a")], "check a", "Pattern"),
-            ([fact(Operation, "clerk"), fact(Violation, "votes")], "check votes", "Violation"),
-            ([fact(Operation, "clerk"), late()], "check clerk", "Operation"),
+            ([fact(Contradiction, "clerk"), fact(Violation, "votes")], "check votes", "Violation"),
+            ([fact(Contradiction, "clerk"), late()], "check clerk", "Contradiction"),
             ([fact(Lock, "locks"), late()], "check locks", "Violation"),
             ([fact(Lock, "locks"), fact(Violation, "votes")], "check votes", "Violation"),
+            ([fact(Check, "a"), guess(Progress, "b")], "check a", "Check"),
             ([fact(Exit, ""), late()], "", "Exit"),
             ([guess(Exit, ""), late()], "check timers", "Violation"),
             ([fact(Lock, "locks"), fact(Scan, "std")], "check std\ncheck locks", "Lock"),

@@ -74,6 +74,8 @@ pub struct RunRecord {
 pub struct Details {
     /// Everything that was passed to [`RunRecord::conclude`], after the failed check's own hint.
     pub(crate) findings: Vec<Finding>,
+    /// The steps of the operation that failed, one per line. Files have them at the end of `happened`.
+    pub progress: Option<String>,
     /// The seed of the run that failed, if the record's own seed stands for a batch that began with another run.
     pub failing_seed: Option<Seed>,
     /// `None` unless the run could not go on.

@@ -356,6 +356,14 @@ impl World {
         }
     }
 
+    /// Like [`record`](Self::record), but `add` runs after all of that method's callbacks, and sees their data.
+    #[doc(hidden)]
+    pub fn record_last(&self, add: impl FnOnce(&mut Run) + Send + 'static) {
+        if let Some(recording) = &self.shared.recording {
+            recording.last_additions.lock().push(Box::new(add));
+        }
+    }
+
     /// Returns the event recorder for a new group, or `None` if this run is not being recorded.
     pub fn tape(&self, group: &str, servers: usize) -> Option<Tape> {
         let recording = self.shared.recording.as_ref()?;

@@ -14,6 +14,7 @@
 //! - [`rules`] finds protocol violations.
 //! - [`fields`] parses the contents of messages.
 //! - [`Diagnosis`] explains why a run made no progress.
+//! - `operation` follows a client's operation to the step that went wrong.
 //! - [`Explanation`] selects what to report: a violation that could have caused the failure, and a hint.
 //! - `quotes` selects the Raft events that a report quotes, and [`why`] combines them with the violations.
 //! - [`risk`] finds the moments at which the failure became likely.
@@ -43,6 +44,7 @@ mod explanation;
 pub mod fields;
 mod finding;
 mod messages;
+mod operation;
 mod outcomes;
 mod page;
 mod quotes;

@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use labpage::happened::{Group, Protocol, Step, Subject, Weight};
+use labpage::happened::{Group, Progress, Protocol, Step, Subject, Weight};
 use labrecord::Verdict;
-use labrecord::model::{Elected, Event, EventKind, FailureReport, Micros, Resource, Role, seconds};
+use labrecord::model::{Elected, Event, EventKind, FailureReport, Resource, Role, seconds};
 
 use crate::fields::{Fields, Method};
 use crate::messages::exchanges;
@@ -23,6 +23,10 @@ pub struct Raft;
 impl Protocol for Raft {
     fn steps<'a>(&self, subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
         steps(subject, group)
+    }
+
+    fn follow(&self, subject: &Subject<'_>) -> Option<Progress> {
+        crate::operation::follow(subject)
     }
 
     fn brief(&self, request: &str) -> Option<String> {
@@ -43,8 +47,8 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     let is_blamed = group.run.verdict.is_some();
     let (index, term) = if is_blamed { (about.index, about.term) } else { (None, None) };
     let term = term.filter(|_| index.is_none());
-    let has_service =
-        !group.run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
+    let has_service = !subject.run.operations.is_empty()
+        && !group.run.events.iter().any(|event| matches!(event.what, EventKind::Command { .. }));
     let mut tagger = Tagger {
         subject,
         group,
@@ -53,8 +57,6 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
         leader: term.and_then(|term| leader_of(group, term)),
         steps: Vec::new(),
         seen: BTreeMap::new(),
-        applied_from: BTreeMap::new(),
-        installed: BTreeMap::new(),
         has_service,
     };
 
@@ -65,9 +67,6 @@ fn steps<'a>(subject: &Subject<'a>, group: &Group<'a>) -> Vec<Step> {
     for event in subject.events(group.run) {
         let Some(server) = event.server else { continue };
         replay.step(event);
-        if matches!(event.what, EventKind::Started | EventKind::Installed { .. }) {
-            tagger.applied_from.remove(&server);
-        }
         match event.what {
             EventKind::Started if known[server].is_some() => _ = restarted.insert(server),
             // Quote only observed states. If a server does not implement `view`, its states are merely inferred.
@@ -133,12 +132,6 @@ enum Kind {
     AsksForVote { from: usize, to: usize, pre: bool, granted: Option<bool> },
 }
 
-/// A snapshot that a server has delivered to its service.
-struct Installed {
-    at: Micros,
-    index: u64,
-}
-
 struct Tagger<'s, 'a> {
     subject: &'s Subject<'a>,
     group: &'s Group<'a>,
@@ -151,15 +144,21 @@ struct Tagger<'s, 'a> {
     steps: Vec<Step>,
     /// For each kind of step seen so far, its position in `steps`.
     seen: BTreeMap<Kind, usize>,
-    /// The last snapshot that each server delivered to its service.
-    installed: BTreeMap<usize, Installed>,
-    /// The first index that each server has applied since it last started or applied a snapshot.
-    applied_from: BTreeMap<usize, u64>,
 }
 
 impl Tagger<'_, '_> {
     fn name(&self, event: &Event) -> String {
         event.server.map(|server| self.group.peer(server)).unwrap_or_default()
+    }
+
+    /// The tester sees what a student's service receives, but not what it does with that.
+    fn applies(&self, what: &str) -> String {
+        let what = what.trim_end();
+        if self.has_service {
+            format!("delivers to its service {what}")
+        } else {
+            format!("applies {what}")
+        }
     }
 
     fn add(&mut self, event: &Event, weight: Weight, what: &str) {
@@ -195,9 +194,6 @@ impl Tagger<'_, '_> {
     /// Adds a step for `event` if it is a relevant interaction between the server and its service or its disk.
     fn serves(&mut self, server: usize, event: &Event) {
         let holds = self.group.holds(event);
-        if let EventKind::Installed { index, .. } = event.what {
-            self.installed.insert(server, Installed { at: event.at, index });
-        }
         match &event.what {
             EventKind::Command { index, term, command } => {
                 let what = format!("accepts {command} as T{term}:i{index}");
@@ -217,33 +213,12 @@ impl Tagger<'_, '_> {
                 }
             }
             EventKind::Applied { index, term, command } => {
-                let what = format!("applies T{term}:i{index} {command}").trim_end().to_owned();
-                let mut operations = self.subject.operations.iter();
-                let operation = operations.find(|op| op.entries.contains(&(*index, *term)));
-                let is_own = Some(*index) == self.index || operation.is_some();
-                let from = *self.applied_from.entry(server).or_insert(*index);
-                let first = operation.map(|op| op.entries[0].0);
-                let mut remark = first
-                    .filter(|first| *first < from && !self.subject.is_partial())
-                    .map(|first| format!("; the first copy, at i{first}, is in its snapshot"))
-                    .unwrap_or_default();
-                // Point out a snapshot that was delivered in the same millisecond as this entry. A service that
-                // receives both in one batch may process them in the wrong order.
-                if remark.is_empty()
-                    && let Some(snapshot) =
-                        self.installed.get(&server).filter(|last| last.at / 1000 == event.at / 1000)
-                {
-                    let _ = write!(
-                        remark,
-                        "; its service got the snapshot up to i{} just before, in the same millisecond",
-                        snapshot.index
-                    );
-                }
+                let what = self.applies(&format!("T{term}:i{index} {command}"));
+                let is_own = Some(*index) == self.index;
                 if is_own && self.is_first(Kind::AppliesSubject { index: *index, term: *term }) {
-                    self.add(event, Weight::Decisive, &(what + &remark));
-                } else if is_own && (holds || !remark.is_empty()) {
-                    let weight = if remark.is_empty() { Weight::History } else { Weight::Decisive };
-                    self.add(event, weight, &(what + &remark));
+                    self.add(event, Weight::Decisive, &what);
+                } else if is_own && holds {
+                    self.add(event, Weight::History, &what);
                 } else if holds
                     && self.group.holders.len() <= 3
                     && self
@@ -277,15 +252,12 @@ impl Tagger<'_, '_> {
             EventKind::Snapshot { index } | EventKind::Installed { index, .. } if holds => {
                 let what = match event.what {
                     EventKind::Installed { term, .. } => {
-                        format!("applies a snapshot up to T{term}:i{index}")
+                        self.applies(&format!("a snapshot up to T{term}:i{index}"))
                     }
                     _ => format!("is given a snapshot up to i{index} by its service"),
                 };
                 let is_installed = matches!(event.what, EventKind::Installed { .. });
-                let mut entries =
-                    self.subject.operations.iter().filter_map(|op| op.entries.first());
-                let is_covered = self.index.is_some_and(|own| own <= *index)
-                    || entries.any(|own| own.0 <= *index);
+                let is_covered = self.index.is_some_and(|own| own <= *index);
                 if is_covered && self.is_first(Kind::CoveringSnapshot { server, is_installed }) {
                     self.add(event, Weight::History, &what);
                 } else {

@@ -128,6 +128,26 @@ impl Log {
         })
     }
 
+    /// Like [`confirms`](Self::confirms), for a line of the block `progress`.
+    pub(super) fn confirms_step(&self, line: &str) -> Option<bool> {
+        let (at, text) = line.trim().split_once(" s  ")?;
+        let at = micros(at)? / 1000;
+        let node = text.split([' ', ',']).next()?;
+        let has_message = |direction, verb| {
+            let peer = text.split_once(verb)?.1.split_once("'s ")?.0;
+            let (start, part) = (format!("rpc {node} "), format!(" {direction} {peer}:"));
+            let mut times = [at].into_iter().chain(time_after(text, "until "));
+            Some(times.all(|at| self.has(at, &start, &part)))
+        };
+        match text.split(' ').nth(1)? {
+            "restarts" => Some(self.has(at, &format!("fault restart {node}"), "")),
+            "sends" => Some(self.has(at, &format!("rpc {node} "), " to ")),
+            "answers" => has_message("to", " answers "),
+            "gets" if text.contains("'s reply ") => has_message("from", " gets "),
+            _ => has_message("from", " receives "),
+        }
+    }
+
     /// Checks how many requests the servers or the client of a summary have sent.
     fn confirms_counts(&self, until: u64, text: &str) -> Option<bool> {
         let since = time_after(text, "since ")?;

@@ -47,8 +47,11 @@ pub(super) fn run(options: &Options, mutants: &[&Mutant], sources: &Sources) -> 
             if let Some(happened) = records.first().and_then(|record| record.happened.as_ref()) {
                 counts.lock().reports += 1;
                 let log = Log::parse(&fs::read_to_string(&file)?);
+                // A heading, which has no time, precedes the steps of the failed operation.
+                let mut is_step = false;
                 for line in happened.lines() {
-                    match log.confirms(line) {
+                    is_step |= line.starts_with(char::is_alphabetic);
+                    match if is_step { log.confirms_step(line) } else { log.confirms(line) } {
                         Some(true) => counts.lock().confirmed += 1,
                         Some(false) => {
                             counts.lock().wrong += 1;

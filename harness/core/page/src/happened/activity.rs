@@ -233,7 +233,7 @@ fn is_idle(group: &Group<'_>, wait: &Waiting) -> bool {
 }
 
 /// Lists the source lines at which a server's tasks are waiting, except for idle loops.
-fn waits(group: &Group<'_>, server: usize) -> String {
+pub(super) fn waits(group: &Group<'_>, server: usize) -> String {
     let is_handler = |wait: &Waiting| group.run.methods.contains(&wait.task);
     let mut own: Vec<&Waiting> =
         group.run.waiting.iter().filter(|wait| wait.server == server).collect();

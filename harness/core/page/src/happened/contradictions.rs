@@ -24,7 +24,7 @@ use super::{RECENTLY, Subject, UNAPPLIED};
 const MANY: usize = 8;
 
 fn contradiction(node: String, at: Micros, text: String, hint: &str) -> Finding {
-    Finding::shown(Source::Operation, hint, text).on(node, at)
+    Finding::shown(Source::Contradiction, hint, text).on(node, at)
 }
 
 /// Returns the first contradiction that is related to a run's failure.
@@ -38,14 +38,10 @@ pub(super) fn first(run: &Run) -> Option<Finding> {
     let attempts = |operation: &Operation| {
         let own = by_caller.iter().find(|calls| calls[0].caller() == operation.client);
         let own = own.map_or(&[][..], Vec::as_slice);
-        // Select the calls that the client sent during the operation. Exclude calls sent at the very instant when the
-        // operation returned, because they may belong to the client's next operation.
-        let [from, to] = [operation.from, operation.to.unwrap_or(Micros::MAX)]
-            .map(|at| own.partition_point(|call| call.sent() < at));
-        let mut attempts = own[from..to].to_vec();
-        // A Lab 5 clerk also queries the configuration, so keep only the calls that mention the key.
-        let key = format!("{:?}", operation.key);
-        attempts.retain(|attempt| run.groups.is_empty() || request(attempt).contains(&key));
+        let later = &own[own.partition_point(|call| call.sent() < operation.from)..];
+        let during = later.iter().take_while(|call| operation.to.is_none_or(|to| call.sent() < to));
+        let mut attempts: Vec<_> =
+            during.copied().filter(|call| subject.is_attempt(call, operation)).collect();
         attempts.sort_by_key(replied);
         attempts
     };

@@ -83,6 +83,11 @@ impl<'a> Group<'a> {
         })
     }
 
+    /// Lists the source lines at which a server's tasks are waiting, except for idle loops.
+    pub fn waits(&self, server: usize) -> String {
+        super::activity::waits(self, server)
+    }
+
     /// Creates a step taken by `peer`, which is a server or a client.
     pub fn step(&self, peer: usize, at: Micros, weight: Weight, text: String) -> Step {
         Step { peer: self.name.is_empty().then_some(peer), ..Step::new(at, weight, text) }

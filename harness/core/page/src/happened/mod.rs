@@ -12,11 +12,13 @@
 //! - `events` selects client operations and entries from timeline tracks, `faults` selects faults, and `calls` selects
 //!   messages. A [`Protocol`] adds protocol-specific steps.
 //! - `activity` summarizes what each server did and did not do before a liveness or budget failure.
+//! - `attempts` lists an operation's requests, which a [`Protocol`] follows for the report's `progress` block.
 //! - `exchange` describes a call in words, and `content` shortens its messages.
 //! - `contradictions` and `exits` find the step that a report shows on its `earlier` line. Both use `replies` to
 //!   interpret a service's replies.
 
 mod activity;
+mod attempts;
 mod calls;
 mod content;
 mod contradictions;
@@ -35,8 +37,10 @@ use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Run, seconds};
 use labrecord::{LOCKS_HINT, Verdict, WIDTH};
 
+pub use self::attempts::{Answer, Attempt};
 pub use self::content::short;
 pub use self::group::Group;
+pub use self::replies::Meaning;
 pub use self::stop::Stops;
 pub use self::subject::Subject;
 
@@ -78,6 +82,11 @@ pub trait Protocol {
         Vec::new()
     }
 
+    /// Follows the operation that the failure is about, if there is one.
+    fn follow(&self, _: &Subject<'_>) -> Option<Progress> {
+        None
+    }
+
     /// Returns a short description of a request. Returns `None` if any of its important fields is not recognized.
     fn brief(&self, _request: &str) -> Option<String> {
         None
@@ -90,6 +99,15 @@ pub trait Protocol {
 }
 
 impl Protocol for () {}
+
+/// How far an operation got.
+#[derive(Debug)]
+pub struct Progress {
+    /// The operation's steps, in order.
+    pub steps: Vec<Step>,
+    /// The hint for the first step that is missing or out of order. `None` if that is unclear, or up to the protocol.
+    pub finding: Option<Finding>,
+}
 
 /// The priority of a step when there is no room to quote them all. Variants are ordered from most to least important.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -171,8 +189,16 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     let mut steps = cut(&steps);
     steps.extend(faults::left_out(injected, &steps));
     steps.sort_by_key(|step| step.at);
-    steps.extend(activity::of(&subject));
+    // If an operation's own steps show where it got stuck, the servers' traffic is beside the point.
+    if protocol.follow(&subject).is_none_or(|progress| progress.finding.is_none()) {
+        steps.extend(activity::of(&subject));
+    }
     steps
+}
+
+/// Follows the operation that a run's failure is about.
+pub fn progress(run: &Run, protocol: &dyn Protocol) -> Option<Progress> {
+    protocol.follow(&Subject::of(run, protocol)?)
 }
 
 /// Returns the findings that apply to any lab. They assume that clients behave as the labs require.

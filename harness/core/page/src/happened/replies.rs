@@ -24,13 +24,16 @@ pub(super) const ERRORS: [&str; 9] = [
 ];
 
 /// The outcome that a reply reports for its request.
-#[derive(PartialEq)]
-pub(super) enum Meaning {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Meaning {
     /// The server has no result, so the clerk must try again.
     Error,
     /// The request was executed but rejected, because the version does not match or the key does not exist.
     Rejection,
+    /// The request was executed.
     Success,
+    /// The names do not tell.
     Unclear,
 }
 

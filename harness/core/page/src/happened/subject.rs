@@ -18,7 +18,8 @@ const NOTICED: Micros = 1_000;
 
 /// The things that a failure is about, such as a log index, a term or a client operation.
 pub struct Subject<'a> {
-    pub(super) run: &'a Run,
+    /// The whole recording.
+    pub run: &'a Run,
     /// The failure report, which names the index, term or budget.
     pub verdict: &'a FailureReport,
     /// The start of the period that is relevant to the failure. This is when the earliest of `operations` began, or
@@ -33,7 +34,8 @@ pub struct Subject<'a> {
     pub operations: Vec<&'a Operation>,
     /// The clients that made the `operations`, and any others that the failed check named.
     pub(super) clients: Vec<&'a str>,
-    pub(super) tracks: Vec<&'a Track>,
+    /// The timeline tracks that the failed check named.
+    pub tracks: Vec<&'a Track>,
     /// The names of all the clients, tracks and groups that the failed check mentioned.
     pub(super) names: Vec<&'a str>,
 }

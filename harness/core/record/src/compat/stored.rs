@@ -15,6 +15,8 @@ const VERSION: u32 = 2;
 
 /// Version 1 stores [`RunRecord::happened`] as a warning that starts with this prefix.
 pub(crate) const HAPPENED: &str = "what happened:\n";
+/// Separates the steps of the failed operation from the other events.
+const PROGRESS: &str = "\nthe steps of the operation:\n";
 const STOP: &str = "a debugger can stop at ";
 const DOES_NOT_REPEAT: &str = "this failure does not repeat: ";
 const AT_HOME: &str = "for the student's machine:";
@@ -45,7 +47,10 @@ pub(crate) struct Stored {
 }
 
 impl Stored {
-    pub(crate) fn for_a_file(record: RunRecord) -> Stored {
+    pub(crate) fn for_a_file(mut record: RunRecord) -> Stored {
+        if let Some(progress) = record.details.progress.take() {
+            record.happened.get_or_insert_default().extend([PROGRESS, &progress]);
+        }
         Stored { details: None, ..record.into() }
     }
 }

@@ -191,6 +191,13 @@ impl TestCase {
         let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
         let mut findings = if has_lab_rules { happened::findings(&recording) } else { Vec::new() };
 
+        if has_lab_rules
+            && let Some(progress) = happened::progress(&recording, self.test.kit.protocol())
+        {
+            record.details.progress = happened::lines(&progress.steps);
+            findings.extend(progress.finding);
+        }
+
         // Suggest where to stop in a debugger only for lab tests, because only the labs have `cargo debug`.
         let can_stop = is_same && run.is_worth_analysing() && !self.test.solution.is_empty();
         let stops = can_stop.then(|| Stops::of(&recording)).flatten();

@@ -22,6 +22,7 @@ pub struct Recording {
     /// The named group whose servers broke a rule, if any.
     blamed: Mutex<Option<String>>,
     additions: Mutex<Vec<Addition>>,
+    pub(crate) last_additions: Mutex<Vec<Addition>>,
 }
 
 impl Default for Recording {
@@ -40,6 +41,7 @@ impl Recording {
             groups: Mutex::default(),
             blamed: Mutex::default(),
             additions: Mutex::default(),
+            last_additions: Mutex::default(),
         }
     }
 
@@ -101,8 +103,9 @@ impl Recording {
             });
             whole.groups.push(model::Group { name, run });
         }
-        let additions = std::mem::take(&mut *self.additions.lock());
-        for add in additions {
+        let additions =
+            [&self.additions, &self.last_additions].map(|all| std::mem::take(&mut *all.lock()));
+        for add in additions.into_iter().flatten() {
             add(&mut whole);
         }
         // If there are named groups, a client's RPCs are recorded on their tapes, so the client may be missing from the

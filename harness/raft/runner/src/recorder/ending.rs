@@ -12,7 +12,7 @@ const NO_TIMERS: &str = "Election timers cannot be observed. The page shows inst
 impl Tape {
     pub(super) fn complete(&self, system: System, run: &mut Run) {
         let hides_view = self.views.lock().hidden;
-        let clients = self.history.lock().take();
+        let clients = self.history.lock().clone();
         // Commands that a student's service submits to Raft are not recorded, so assume that there were some if the run
         // had clients.
         let has_commands = clients.is_some() || run.events.iter().any(is_about_a_command);

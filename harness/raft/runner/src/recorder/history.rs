@@ -1,22 +1,19 @@
 //! Adds client operations to a recording, along with their log entries and their linearization order, if one exists.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use labrecord::words::clip;
 use linearize::{
     Anomaly, Budget, CheckResult, Completion, History, KvOp, KvOutput, OpId, anomaly, check,
 };
 use timeline::Run;
-use timeline::model::{EventKind, Mark, Operation, micros};
+use timeline::model::{Mark, Operation, micros};
 
+use super::entries;
 use super::service::Commands;
 
 /// The maximum number of characters to show from a result or a value.
 const SHOWN: usize = 80;
-
-/// Log commands are searched for a value only if the value has at least this many bytes. A shorter value would match
-/// unrelated commands by chance.
-const RECOGNIZABLE: usize = 2;
 
 pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
     let verdict = check(history, Budget::default());
@@ -37,12 +34,7 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
             orders.extend(undecided.others.values().map(Vec::as_slice));
         }
     }
-    let entries = entries(history, commands);
-    if let Some(culprit) = culprit {
-        compare(history, culprit, &executed(&entries, run), &mut marks);
-    }
-    name(history, &entries, commands, run);
-    let drawn = history.operations().map(|(id, operation)| {
+    let drawn = history.operations().map(|(_, operation)| {
         let (to, output) = operation.returned().map(|(at, output)| (at.time, output)).unzip();
         let answer = output.map(ToString::to_string).filter(|answer| !answer.is_empty());
         Operation {
@@ -61,32 +53,27 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
             from: micros(operation.called.time),
             to: to.map(micros),
             point: None,
-            mark: marks.get(&id).copied(),
-            entries: entries.get(&id).cloned().unwrap_or_default(),
+            mark: None,
+            entries: Vec::new(),
         }
     });
-    run.add_history(drawn.collect(), orders.iter().map(|order| order.iter().map(|id| id.0)));
+    let mut drawn: Vec<Operation> = drawn.collect();
+    entries::assign(&mut drawn, commands, run, &|_, _| true);
+    if let Some(culprit) = culprit {
+        compare(history, culprit, &executed(&drawn), &mut marks);
+    }
+    for (id, mark) in marks {
+        drawn[id.0].mark = Some(mark);
+    }
+    run.add_history(drawn, orders.iter().map(|order| order.iter().map(|id| id.0)));
 }
 
-/// The log entries of each operation, as `(index, term)`.
-type Entries = BTreeMap<OpId, Vec<(u64, u64)>>;
-
-/// Returns the operations in the order in which a correct service executes them. This is log order. If an operation has
-/// several log entries, the first entry that was applied determines its position.
-fn executed(entries: &Entries, run: &Run) -> Vec<OpId> {
-    let applied: BTreeSet<(u64, u64)> = run
-        .events
-        .iter()
-        .filter_map(|event| match event.what {
-            EventKind::Applied { index, term, .. } => Some((index, term)),
-            _ => None,
-        })
-        .collect();
-    let first = |entries: &Vec<(u64, u64)>| entries.iter().copied().find(|e| applied.contains(e));
-    let mut order: Vec<(u64, OpId)> =
-        entries.iter().filter_map(|(id, entries)| Some((first(entries)?.0, *id))).collect();
-    order.sort_unstable();
-    order.into_iter().map(|(_, id)| id).collect()
+/// Returns the writes in the order in which a correct service executes them: that of their first log entries.
+fn executed(operations: &[Operation]) -> Vec<OpId> {
+    let writes = operations.iter().enumerate().filter(|(_, op)| !op.reads);
+    let order: BTreeMap<_, _> =
+        writes.filter_map(|(id, op)| Some((op.entries.first()?, OpId(id)))).collect();
+    order.into_values().collect()
 }
 
 /// If `culprit` is a get with an incorrect result, marks the write that was lost or duplicated in that result.
@@ -96,7 +83,7 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
     else {
         return;
     };
-    // A put of an empty value cannot be matched to a log entry, so it is missing from `executed`. Such a put still
+    // A put of an empty value cannot always be matched to a log entry, so it may be missing from `executed`. Such a put still
     // erases the key's value. Ignore the writes that began before that put.
     let is_reset =
         |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
@@ -134,58 +121,4 @@ fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
     });
     let (_, id, value) = writes.max()?;
     (!answer.contains(value)).then_some(id)
-}
-
-/// Finds each write's log entries by searching commands for its key and value. Ambiguous matches are ignored.
-fn entries(history: &History, commands: &Commands) -> Entries {
-    let keys: BTreeSet<&str> =
-        history.operations().map(|(_, operation)| &**operation.op.key()).collect();
-    let mut writes: BTreeMap<Vec<u8>, Vec<OpId>> = BTreeMap::new();
-    for (id, operation) in history.operations() {
-        if let KvOp::Put(_, value) | KvOp::Append(_, value) = &operation.op
-            && value.as_str().len() >= RECOGNIZABLE
-            && !keys.contains(value.as_str())
-        {
-            // The encoding starts with a length prefix, so "9 " does not match inside "19 ".
-            writes.entry(labgob::to_bytes(value.as_str())).or_default().push(id);
-        }
-    }
-    let mut entries = Entries::new();
-    let lengths: BTreeSet<usize> = writes.keys().map(Vec::len).collect();
-    for (entry, command) in commands {
-        let parts = lengths.iter().flat_map(|length| command.windows(*length));
-        for ids in parts.filter_map(|part| writes.get(part)) {
-            let has_key = |id: &&OpId| {
-                let key = labgob::to_bytes(&**history[**id].op.key());
-                command.windows(key.len()).any(|part| part == key)
-            };
-            let mut fitting = ids.iter().filter(has_key);
-            let (Some(id), None) = (fitting.next(), fitting.next()) else { continue };
-            let found = entries.entry(*id).or_default();
-            if found.last() != Some(entry) {
-                found.push(*entry);
-            }
-        }
-    }
-    entries
-}
-
-/// Labels each applied command with the operation that it carries.
-fn name(history: &History, entries: &Entries, commands: &Commands, run: &mut Run) {
-    let mut names: BTreeMap<(u64, u64), String> = commands
-        .iter()
-        .map(|(entry, command)| (*entry, format!("({} bytes)", command.len())))
-        .collect();
-    for (id, entries) in entries {
-        let operation = &history[*id];
-        let name = clip(&format!("{}: {}", operation.client, operation.op), SHOWN);
-        names.extend(entries.iter().map(|entry| (*entry, name.clone())));
-    }
-    for event in &mut run.events {
-        if let EventKind::Applied { index, term, command } = &mut event.what
-            && let Some(name) = names.get(&(*index, *term))
-        {
-            command.clone_from(name);
-        }
-    }
 }

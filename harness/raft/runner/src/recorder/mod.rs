@@ -2,6 +2,7 @@
 
 mod disks;
 mod ending;
+mod entries;
 mod history;
 mod restarts;
 mod service;
@@ -46,11 +47,14 @@ pub(crate) fn on(world: &World, group: recording::Tape, system: System) -> Arc<d
     });
     let ended = Arc::clone(&tape);
     tape.group.after_end(move |run| ended.complete(system, run));
-    // `unapplied::add` needs the client operations, which are added to the top-level recording only after all groups
-    // are complete. It therefore cannot run in the `after_end` callback above.
     let whole = Arc::clone(&tape);
-    world.record(move |run| {
-        unapplied::add(&whole.deliveries.lock().commands, whole.group.group(), run);
+    world.record_last(move |run| {
+        let (commands, group) = (&whole.deliveries.lock().commands, whole.group.group());
+        // The operations of `watch_clients` have their entries already. A lab adds any others after the run.
+        if whole.history.lock().as_ref().is_none_or(|clients| clients.history().is_empty()) {
+            entries::assign_in_group(commands, group, run);
+        }
+        unapplied::add(commands, group, run);
     });
     Arc::new(TapeRecorder(tape))
 }

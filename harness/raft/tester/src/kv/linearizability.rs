@@ -42,6 +42,7 @@ fn not_linearizable(history: &History, violation: &Violation) -> Failure {
         (explanation, "")
     };
     Failure::safety("what clients saw is not linearizable")
+        .about(&culprit.client)
         .expected(
             "each operation appears to take effect once, at an instant between its call and its \
              return (Raft 8; Herlihy and Wing 1990)",

@@ -57,7 +57,9 @@ fn answering_call<'a>(run: &'a Run, operation: &'a Operation) -> Option<&'a Call
 fn revived_write<'a>(run: &'a Run, get: &Operation) -> Option<&'a Operation> {
     let answer = get.answer.as_deref()?.trim_matches('"');
     let value = |op: &'a Operation| op.value.as_deref().unwrap_or_default().trim_matches('"');
-    let writes = || run.operations.iter().filter(|op| op.key == get.key && !op.entries.is_empty());
+    let writes = || {
+        run.operations.iter().filter(|op| op.key == get.key && !op.reads && !op.entries.is_empty())
+    };
     writes().find(|write| {
         let [first, .., last] = write.entries[..] else { return false };
         let mut puts =

@@ -148,6 +148,11 @@ fn results(run: &Run) -> Vec<String> {
     }
     results.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
     results.extend(explanation.earlier.iter().map(|finding| format!("earlier: {}", finding.text)));
+    if let Some(progress) = labpage::happened::progress(run, &timeline::Raft) {
+        let steps: Vec<_> = progress.steps.into_iter().map(|step| step.text).collect();
+        let hint = progress.finding.map_or("no hint".to_owned(), |found| found.hint);
+        results.push(format!("progress: {hint} <= {}", steps.join("; ")));
+    }
 
     let rules: Vec<_> =
         findings.iter().map(|finding| format!("{:?}/{:?}", finding.rule, finding.act)).collect();
