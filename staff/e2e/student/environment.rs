@@ -112,7 +112,26 @@ fn side_effects_of_log_calls_change_no_verdict() {
         r#"let m = labrt::sync::Mutex::new(0); let _held = m.lock(); log::trace!("{}", m.lock());"#;
     let _deadlock = on_request_vote(&labs, code);
     labs.ok("cargo test 3A::initial_election");
-    labs.ok("LAB_LOG=all cargo test 3A::initial_election").has("runs differently without LAB_LOG");
+    labs.ok("LAB_LOG=all cargo test 3A::initial_election")
+        .has("runs differently without LAB_LOG")
+        .has("deadlock")
+        .has("raft/src/election.rs:");
+}
+
+#[test]
+#[ignore = "end to end"]
+fn a_directed_run_is_explained_although_a_log_line_changes_it() {
+    let labs = my_labs();
+    let _bug =
+        on_request_vote(&labs, r#"self.voted_for = None; tracing::debug!("{}", self.peers[99]);"#);
+    // The first case after the election races.
+    labs.fails(
+        "LAB_SHRINK=no LAB_WHEN=no LAB_SEED=0x1200000001 cargo test raft_3A::generated_runs",
+    )
+    .has("the timeline lacks your log lines")
+    .has("stepped/rules/votes.rs:")
+    .has("the pivot is S")
+    .has("check when a vote is granted");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::hint::black_box;
+use std::sync::Arc;
 
 use labrt::node::Node;
 use labrt::{thread, time};
@@ -63,4 +64,22 @@ fn memory_that_another_run_frees_is_not_charged() {
         }
         time::sleep(ms(2000));
     });
+}
+
+#[test]
+fn a_lock_is_blamed_for_the_tasks_that_pile_up_behind_it() {
+    let output = fails(lab("3A", "piles up"), &[("LAB_RUNS", "1")], |_| {
+        let lock = Arc::new(labrt::sync::Mutex::new(()));
+        repeat(move || {
+            let lock = Arc::clone(&lock);
+            thread::spawn(move || {
+                let _held = lock.lock();
+                time::sleep(ms(60_000));
+            });
+            time::sleep(ms(1));
+        });
+    });
+    let printed = on_one_line(output);
+    assert!(printed.contains("a lock is held during a wait expected"), "{printed}");
+    assert!(printed.contains("s: too many tasks hint check which locks"), "{printed}");
 }

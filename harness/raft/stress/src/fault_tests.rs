@@ -31,8 +31,16 @@ const OFTEN: Every =
     Every { interval: Duration::from_millis(300), length: Duration::from_millis(500) };
 
 fn play(conditions: Conditions, scenario: impl Fn(&Cluster) + Clone + Send + 'static) {
+    play_keeping(&Subset::EVERYTHING, conditions, scenario);
+}
+
+fn play_keeping(
+    kept: &Subset,
+    conditions: Conditions,
+    scenario: impl Fn(&Cluster) + Clone + Send + 'static,
+) {
     for seed in 0..SEEDS {
-        let scenario = scenario.clone();
+        let (scenario, kept) = (scenario.clone(), kept.clone());
         let setup = Setup {
             system: labsystem::SYSTEM,
             servers: 3,
@@ -40,7 +48,7 @@ fn play(conditions: Conditions, scenario: impl Fn(&Cluster) + Clone + Send + 'st
             service: ServiceKind::Tester { snapshots: false },
         };
         let outcome = sim::run(Config::with_seed(seed), move || {
-            let choices = Arc::new(Choices::new(Subset::EVERYTHING, false));
+            let choices = Arc::new(Choices::new(kept, false));
             let cluster = Cluster::start_up(&setup, Arc::default(), choices, Arc::new(()));
             scenario(&cluster);
             cluster.finish();
@@ -315,6 +323,20 @@ fn Drift() {
         assert!(is_fast(), "the clock of {S0} is accurate");
         cluster.reboot(S0);
         assert!(is_fast(), "the clock of {S0} is accurate after a restart");
+    });
+}
+
+#[test]
+fn a_drift_that_was_removed_does_not_return_with_a_restart() {
+    play_keeping(&Subset { faults: Some([].into()), ..Subset::EVERYTHING }, RELIABLE, |cluster| {
+        let injector =
+            FaultInjector::new(cluster, Environment { clocks: vec![1.5, 1.0, 1.0], ..calm() });
+        injector.begin();
+        cluster.revive(S0);
+        let since = sim::elapsed();
+        cluster.node(S0).run(|| time::sleep(SECOND)).expect("nobody crashes");
+        assert!(sim::elapsed() >= since + SECOND);
+        injector.end();
     });
 }
 
