@@ -1,6 +1,4 @@
-//! Backward compatibility with earlier releases: their module paths, and the wording of their output files.
-
-pub(crate) mod wording;
+//! Backward compatibility with earlier releases: their module paths, and how to recognize their output files.
 
 pub use crate::class::grade;
 pub use crate::commands::{diff, doctor, handout, luck, merge, run, similar, sweep};
@@ -21,6 +19,13 @@ pub mod submit {
 pub mod suite {
     pub use crate::labs::test_names::{crate_and_part, is_graded, is_hidden, select, sort};
     pub use crate::testing::suite::TestBinary;
+}
+
+/// Returns `true` if `page` starts and ends like a `grade similar` page from a release that recorded no checksums.
+pub(crate) fn is_unstamped_similarity_page(page: &str) -> bool {
+    let start = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<title>Similar submissions</title>";
+    let ends = ["</pre>\n</div></details>\n", "on the other side.</p>\n"];
+    page.starts_with(start) && ends.iter().any(|end| page.ends_with(end))
 }
 
 /// Functions from earlier releases, in which a course could not choose its labs. They assume Labs 3 and 4.

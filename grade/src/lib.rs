@@ -50,9 +50,8 @@
 //! - Writes to folders that may contain user files go through `handout::update` or a `Ledger`, both
 //!   of which preserve edits. `workspace::write` deletes files without asking, so use it only for
 //!   folders that users never write to.
-//! - If a results folder lacks the `Ledger`'s checksums, `grade` recognizes unedited files by
-//!   rendering them again and comparing. Changing the wording of those files would therefore make
-//!   copies written by earlier releases look edited.
+//! - Reports can be reworded freely. Whether an edited report is out of date depends only on the
+//!   results that it shows.
 //! - No command parses cargo's internal files. The only names that `grade` relies on in cargo's
 //!   build folder are `debug` and `release`. `learn` copies its entire `debug` folder, so that a
 //!   learner does not have to build the same libraries again.

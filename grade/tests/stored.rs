@@ -57,19 +57,6 @@ fn a_released_grading_run_resumes_without_its_checksums() {
     resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
 }
 
-#[test]
-#[ignore = "make e2e"]
-fn new_wording_does_not_make_an_annotated_report_outdated() {
-    let course = scratch("stored-annotated");
-    unpack_into("36622d98", "grading", &course);
-    let report = course.join("out/bob/feedback/report.txt");
-    let annotated = fs::read_to_string(&report).unwrap() + "Please come to office hours.\n";
-    assert!(annotated.contains("Beside this report"), "{annotated}");
-    fs::write(&report, &annotated).unwrap();
-    resume(&course, &["--assignment=labs", "--roster=roster.csv", "--times=times.csv"]);
-    assert_eq!(fs::read_to_string(&report).unwrap(), annotated);
-}
-
 /// A stored report must not count as outdated just because `grade` would now word it differently. The fixture from
 /// release 36622d98 has two such reports. Bob's lists routine files, such as `.DS_Store`, and uses an older layout for
 /// failures. Cyd's uses older wording for an archive error.
@@ -107,7 +94,7 @@ fn annotate_reports(release: &str) {
         for file in &files {
             fs::write(file, fs::read_to_string(file).unwrap() + NOTE).unwrap();
         }
-        let expect_exit = |code| {
+        let expect = |code, annotated: &[PathBuf]| {
             // Run twice. The first run migrates the stored folder, and the second starts from the result.
             for _ in 0..2 {
                 let mut output = command(&course, &run).output().unwrap();
@@ -116,17 +103,29 @@ fn annotate_reports(release: &str) {
                 }
                 let said = text(&output.stderr);
                 assert_eq!(output.status.code(), Some(code), "{folder}, {has_checksums}: {said}");
-                assert!(files.iter().all(|file| fs::read_to_string(file).unwrap().ends_with(NOTE)));
+                for file in annotated {
+                    assert!(
+                        fs::read_to_string(file).is_ok_and(|text| text.ends_with(NOTE)),
+                        "{}: {said}",
+                        file.display()
+                    );
+                }
             }
         };
         if folder == "merged" {
-            // Merge once before `expect_exit` regrades `out`. At this point, the reports in `out` still have the
+            // Merge once before `expect` regrades `out`. At this point, the reports in `out` still have the
             // earlier release's wording.
             assert_eq!(command(&course, &merge).output().unwrap().status.code(), Some(1));
         }
-        expect_exit(1); // Cyd has no score
+        expect(1, &files); // Cyd has no score
         fs::remove_file(course.join("class/bob/notes.md")).unwrap();
-        expect_exit(2);
+        if has_checksums {
+            expect(2, &files);
+        } else {
+            let [bob, cyd, ..] = files;
+            expect(1, &[bob.with_extension("txt.old"), cyd]);
+            assert!(!fs::read_to_string(bob).unwrap().contains("notes.md"));
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use self::fingerprint::{Passage, passages, winnow};
 use crate::class::{Class, Entry, Layout, Platform, Tables};
-use crate::compat::wording::is_unstamped_similarity_page;
+use crate::compat::is_unstamped_similarity_page;
 use crate::files::workspace::{self};
 use crate::files::{Files, ledger};
 use crate::labs::{Labs, crates_of};

@@ -131,7 +131,7 @@ impl Grader<'_> {
     pub(crate) fn is_finished(&self, entry: &Entry) -> bool {
         let submission = Submission::read_against(&entry.path, &self.builder.labs, &self.originals);
         let Ok(empty) = self.empty_grade(entry, submission.as_ref().ok()) else { return false };
-        self.stored(&empty).ok().flatten().is_some_and(|stored| {
+        self.stored(&empty).is_some_and(|stored| {
             let is_final = stored.complete && !stored.lacks_replays && !stored.needs_staff();
             is_final && stored.reviewed_sources() == empty.reviewed_sources()
         })
@@ -206,7 +206,7 @@ impl Grader<'_> {
     /// result needs manual review, the result is discarded so that the test runs again.
     fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
         let mut grade = self.empty_grade(entry, submission)?;
-        if let Some(mut stored) = self.stored(&grade)? {
+        if let Some(mut stored) = self.stored(&grade) {
             if stored.reviewed_sources() == grade.reviewed_sources() {
                 stored.reopen();
                 return Ok(stored);
@@ -219,9 +219,8 @@ impl Grader<'_> {
     }
 
     /// Returns the stored grade for this submission, if it was made from the same sources and settings as `grade`.
-    fn stored(&self, grade: &Grade) -> Result<Option<Grade>> {
-        let stored = self.results.stored(&grade.submission, &self.formats)?;
-        Ok(stored.filter(|stored| stored.key == grade.key))
+    fn stored(&self, grade: &Grade) -> Option<Grade> {
+        self.results.stored(&grade.submission).filter(|stored| stored.key == grade.key)
     }
 
     fn empty_grade(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {

@@ -2,16 +2,12 @@
 
 use anyhow::Result;
 
-use crate::class::gradebook::{Gradebook, Marks, Standing};
+use crate::class::gradebook::{Gradebook, Standing};
 use crate::class::sheet::Sheet;
 use crate::class::spreadsheet::{harmless, number, text, writer};
 
 /// Formats `grades.csv`, which has a line for each submission.
 pub fn submissions(book: &Gradebook) -> Result<String> {
-    submissions_by(book, Marks::needs_attention)
-}
-
-pub(super) fn submissions_by(book: &Gradebook, needs_staff: fn(&Marks) -> bool) -> Result<String> {
     let parts = book.parts();
     let mut writer = writer();
     let mut header =
@@ -28,7 +24,7 @@ pub(super) fn submissions_by(book: &Gradebook, needs_staff: fn(&Marks) -> bool) 
             marks.complete.to_string(),
             marks.problem.clone().unwrap_or_default(),
             marks.findings.to_string(),
-            needs_staff(&marks).to_string(),
+            marks.needs_attention().to_string(),
         ];
         let tests = (0..book.tests.len()).map(|n| n..n + 1);
         let columns = parts.iter().map(|(_, tests)| tests.clone()).chain(tests);

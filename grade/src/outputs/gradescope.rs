@@ -6,16 +6,10 @@ use serde_json::{Value, json};
 use super::points::{self, Points};
 use super::{Shown, shown};
 use crate::class::grade::{Grade, TestGrade, rounded};
-use crate::submission::scan::Finding;
 
 /// Formats a grade as Gradescope's `results.json`. Hidden tests keep their real names, because Gradescope itself hides
 /// those tests and the total score from students.
 pub fn results(grade: &Grade) -> Result<String> {
-    listing(grade, &grade.findings)
-}
-
-/// Like [`results`], but the staff-only data lists the given `findings` instead of `grade.findings`.
-pub(super) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
     let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;
         json!({
@@ -39,7 +33,7 @@ pub(super) fn listing(grade: &Grade, findings: &[Finding]) -> Result<String> {
         "tests": tests.collect::<Vec<Value>>(),
         // Shown to staff only.
         "extra_data": {
-            "findings": findings.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "findings": grade.findings.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "needs_staff": grade.needs_attention(),
             "ignored": grade.ignored_files(),
             "confinement": grade.confinement,

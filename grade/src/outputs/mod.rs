@@ -6,7 +6,6 @@
 //! Staff get the same data as text (`summary`) and as HTML (`page`). That data comes from `overview`, which covers the
 //! whole gradebook, and from `details`, which covers each grade.
 
-mod adopt;
 pub mod classroom50;
 pub mod csv;
 pub(crate) mod details;

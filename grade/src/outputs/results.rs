@@ -1,5 +1,7 @@
 //! Manages a grading run's output folder: the class-wide files, and a subfolder for each submission.
 
+mod inherit;
+
 use std::collections::BTreeMap;
 use std::env;
 use std::path::{Path, PathBuf};
@@ -8,17 +10,15 @@ use std::time::Instant;
 use anyhow::Result;
 use parking_lot::Mutex;
 
-use super::adopt::{adopt_class, adopt_submission};
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
 use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
-use crate::class::grade::Grade;
+use crate::class::grade::{Grade, Problem};
 use crate::class::gradebook::{Gradebook, Marks, Standing};
 use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
 use crate::class::spreadsheet;
-use crate::compat::wording::{as_released, with_released_layout, with_workspace_paths};
 use crate::files::ledger::{Ledger, checksum};
 use crate::files::{Files, read_json, replace_text, workspace};
 use crate::print::print;
@@ -28,6 +28,10 @@ pub(crate) const GRADE: &str = "grade.json";
 /// The minimum pause between writes of the class-wide files, as a multiple of the time that the last write took. The
 /// files grow with the class, so writing them after every submission would take quadratic time.
 const REST: u32 = 20;
+
+/// Two checksums of the results that a report shows. The first covers `grade.json` byte for byte, and is all that release
+/// ffd3818b recorded. The second does not depend on that file's format, or on the wording of an error in it.
+type Fingerprint = [String; 2];
 
 pub(crate) struct Results {
     ledger: Ledger,
@@ -43,7 +47,7 @@ struct State {
     rows: BTreeMap<String, usize>,
     details: AllDetails,
     /// The fingerprint of each saved grade.
-    fingerprints: BTreeMap<String, String>,
+    fingerprints: BTreeMap<String, Fingerprint>,
     next_checkpoint: Instant,
 }
 
@@ -54,7 +58,7 @@ impl Results {
         if ledger.is_unknown(GRADEBOOK)
             && let Ok(book) = Gradebook::read(folder)
         {
-            adopt_class(&ledger, &book, &Circumstances::read(folder)?)?;
+            inherit::adopt_class(&ledger, &book)?;
         }
         ledger.ensure_free(FILES.into_iter().chain(sheet.map(|sheet| &*sheet.file)))
     }
@@ -65,6 +69,12 @@ impl Results {
         book: Gradebook,
         circumstances: Circumstances,
     ) -> Result<Results> {
+        let results = Results::empty(folder, book, circumstances)?;
+        results.inherit()?;
+        Ok(results)
+    }
+
+    fn empty(folder: &Path, book: Gradebook, circumstances: Circumstances) -> Result<Results> {
         let course = checksum(book.json(&circumstances)?.as_bytes());
         let rows = book.rows.iter().map(|row| row.submission.clone()).zip(0..).collect();
         let state = State {
@@ -78,15 +88,8 @@ impl Results {
     }
 
     /// Returns the grade that an earlier command stored for a submission.
-    pub(crate) fn stored(&self, submission: &str, formats: &Formats) -> Result<Option<Grade>> {
-        let folder = Path::new(submission);
-        let Ok(grade) = read_json(&self.ledger.folder().join(folder).join(GRADE)) else {
-            return Ok(None);
-        };
-        if self.ledger.is_unknown(folder.join(GRADE)) {
-            adopt_submission(&self.ledger, folder, &grade, formats, &self.preface(&grade))?;
-        }
-        Ok(Some(grade))
+    pub(crate) fn stored(&self, submission: &str) -> Option<Grade> {
+        read_json(&self.ledger.folder().join(submission).join(GRADE)).ok()
     }
 
     /// Deletes the report, replays and timelines of a submission.
@@ -102,66 +105,50 @@ impl Results {
 
     /// Writes all of a grade's output files except `grade.json`.
     pub(crate) fn publish(&self, grade: &Grade, formats: &Formats) -> Result<()> {
-        self.write_outputs(grade, formats, None)
+        self.write_outputs(grade, formats, &[])
     }
 
     fn write_outputs(
         &self,
         grade: &Grade,
         formats: &Formats,
-        fingerprint: Option<&str>,
+        fingerprint: &[String],
     ) -> Result<()> {
         for Output { name, also, text } in formats.of(grade, &self.preface(grade))? {
             also.iter().try_for_each(|file| replace_text(file, &text))?;
-            self.write_output(grade, formats, name, text.as_bytes(), fingerprint)?;
+            let path = Path::new(&grade.submission).join(name);
+            self.ledger.write_report(&path, text.as_bytes(), fingerprint)?;
         }
         Ok(())
-    }
-
-    /// Writes a file in a submission's folder, unless a user has edited that file. An edited file counts as up to date
-    /// as long as the results that it reports have not changed.
-    fn write_output(
-        &self,
-        grade: &Grade,
-        formats: &Formats,
-        name: &str,
-        contents: &[u8],
-        fingerprint: Option<&str>,
-    ) -> Result<()> {
-        let render = |grade: &Grade| {
-            let outputs = formats.of(grade, &self.preface(grade)).ok()?;
-            Some(outputs.into_iter().find(|output| output.name == name)?.text)
-        };
-        let path = Path::new(&grade.submission).join(name);
-        self.ledger.write_report(&path, contents, fingerprint, || {
-            // Return this report in the wording of earlier releases. However, `contents` may be a copy of a report that
-            // a user edited in a shard's folder. Such a report cannot be regenerated, so return nothing. The ledger
-            // then treats the report as changed.
-            let Some(text) = render(grade).filter(|text| text.as_bytes() == contents) else {
-                return Vec::new();
-            };
-            let older = render(&with_released_layout(grade)).map(|text| as_released(&text));
-            older.into_iter().chain([with_workspace_paths(&text)]).collect()
-        })
     }
 
     /// Writes a grade in every format. `grade.json` is written last, because a grading run resumes from it.
     pub(crate) fn save(&self, grade: &Grade, formats: &Formats) -> Result<()> {
         let json = serde_json::to_string(grade)? + "\n";
-        let fingerprint = self.note_fingerprint(grade, json.as_bytes());
+        let fingerprint = self.note_fingerprint(grade, json.as_bytes())?;
         // Under Classroom 50, the results file includes data from the environment. The fingerprint does not cover that
         // data, so omit the fingerprint. Only Classroom 50 sets `formats.identity`.
-        self.write_outputs(grade, formats, formats.identity.is_none().then_some(&fingerprint))?;
+        self.write_outputs(
+            grade,
+            formats,
+            if formats.identity.is_none() { &fingerprint } else { &[] },
+        )?;
         self.ledger.write(Path::new(&grade.submission).join(GRADE), json)
     }
 
     /// Computes a fingerprint of the data behind a grade's reports, then stores and returns the fingerprint. `json` is
     /// the serialized grade.
-    fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> String {
+    fn note_fingerprint(&self, grade: &Grade, json: &[u8]) -> Result<Fingerprint> {
+        let mut plain = grade.clone();
+        // Every run tries to read such a submission again, and stores the error in today's words.
+        if let Some(Problem::Unreadable(why)) = &mut plain.problem {
+            why.clear();
+        }
         // The score is derived from `json`, but include it anyway, because a later release might derive it differently.
-        let fingerprint = format!("{} {} {}", self.course, checksum(json), grade.score());
+        let fingerprint = [json, &serde_json::to_vec(&plain)?]
+            .map(|json| format!("{} {} {}", self.course, checksum(json), grade.score()));
         self.state.lock().fingerprints.insert(grade.submission.clone(), fingerprint.clone());
-        fingerprint
+        Ok(fingerprint)
     }
 
     /// Replaces a submission's results with those in `shard`, the output folder of a run that graded part of the class.
@@ -169,16 +156,18 @@ impl Results {
         let stored = read_json(&shard.join(submission).join(GRADE))?;
         let grade = Grade { submission: submission.to_owned(), ..stored };
         let files = workspace::read(&shard.join(submission))?;
-        if self.ledger.is_unknown(Path::new(submission).join(GRADE)) {
-            self.stored(submission, &Formats::default())?;
-        }
         // Delete any feedback left by an earlier merge of shards, because the current policy may not allow it.
         self.clear_feedback(submission)?;
-        let fingerprint = files.get(GRADE).map(|json| self.note_fingerprint(&grade, json));
+        let fingerprint =
+            self.note_fingerprint(&grade, files.get(GRADE).map_or(&[], Vec::as_slice))?;
         for (name, contents) in &files {
-            let is_edited = Ledger::new(shard).is_theirs(Path::new(submission).join(name))?;
-            let fingerprint = fingerprint.as_deref().filter(|_| !is_edited);
-            self.write_output(&grade, &Formats::default(), name, contents, fingerprint)?;
+            let path = Path::new(submission).join(name);
+            let is_edited = Ledger::new(shard).is_edited(&path)?;
+            self.ledger.write_report(
+                &path,
+                contents,
+                if is_edited { &[] } else { &fingerprint },
+            )?;
         }
         let details = Details::of(&grade, &shard.join(submission));
         self.state.lock().details.insert(submission.to_owned(), details);
@@ -239,8 +228,18 @@ impl Results {
     }
 }
 
-/// Returns the names and contents of the class-wide files.
-pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, String)>> {
+struct ClassFile<'a> {
+    name: &'a str,
+    text: String,
+    /// Empty unless the file is a report.
+    fingerprint: Vec<String>,
+}
+
+/// Renders the class-wide files. `fingerprints` holds the fingerprint of each saved grade.
+fn class_files<'a>(
+    overview: &Overview<'a>,
+    fingerprints: &BTreeMap<String, Fingerprint>,
+) -> Result<Vec<ClassFile<'a>>> {
     let (book, standings) = (overview.book, &overview.standings);
     let (grades, students) = (csv::submissions(book)?, csv::students_of(book, standings)?);
     let contents: [String; FILES.len()] = [
@@ -256,31 +255,35 @@ pub(super) fn class_files<'a>(overview: &Overview<'a>) -> Result<Vec<(&'a str, S
     if let Some(sheet) = &book.sheet {
         files.push((&sheet.file, csv::sheet_of(book, sheet, standings)?));
     }
-    Ok(files)
-}
 
-fn write_class(
-    ledger: &Ledger,
-    overview: &Overview,
-    grades: &BTreeMap<String, String>,
-) -> Result<()> {
-    let files = class_files(overview)?;
     // A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are read
     // by people, so new wording alone does not make them outdated. They are outdated only if the fingerprint of the
     // results changes. The other files are read by programs, so any change makes those files outdated.
     let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
     let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
-    let results: String = tables.chain(grades.values()).map(String::as_str).collect();
-    let fingerprint = checksum(results.as_bytes());
+    let fingerprint: Fingerprint = std::array::from_fn(|n| {
+        let results = tables.clone().chain(fingerprints.values().map(|grade| &grade[n]));
+        checksum(results.map(String::as_str).collect::<String>().as_bytes())
+    });
+    let file = |(name, text)| ClassFile {
+        name,
+        text,
+        fingerprint: if is_report(name) { fingerprint.to_vec() } else { Vec::new() },
+    };
+    Ok(files.into_iter().map(file).collect())
+}
 
-    for (name, text) in &files {
-        let fingerprint = is_report(name).then_some(&*fingerprint);
-        ledger.write_report(Path::new(name), text.as_bytes(), fingerprint, || {
-            Some(as_released(text))
-        })?;
+fn write_class(
+    ledger: &Ledger,
+    overview: &Overview,
+    grades: &BTreeMap<String, Fingerprint>,
+) -> Result<()> {
+    let files = class_files(overview, grades)?;
+    for ClassFile { name, text, fingerprint } in &files {
+        ledger.write_report(Path::new(name), text.as_bytes(), fingerprint)?;
     }
     // An earlier run with a different roster may have left a stale score export.
-    let is_stale = |sheet: &&str| files.iter().all(|(name, _)| name != sheet);
+    let is_stale = |sheet: &&str| files.iter().all(|file| file.name != *sheet);
     sheet::FILES.into_iter().filter(is_stale).try_for_each(|sheet| ledger.remove(sheet))
 }
 

@@ -9,6 +9,9 @@
 //! A report's stamp also starts with a fingerprint of the results that the report shows. An edited report counts as
 //! outdated only when those results change, not when a message is reworded. Older releases treat the fingerprint line
 //! as a checksum that matches no file.
+//!
+//! A stamp without a checksum marks an *unverified* file: `grade` wrote it, but cannot tell whether it was edited since.
+//! Such a file is left alone while its results are unchanged. After that, it is renamed to make way for the new one.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -33,6 +36,10 @@ const ENDING: &str = "sum";
 /// the same data, for example by correcting a late penalty.
 const RESULTS: &str = "v2 results";
 
+/// The prefix of the stamp line that [`Ledger::inherit`] adds. It holds the checksum of a text that shows the same
+/// results as the file, possibly in other words.
+const EQUIVALENT: &str = "v3 equivalent";
+
 /// The maximum number of files to list in an error.
 const NAMED: usize = 10;
 
@@ -44,12 +51,19 @@ pub struct Ledger {
     kept: Mutex<BTreeMap<PathBuf, Kept>>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Kept {
     /// The file was left untouched, but there was nothing new to write to it anyway.
     Current,
     /// The file was left untouched, so it is missing an update.
     Outdated,
+    /// An unverified file that is out of date, with its replacement if it has one. It is renamed only when the ledger
+    /// is closed, because a resumed grading run writes partial results before it arrives at the same ones as before.
+    Superseded(Option<Replacement>),
+}
+
+struct Replacement {
+    contents: Vec<u8>,
+    results: Vec<String>,
 }
 
 /// The state of a path in the folder.
@@ -86,6 +100,41 @@ impl Ledger {
         self.stamp(name.as_ref(), contents.iter().map(|one| checksum(one.as_ref())))
     }
 
+    /// Records that `grade` wrote an existing file, which may have been edited since. Does nothing if the ledger already
+    /// tracks the file.
+    #[doc(hidden)]
+    pub fn adopt_unverified(&self, name: &Path) -> Result<()> {
+        self.adopt(name, &[""; 0])
+    }
+
+    /// Records which results an existing file shows, unless its stamp says otherwise. `contents` and `results` are what
+    /// [`write_report`](Self::write_report) would be given for those results today.
+    #[doc(hidden)]
+    pub fn inherit(&self, name: &Path, contents: &[u8], results: &[String]) -> Result<()> {
+        let Found::Theirs(found) = self.find(name)? else { return Ok(()) };
+        let mut lines = self.stamped(name);
+        let is_contradicted = match results {
+            [] => !lines.is_empty(),
+            _ => lines.iter().any(|line| line.starts_with(RESULTS)) && !shows(&lines, results),
+        };
+        if is_contradicted {
+            return Ok(());
+        }
+        let today = checksum(contents);
+        lines.retain(|line| is_checksum(line));
+        lines.extend(found.filter(|found| *found == today));
+        self.stamp(
+            name,
+            results_lines(results).chain([format!("{EQUIVALENT} {today}")]).chain(lines),
+        )
+    }
+
+    /// Returns `true` if the file is known to differ from what `grade` wrote.
+    #[doc(hidden)]
+    pub fn is_edited(&self, name: &Path) -> Result<bool> {
+        Ok(self.is_theirs(name)? && !self.is_unknown(name) && !self.is_unverified(name))
+    }
+
     /// Returns `true` if the user has edited the file, or if `grade` did not write it.
     pub fn is_theirs(&self, name: impl AsRef<Path>) -> Result<bool> {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
@@ -108,50 +157,51 @@ impl Ledger {
     /// Writes a file atomically. If the existing file was edited or was not written by `grade`, it is left untouched,
     /// and [`close`](Self::close) reports it.
     pub fn write(&self, name: impl AsRef<Path>, contents: impl AsRef<[u8]>) -> Result<()> {
-        self.write_report(name.as_ref(), contents.as_ref(), None, || None)
+        self.write_report(name.as_ref(), contents.as_ref(), &[])
     }
 
     /// Like [`write`](Self::write), but for a report. A report that the user has edited counts as outdated only when
     /// its results change, not when a message is reworded.
     ///
-    /// `results` is a one-line fingerprint of all the data shown in `contents`. An earlier release may have written the
-    /// report without storing a fingerprint. For that case, `earlier` returns the texts that earlier releases would
-    /// write for the same results.
+    /// `results` holds one-line fingerprints of the data shown in `contents`. The data is unchanged if any of them is.
     #[doc(hidden)]
-    pub fn write_report<Texts: IntoIterator<Item = String>>(
-        &self,
-        name: &Path,
-        contents: &[u8],
-        results: Option<&str>,
-        earlier: impl FnOnce() -> Texts,
-    ) -> Result<()> {
+    pub fn write_report(&self, name: &Path, contents: &[u8], results: &[String]) -> Result<()> {
         let new = checksum(contents);
-        let results = results.map(|fingerprint| format!("{RESULTS} {fingerprint}"));
+        self.kept.lock().remove(name);
         let old = match self.find(name)? {
             Found::Nothing => None,
             Found::Ours(old) => Some(old),
             Found::Theirs(Some(same)) if same == new => None,
-            Found::Theirs(_) => {
-                let mut lines = self.stamped(name);
-                let is_current = lines.last().is_some_and(|last| {
-                    *last == new
-                        || lines.first() == results.as_ref()
-                        || earlier().into_iter().any(|text| *last == checksum(text.as_bytes()))
-                });
-                if is_current && results.is_some() {
-                    // Update only the stamp's fingerprint line. Keep its checksums, which identify the version of the
-                    // report that the user edited.
-                    lines.retain(|line| !line.starts_with(RESULTS));
-                    self.stamp(name, results.into_iter().chain(lines))?;
-                }
-                let kept = if is_current { Kept::Current } else { Kept::Outdated };
-                self.kept.lock().insert(name.to_owned(), kept);
-                return Ok(());
-            }
+            Found::Theirs(_) => return self.keep(name, contents, results),
         };
-        self.kept.lock().remove(name);
-        self.stamp(name, results.into_iter().chain(old).chain([new]))?;
+        self.stamp(name, results_lines(results).chain(old).chain([new]))?;
         create(&self.folder.join(name), contents)
+    }
+
+    /// Leaves a file in place instead of writing `contents`, and notes what [`close`](Self::close) must do about it.
+    fn keep(&self, name: &Path, contents: &[u8], results: &[String]) -> Result<()> {
+        let new = checksum(contents);
+        let mut lines = self.stamped(name);
+        let is_current = lines.last() == Some(&new)
+            || lines.contains(&format!("{EQUIVALENT} {new}"))
+            || shows(&lines, results);
+        if is_current && !results.is_empty() {
+            // Keep the checksums, which identify the version of the report that the user edited.
+            lines.retain(|line| !line.starts_with(RESULTS));
+            self.stamp(name, results_lines(results).chain(lines))?;
+        }
+        let kept = match (is_current, self.is_unverified(name)) {
+            // Most such reports differ only in their wording, which is not worth a message.
+            (true, true) if !results.is_empty() => return Ok(()),
+            (true, _) => Kept::Current,
+            (false, false) => Kept::Outdated,
+            (false, true) => Kept::Superseded(Some(Replacement {
+                contents: contents.to_vec(),
+                results: results.to_vec(),
+            })),
+        };
+        self.kept.lock().insert(name.to_owned(), kept);
+        Ok(())
     }
 
     /// Deletes a file, unless it was edited or was not written by `grade`.
@@ -164,7 +214,9 @@ impl Ledger {
             Found::Nothing => {}
             Found::Ours(_) => fs::remove_file(&file).with_context(|| file.display().to_string())?,
             Found::Theirs(_) => {
-                self.kept.lock().insert(name.to_owned(), Kept::Current);
+                let kept =
+                    if self.is_unverified(name) { Kept::Superseded(None) } else { Kept::Current };
+                self.kept.lock().insert(name.to_owned(), kept);
                 return Ok(());
             }
         }
@@ -187,20 +239,29 @@ impl Ledger {
         stamps.into_iter().flatten().filter_map(name).collect()
     }
 
-    /// Reports the files that were left untouched. Fails if any of them is out of date as a result.
-    pub fn close(self) -> Result<()> {
-        let kept = self.kept.into_inner();
-        let list = |wanted: Kept| {
-            let names: Vec<_> = kept.iter().filter(|(_, kept)| **kept == wanted).collect();
-            let line =
-                |(name, _): &(&PathBuf, _)| format!("\n  {}", self.folder.join(name).display());
-            let lines: String = names.iter().take(NAMED).map(line).collect();
-            match names.len().saturating_sub(NAMED) {
-                0 => lines,
-                more => format!("{lines}\n  and {more} more"),
+    /// Replaces the unverified files that are out of date, and reports the files that were left untouched. Fails if any
+    /// of those is out of date as a result.
+    pub fn close(mut self) -> Result<()> {
+        let [mut current, mut outdated, mut renamed] = [const { Vec::new() }; 3];
+        for (name, kept) in std::mem::take(self.kept.get_mut()) {
+            match kept {
+                Kept::Current => current.push(self.folder.join(name)),
+                Kept::Outdated => outdated.push(self.folder.join(name)),
+                Kept::Superseded(replacement) => {
+                    renamed.push(set_aside(&self.folder.join(&name))?);
+                    match replacement {
+                        Some(new) => self.write_report(&name, &new.contents, &new.results)?,
+                        None => self.remove(&name)?,
+                    }
+                }
             }
-        };
-        let (current, outdated) = (list(Kept::Current), list(Kept::Outdated));
+        }
+        let [current, outdated, renamed] = [current, outdated, renamed].map(|files| list(&files));
+        if !renamed.is_empty() {
+            eprintln!(
+                "the results have changed; kept the old files, in case you edited them:{renamed}"
+            );
+        }
         if !current.is_empty() {
             eprintln!("kept these edited files:{current}");
         }
@@ -225,6 +286,10 @@ impl Ledger {
         let found = checksum(&contents.with_context(|| file.display().to_string())?);
         let is_ours = self.stamped(name).contains(&found);
         Ok(if is_ours { Found::Ours(found) } else { Found::Theirs(Some(found)) })
+    }
+
+    fn is_unverified(&self, name: &Path) -> bool {
+        self.stamp_of(name).is_file() && !self.stamped(name).iter().any(|line| is_checksum(line))
     }
 
     fn stamp_of(&self, name: &Path) -> PathBuf {
@@ -259,6 +324,35 @@ pub fn beside(file: &Path) -> Result<(Ledger, &Path)> {
         bail!("{} is not the name of a file", file.display());
     };
     Ok((Ledger::new(folder), Path::new(name)))
+}
+
+fn results_lines(results: &[String]) -> impl Iterator<Item = String> {
+    results.iter().map(|fingerprint| format!("{RESULTS} {fingerprint}"))
+}
+
+fn shows(stamp: &[String], results: &[String]) -> bool {
+    results_lines(results).any(|line| stamp.contains(&line))
+}
+
+fn is_checksum(line: &str) -> bool {
+    !line.starts_with(RESULTS) && !line.starts_with(EQUIVALENT)
+}
+
+/// Renames a file by appending `.old` until the name is free, and returns the new path.
+fn set_aside(file: &Path) -> Result<PathBuf> {
+    let mut old = file.to_owned();
+    while old.symlink_metadata().is_ok() {
+        old.as_mut_os_string().push(".old");
+    }
+    fs::rename(file, &old).with_context(|| file.display().to_string())?;
+    Ok(old)
+}
+
+/// Lists the first few files for a message, each on a new line.
+fn list(files: &[PathBuf]) -> String {
+    let named = files.iter().take(NAMED).map(|file| format!("\n  {}", file.display()));
+    let more = (files.len() > NAMED).then(|| format!("\n  and {} more", files.len() - NAMED));
+    named.chain(more).collect()
 }
 
 fn create(file: &Path, contents: &[u8]) -> Result<()> {

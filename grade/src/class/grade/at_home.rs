@@ -1,7 +1,4 @@
 //! Advice that helps students reproduce a failure on their own machines, which may differ from the grader's.
-//!
-//! The advice is stored in the record, not generated when feedback is rendered. The reason is that rendering an earlier
-//! grading run must reproduce its feedback files exactly. Any difference would look as if someone had edited the files.
 
 use labrecord::{Cause, Record, RunRecord, Verdict, labelled_line, shell};
 

@@ -102,13 +102,17 @@ fn a_file_of_an_earlier_release_is_replaced_if_it_has_the_expected_contents() {
 
 #[test]
 fn an_edited_report_is_outdated_by_new_results_but_not_by_new_wording() {
-    // The stamp for a file that contains "5 points", in the old format and in the current one.
-    for stamp in ["8 crc32 f1ca9466\n", "v2 results five\n8 crc32 f1ca9466\n"] {
+    // The stamp for a file that contains "5 points", in each version of the format.
+    for stamp in [
+        "8 crc32 f1ca9466\n",
+        "v2 results five\n8 crc32 f1ca9466\n",
+        "v2 results five\nv3 equivalent 4 crc32 3cb2cccb\n8 crc32 f1ca9466\n",
+    ] {
         let folder = folder();
         let name = Path::new("report.txt");
-        let is_current = |text: &str, results| {
+        let is_current = |text: &str, results: &str| {
             let ledger = Ledger::new(&folder.0);
-            ledger.write_report(name, text.as_bytes(), Some(results), || None).unwrap();
+            ledger.write_report(name, text.as_bytes(), &[results.to_owned()]).unwrap();
             ledger.close().is_ok()
         };
         create(&folder.0.join(".written-by-grade/report.txt.sum"), stamp.as_bytes()).unwrap();
@@ -124,4 +128,25 @@ fn an_edited_report_is_outdated_by_new_results_but_not_by_new_wording() {
         assert!(is_current("Score: 6", "six"));
         assert_eq!(read(&folder.0.join(name)), "Score: 6");
     }
+}
+
+#[test]
+fn an_unstamped_report_is_set_aside_only_when_its_results_change() {
+    let folder = folder();
+    let name = Path::new("report");
+    fs::write(folder.0.join(name), "5 points. Well done!").unwrap();
+    fs::write(folder.0.join("report.old"), "notes").unwrap();
+    let write = |text: &str, results: &str| {
+        let ledger = Ledger::new(&folder.0);
+        ledger.inherit(name, b"Score: 5", &["five".to_owned()]).unwrap();
+        ledger.write_report(name, b"unfinished", &["none".to_owned()]).unwrap();
+        ledger.write_report(name, text.as_bytes(), &[results.to_owned()]).unwrap();
+        ledger.close().unwrap();
+        read(&folder.0.join(name))
+    };
+    assert_eq!(write("You have 5", "five"), "5 points. Well done!");
+    assert_eq!(write("Score: 5", "five, in a larger class"), "5 points. Well done!");
+    assert_eq!(write("Score: 6", "six"), "Score: 6");
+    assert_eq!(read(&folder.0.join("report.old")), "notes");
+    assert_eq!(read(&folder.0.join("report.old.old")), "5 points. Well done!");
 }

@@ -1,0 +1,96 @@
+//! Tells the ledger which results the files in an existing output folder show, before those results are overwritten.
+//!
+//! The ledger's stamps do not always say so. Earlier releases recorded less, and a folder that is copied without its
+//! hidden files has no stamps at all. The results are in `gradebook.json` and `grade.json`, so the wording of the
+//! existing reports does not matter.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+
+use super::{ClassFile, GRADE, Results, class_files};
+use crate::class::circumstances::Circumstances;
+use crate::class::grade::{Grade, TestGrade};
+use crate::class::gradebook::Gradebook;
+use crate::class::reserved::{FILES, GRADEBOOK};
+use crate::files::ledger::Ledger;
+use crate::outputs::overview::Overview;
+use crate::outputs::{FEEDBACK, Formats, Output, stem};
+
+/// Claims the class-wide files in a folder that has a gradebook, but no stamps.
+pub(super) fn adopt_class(ledger: &Ledger, book: &Gradebook) -> Result<()> {
+    let names = FILES.into_iter().chain(book.sheet.as_ref().map(|sheet| &*sheet.file));
+    for name in names.filter(|name| *name != GRADEBOOK) {
+        ledger.adopt_unverified(Path::new(name))?;
+    }
+    ledger.adopt(GRADEBOOK, &[fs::read(ledger.folder().join(GRADEBOOK))?])
+}
+
+impl Results {
+    pub(super) fn inherit(&self) -> Result<()> {
+        let folder = self.ledger.folder();
+        let book = self.state.lock().book.clone();
+        if let (Ok(stored), Ok(circumstances)) =
+            (Gradebook::read(folder), Circumstances::read(folder))
+        {
+            // Fingerprints cover the gradebook that a command starts with, which has marks only in `grade merge`.
+            let is_merge = book.rows.iter().any(|row| row.marks.is_some());
+            let initial = if is_merge { stored.clone() } else { stored.unmarked() };
+            Results::empty(folder, initial, circumstances)?.inherit_class(&stored)?;
+        }
+        // A submission may have results even though the stored gradebook does not list it.
+        let unlisted = Results::empty(folder, book.clone(), self.circumstances.clone())?;
+        for row in &book.rows {
+            if self.ledger.is_unknown(Path::new(&row.submission).join(GRADE)) {
+                unlisted.inherit_submission(&row.submission)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn inherit_class(&self, stored: &Gradebook) -> Result<()> {
+        for row in &stored.rows {
+            if let Some(grade) = self.inherit_submission(&row.submission)?
+                && row.marks.is_some()
+            {
+                self.enter(&grade);
+            }
+        }
+        let state = self.state.lock();
+        let overview = Overview::new(stored, &self.circumstances, &state.details);
+        for ClassFile { name, text, fingerprint } in class_files(&overview, &state.fingerprints)? {
+            // Any file that `adopt_class` has not claimed is the user's.
+            if !self.ledger.is_unknown(name) {
+                self.ledger.inherit(Path::new(name), text.as_bytes(), &fingerprint)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records what one submission's files show, and returns its stored grade, if there is one.
+    fn inherit_submission(&self, submission: &str) -> Result<Option<Grade>> {
+        let Some(grade) = self.stored(submission) else { return Ok(None) };
+        let folder = Path::new(submission);
+        let json = fs::read(self.ledger.folder().join(folder).join(GRADE))?;
+        let fingerprint = self.note_fingerprint(&grade, &json)?;
+        let is_unstamped = self.ledger.is_unknown(folder.join(GRADE));
+        for Output { name, text, .. } in Formats::default().of(&grade, &self.preface(&grade))? {
+            if is_unstamped || !self.ledger.is_unknown(folder.join(name)) {
+                self.ledger.inherit(&folder.join(name), text.as_bytes(), &fingerprint)?;
+            }
+        }
+        if is_unstamped {
+            // Replays, timelines and Classroom 50's results cannot be derived from the grade.
+            for failed in grade.tests.iter().filter_map(TestGrade::first_failure) {
+                for ending in ["html", "replay", "txt"] {
+                    let name = format!("{FEEDBACK}/{}.{ending}", stem(failed));
+                    self.ledger.adopt_unverified(&folder.join(name))?;
+                }
+            }
+            self.ledger.adopt_unverified(&folder.join("result.json"))?;
+            self.ledger.adopt(folder.join(GRADE), &[json])?;
+        }
+        Ok(Some(grade))
+    }
+}
