@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::is_note;
-use super::{Finding, Grade, Problem};
+use super::{Finding, Grade, Problem, TestGrade};
 
 /// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.
 const NOT_RUN: &str = "not run: ";
@@ -143,6 +143,14 @@ impl Grade {
             tests.iter().map(|n| &*self.tests[*n].terms.about.part).collect();
         parts.dedup();
         parts.join(", ")
+    }
+}
+
+impl TestGrade {
+    /// Returns `true` if the test was skipped because a crate of its lab cannot be read.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        let why = self.skipped.as_ref().and_then(|why| why.strip_prefix(NOT_RUN));
+        why.is_some_and(|why| why.starts_with(Problem::Unreadable(String::new()).title_for_a_lab()))
     }
 }
 
