@@ -127,8 +127,20 @@ impl Grade {
         self.tests.iter().map(|test| test.terms.points).sum()
     }
 
-    /// Returns `true` if the submission is unreadable, or if the grader or the tester itself failed.
+    /// Returns `true` if any part of the submission is unreadable, or if the grader or the tester itself failed.
     pub fn needs_staff(&self) -> bool {
+        self.is_void() || self.is_unreadable()
+    }
+
+    /// Returns `true` if the submission, or one of its labs, cannot be read.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        matches!(self.problem, Some(Problem::Unreadable(_)))
+            || self.tests.iter().any(TestGrade::is_unreadable)
+    }
+
+    /// Returns `true` if an autograder must not record the score. One unreadable lab is no reason for that, because the
+    /// student sees the report at once and can submit again.
+    pub(crate) fn is_void(&self) -> bool {
         matches!(self.problem, Some(Problem::Grader(_) | Problem::Unreadable(_)))
             || self.tests.iter().any(|test| test.trouble().is_some())
     }
@@ -154,7 +166,9 @@ impl Grade {
         if self.needs_staff() {
             (self.complete, self.problem) = (false, None);
         }
-        for test in self.tests.iter_mut().filter(|test| test.trouble().is_some()) {
+        for test in
+            self.tests.iter_mut().filter(|test| test.trouble().is_some() || test.is_unreadable())
+        {
             *test = test.reopened();
         }
     }
@@ -186,10 +200,14 @@ impl Grade {
                 "This submission cannot be read, so it has no score yet: {why}\n\n\
                  Hand in the archive that `make submit` writes, or tell the staff."
             ),
-            _ if self.needs_staff() => {
+            _ if self.is_void() => {
                 "The grader failed, so this score is not final. Please tell the staff.".to_owned()
             }
             Some(problem) => format!("{}\n\n{}", problem.title(), problem.text()),
+            None if self.is_unreadable() => {
+                "A lab in this submission cannot be read. Submit it again, or tell the staff."
+                    .to_owned()
+            }
             None if !self.tests.iter().any(TestGrade::is_left) => String::new(),
             None => "The grader stopped before all tests had run.".to_owned(),
         }

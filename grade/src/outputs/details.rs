@@ -16,6 +16,7 @@ pub(crate) type AllDetails = BTreeMap<String, Details>;
 pub(crate) struct Details {
     /// The reason that the submission was not tested, or the grader's own errors during its tests.
     pub(crate) problem: String,
+    pub(crate) is_unreadable: bool,
     pub(crate) findings: String,
     pub(crate) passed_over: String,
     /// The Rust files that were ignored, such as a `build.rs`.
@@ -54,6 +55,7 @@ impl Details {
             ignored_code: lines(code.into_iter().map(with_reason)),
             ignored: lines(others.into_iter().map(with_reason)),
             problem: lines(problem.chain(grade.tests.iter().filter_map(trouble))),
+            is_unreadable: grade.is_unreadable(),
             findings: lines(grade.findings.iter().map(ToString::to_string)),
             passed_over: grade.passed_over.join("\n"),
             timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),

@@ -39,7 +39,7 @@ pub fn results(grade: &Grade) -> Result<String> {
             "confinement": grade.confinement,
         },
     });
-    if grade.needs_attention() && !grade.needs_staff() {
+    if grade.needs_attention() && !grade.is_void() {
         results["extra_data"]["score_stands"] = true.into();
     }
     // Require all tests to pass. Otherwise a server that does nothing would top the leaderboard.

@@ -263,8 +263,9 @@ fn concerns<'a>(
 fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(&'a str, &'a str)> {
     let text = |field: fn(&Details) -> &str| details.map_or("", field);
     let problem = text(|details| &details.problem);
-    let is_unreadable =
-        marks.problem.as_deref() == Some(Problem::Unreadable(String::new()).title());
+    let is_unreadable = marks.problem.as_deref()
+        == Some(Problem::Unreadable(String::new()).title())
+        || marks.needs_staff && details.is_some_and(|details| details.is_unreadable);
     let listed = |title, list: &'a str| (!list.is_empty()).then_some((title, list));
     let reasons = [
         listed(IGNORED_CODE, text(|details| &details.ignored_code)),

@@ -30,7 +30,7 @@ fn with_texts_up_to(longest: usize, grade: &Grade) -> Value {
     let cut = |text: &str| text[..text.floor_char_boundary(longest)].to_owned();
     let mut results = json!({ "gradable": false, "message": cut(&grade.notice()) });
     let has_begun = grade.complete || grade.tests.iter().any(|test| test.graded);
-    if has_begun && grade.problem.is_none() && !grade.needs_staff() {
+    if has_begun && grade.problem.is_none() && !grade.is_void() {
         let test = |(Shown { name, text, .. }, Points { score, most })| json!({ "name": name, "points": score, "max_points": most, "output": cut(&text) });
         let tests = shown(grade).flat_map(|(_, tests)| tests).zip(points::hundredths(grade));
         results["gradable"] = true.into();

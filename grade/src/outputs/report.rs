@@ -23,7 +23,12 @@ pub fn text(grade: &Grade) -> Result<String> {
 
 pub(super) fn with_preface(grade: &Grade, preface: &str) -> Result<String> {
     let (score, most) = (rounded(grade.score()), rounded(grade.max_score()));
-    let mut report = format!("{}: {score} of {most} points\n{preface}", grade.submission);
+    let points = match (grade.needs_staff(), &grade.problem) {
+        (true, Some(_)) => "no score yet".to_owned(),
+        (true, None) => format!("{score} of {most} points so far"),
+        (false, _) => format!("{score} of {most} points"),
+    };
+    let mut report = format!("{}: {points}\n{preface}", grade.submission);
     let notice = grade.notice();
     if !notice.is_empty() {
         writeln!(report, "\n{notice}")?;

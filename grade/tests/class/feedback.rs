@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use grade::workspace;
 
 use super::Course;
-use crate::common::{containing, read_grade};
+use crate::common::{containing, read_grade, sources};
 
 #[test]
 #[ignore = "make e2e"]
@@ -157,4 +157,22 @@ fn a_file_that_the_scan_skips_is_not_built() {
     workspace::write(&files.into(), &course.0.join("class/eve")).unwrap();
     course.run("--out=out", 0);
     assert!(course.read("out/eve/feedback/report.txt").contains("tests.rs`: No such file"));
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn unreadable_work_has_no_score_until_it_is_repacked() {
+    let course = Course::new("class-unreadable", "seeds = 1", 0);
+    let mut files = sources(&course.0.join("toy"), &["raft", "kvraft"]);
+    files.insert("kvraft/src/lib.rs".to_owned(), "//\n".repeat(400_000).into());
+    workspace::write(&files, &course.0.join("class/ada")).unwrap();
+    fs::write(course.0.join("class/bob.zip"), "damaged").unwrap();
+    assert!(course.run("--out=out", 1).contains("needs staff, cannot be read (2): ada, bob"));
+    assert!(course.read("out/students.csv").contains("\nada,,35,"));
+    assert!(course.read("out/ada/feedback/report.txt").starts_with("ada: 25 of 35 points so far"));
+    assert!(course.read("out/bob/feedback/report.txt").starts_with("bob: no score yet"));
+
+    fs::remove_dir_all(course.0.join("class/ada/kvraft")).unwrap();
+    course.run("--out=out", 1);
+    assert!(course.read("out/students.csv").contains("\nada,25,35,"));
 }

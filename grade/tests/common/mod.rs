@@ -75,11 +75,14 @@ pub(crate) fn graded(folder: &Path, arguments: &[&str]) -> String {
     out
 }
 
-/// Like [`graded`], but expects exit code 1 if the summary reports source scan findings, and 0 otherwise.
+/// Like [`graded`], but expects exit code 1 if the summary asks for manual review, and 0 otherwise.
 pub(crate) fn graded_with_findings(folder: &Path, arguments: &[&str]) -> String {
     let output = command(folder, arguments).output().unwrap();
     let (out, err) = (text(&output.stdout), text(&output.stderr));
-    let expected = i32::from(out.contains("needs staff, findings of the scan"));
+    let expected = i32::from(
+        out.contains("needs staff, findings of the scan")
+            || out.contains("needs staff, cannot be read"),
+    );
     assert_eq!(output.status.code(), Some(expected), "grade {arguments:?}:\n{out}\n{err}");
     out
 }

@@ -82,11 +82,14 @@ impl Grader<'_> {
             }
         }
         if binaries.is_empty() {
-            grade.problem = combined(grade, failed);
-        } else {
-            for (tests, problem) in &failed {
-                grade.skip(tests, problem);
-            }
+            grade.problem = combined(grade, failed.clone());
+            // The combined problem has only one kind, which must not hide that a lab needs manual review.
+            failed.retain(|(_, problem)| {
+                matches!(problem, Problem::Unreadable(_)) && !grade.is_unreadable()
+            });
+        }
+        for (tests, problem) in &failed {
+            grade.skip(tests, problem);
         }
         Ok(binaries)
     }
