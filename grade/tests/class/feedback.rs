@@ -176,3 +176,13 @@ fn unreadable_work_has_no_score_until_it_is_repacked() {
     course.run("--out=out", 1);
     assert!(course.read("out/students.csv").contains("\nada,25,35,"));
 }
+
+#[test]
+#[ignore = "make e2e"]
+fn a_flood_of_errors_is_cut_short() {
+    let course = Course::new("class-errors", "seeds = 1", 0);
+    course.hand_in("ada", &"let _: bool = 1;\n".repeat(500));
+    course.run("--out=out", 0);
+    let report = course.read("out/ada/feedback/report.txt");
+    assert!(report.contains("mismatched types") && report.len() < 21_000);
+}

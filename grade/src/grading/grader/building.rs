@@ -8,6 +8,7 @@ use labscan::dependencies::correct_advice;
 
 use super::{Binaries, Grader};
 use crate::class::grade::{Grade, Problem};
+use crate::files::text::clip;
 use crate::files::{Files, workspace};
 use crate::grading::binary::Binary;
 use crate::grading::builder::Purpose;
@@ -181,7 +182,7 @@ impl<'a> Builds<'a, '_> {
             }
         };
         let binary = build().or_else(again).map_err(|error| match error.downcast() {
-            Ok(CompileError(text)) => Problem::Uncompiled(correct_advice(&text)),
+            Ok(CompileError(text)) => Problem::Uncompiled(abridged(&correct_advice(&text))),
             Err(error) => Problem::Grader(format!("{error:#}")),
         })?;
         self.accept(unparsed)?;
@@ -210,8 +211,17 @@ impl<'a> Builds<'a, '_> {
         }
         self.grade.findings.sort();
         self.grade.findings.dedup();
-        if rejected.is_empty() { Ok(()) } else { Err(Problem::Rejected(rejected.join("\n"))) }
+        if rejected.is_empty() {
+            Ok(())
+        } else {
+            Err(Problem::Rejected(abridged(&rejected.join("\n"))))
+        }
     }
+}
+
+/// Shortens a list of errors. One mistake can cause thousands, and every output format repeats them.
+fn abridged(errors: &str) -> String {
+    clip(errors, 20_000, "\n\n... (run `cargo test` to see the rest)")
 }
 
 /// Merges the build problems of several labs into one problem, ordered from the earliest lab to the latest. Duplicates
