@@ -6,7 +6,8 @@ pub(crate) mod settings;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
-use std::time::{Duration, SystemTime};
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant, SystemTime};
 use std::{env, fs};
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -148,20 +149,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         "--gradescope, --junit and similar options need exactly one submission"
     );
     let (shard, stop) = (options.shard()?, stop_at_signals()?);
-    let usual_time = options.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME);
-    stop_after(options.time.or(usual_time), &stop);
+    let began = Instant::now();
     let root = root?;
     let formats = options.formats(&root)?;
-    let mut policy = Policy::find(options.policy.as_deref(), &root)?;
-    let metadata: Option<Metadata> = options.metadata.as_deref().map(read_json).transpose()?;
-    if let Some(metadata) = &metadata {
-        class.entries[0].earlier = metadata.earlier();
-        class.entries[0].time = Some(metadata.created_at);
-        class.entries[0].claim.due = metadata.own_deadline();
-    }
-    if options.is_final || metadata.is_some_and(|one| one.is_final(Time(SystemTime::now()))) {
-        policy = policy.after_deadline();
-    }
+    let mut policy = options.policy(&root, &mut class.entries[0])?;
     // Slip days depend on the whole term, so leave late penalties and the score export to `grade term`.
     let mut sheet = None;
     if let Some(assignment) = &scope.assignment {
@@ -198,8 +189,16 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let grading = settings.grading;
     let building =
         (!options.quiet).then(|| phase(&format!("building the tests {}", cargo::FIRST_TIME), None));
-    let builder = Builder::open(&build, pristine, &grading.policy, scope.labs(&grading.choice)?)?;
+    let builder =
+        Builder::open(&build, pristine, &grading.policy, scope.labs(&grading.choice)?, &stop);
     drop(building);
+    if builder.is_err() && stop.load(Ordering::Relaxed) {
+        eprintln!("stopped while building the tests; rerun the command to continue");
+        return Ok(ExitCode::FAILURE);
+    }
+    let builder = builder?;
+    // `--time` does not interrupt the first build, because a platform's results file needs the list of tests.
+    stop_after(options.time().map(|time| time.saturating_sub(began.elapsed())), &stop);
     let terms = selected_for(&grading.policy, &builder.suite, &grading.tests, &builder.labs)?;
     let confinement = sandbox::probe()?;
     for what in confinement.missing() {
@@ -299,6 +298,10 @@ impl Options {
         self.formats.names_a_file() || self.metadata.is_some()
     }
 
+    fn time(&self) -> Option<Duration> {
+        self.time.or(self.formats.prairielearn.as_ref().map(|_| PRAIRIELEARN_TIME))
+    }
+
     fn class(&self, scope: &Scope) -> Result<Class> {
         let layout = if self.is_single() { Layout::Single } else { Layout::Class };
         let mut tables = self.tables.clone();
@@ -306,6 +309,20 @@ impl Options {
             tables.assignment = Some(assignment.title.clone());
         }
         Class::find(&self.submissions, &tables, layout, &scope.labs(&scope.choice)?)
+    }
+
+    /// Reads the policy, and applies `--final` and `--metadata`. The metadata also describes the only submission, `entry`.
+    fn policy(&self, root: &Path, entry: &mut Entry) -> Result<Policy> {
+        let policy = Policy::find(self.policy.as_deref(), root)?;
+        let metadata: Option<Metadata> = self.metadata.as_deref().map(read_json).transpose()?;
+        if let Some(metadata) = &metadata {
+            entry.earlier = metadata.earlier();
+            entry.time = Some(metadata.created_at);
+            entry.claim.due = metadata.own_deadline();
+        }
+        let is_final =
+            self.is_final || metadata.is_some_and(|one| one.is_final(Time(SystemTime::now())));
+        Ok(if is_final { policy.after_deadline() } else { policy })
     }
 
     fn circumstances(

@@ -11,13 +11,14 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::About;
 use toml_edit::{Item, Table, value};
 
 use super::binary::Binary;
-use super::compiler::{Compiler, configure};
+use super::compiler::{self, Compiler, configure};
 use super::real;
 use crate::files::scratch::{self, Scratch};
 use crate::files::{Files, has_extension, workspace};
@@ -91,10 +92,11 @@ impl Builder {
         pristine: Files,
         policy: &Policy,
         labs: Labs,
+        stop: &AtomicBool,
     ) -> Result<Builder> {
         labs.check(&pristine)?;
         let (limits, with_raftd) = (&policy.limits, real::is_wanted(policy)?);
-        let lock = folder::open(root)?;
+        let lock = folder::open(root, stop)?;
         let work = root.join(folder::WORK);
         let pristine = hardened(pristine, &labs)?;
         let skeleton = labs.skeleton(&pristine)?;
@@ -110,18 +112,18 @@ impl Builder {
         folder::write(&pristine, root)?;
 
         let build = Build { root: root.to_owned() };
-        let command = |arguments: &[String]| {
+        let run = |arguments: &[String]| {
             let mut cargo = build.command_with(arguments);
             cargo.args(profile(&labs, INITIAL)).args([cargo::JSON, "--locked"]);
             configure(&mut cargo, root);
-            cargo
+            compiler::output(cargo, &Scratch::new(&work)?.0, Duration::MAX, stop)
         };
         let mut own = Vec::new();
         let mut suite = Vec::new();
         let mut lab_of_test = BTreeMap::new();
         for host in labs.binaries() {
             let binary = build
-                .run(command(&cargo::arguments(host)))
+                .result(&run(&cargo::arguments(host))?)
                 .context("cannot build the unmodified workspace")?;
             let tests = if with_raftd { binary.gradable()? } else { binary.graded_and_stress()? };
             for about in binary.describe(&tests, host, &labs)? {
@@ -134,7 +136,7 @@ impl Builder {
         }
         test_names::sort(&mut suite);
         if with_raftd {
-            ensure_raftd(&command(&cargo::RAFTD_ARGUMENTS.map(str::to_owned)).output()?)?;
+            ensure_raftd(&run(&cargo::RAFTD_ARGUMENTS.map(str::to_owned))?)?;
         }
 
         // Replace the solutions with skeletons. Otherwise a compile error could quote the solution to a lab that was

@@ -94,15 +94,8 @@ impl Compiler {
         // dependencies.
         command.envs(homes()).env("HOME", root.join("target/tmp"));
         configure(&mut command, root);
-        let (stdout, stderr) = (root.join("cargo.out"), root.join("cargo.err"));
-        command.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
         let wall = Duration::from_secs(sandbox.cpu_seconds.saturating_mul(WALL_PER_CPU));
-        let limits = process::Limits { wall, print: 0, stop };
-        let status = match process::run(command, &limits)? {
-            End::Ended(status) => status,
-            end => bail!("the build did not finish: {}", end.words(&limits)),
-        };
-        Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
+        output(command, root, wall, stop)
     }
 
     /// Checks that builds work in the sandbox. The trial builds a small library and a program that uses the library.
@@ -122,6 +115,23 @@ impl Compiler {
         ensure!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr).trim());
         Ok(())
     }
+}
+
+/// Like [`Command::output`], but kills the build after `wall`, or when `stop` is set. The output is buffered in `folder`.
+pub(crate) fn output(
+    mut cargo: Command,
+    folder: &Path,
+    wall: Duration,
+    stop: &AtomicBool,
+) -> Result<Output> {
+    let (stdout, stderr) = (folder.join("cargo.out"), folder.join("cargo.err"));
+    cargo.stdout(File::create(&stdout)?).stderr(File::create(&stderr)?);
+    let limits = process::Limits { wall, print: 0, stop };
+    let status = match process::run(cargo, &limits).context("failed to run cargo")? {
+        End::Ended(status) => status,
+        end => bail!("the build did not finish: {}", end.words(&limits)),
+    };
+    Ok(Output { status, stdout: fs::read(stdout)?, stderr: fs::read(stderr)? })
 }
 
 /// Applies the settings that all builds must share. This lets a submission's build reuse the artifacts from the initial

@@ -195,3 +195,14 @@ fn slow_limits_of_the_submission_and_of_the_grading_are_told_apart() {
     assert!((results["score"].as_f64().unwrap() - 15.0 / 35.0).abs() < 1e-9, "{results:#}");
     assert_eq!(results["message"], "The grader stopped before all tests had run.");
 }
+
+#[test]
+fn a_signal_ends_the_first_build() {
+    let course = Course::new("class-signal", "", 1);
+    // The shell stands in for cargo, so `cargo test` runs this script.
+    fs::write(course.0.join("toy/test"), "kill -TERM $PPID; sleep 60; touch ../finished").unwrap();
+    let mut run = course.command("--out=out");
+    run.env("CARGO", "sh");
+    assert!(ended(run, 1).contains("stopped while building"));
+    assert!(!course.0.join("finished").exists());
+}

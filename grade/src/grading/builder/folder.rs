@@ -1,8 +1,11 @@
 //! Manages the build folder. Grading runs reuse the folder, and each run replaces only files that an earlier run wrote.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -19,7 +22,7 @@ const TEMPORARY: [&str; 2] = [WORK, "target/tmp"];
 const WRITTEN: &str = "target/grade.written";
 
 /// Locks a build folder, waiting for any other grading run that is using it.
-pub(super) fn open(root: &Path) -> Result<File> {
+pub(super) fn open(root: &Path, stop: &AtomicBool) -> Result<File> {
     let temporary = TEMPORARY.map(|name| root.join(name));
     for folder in &temporary {
         let is_empty = fs::read_dir(folder).into_iter().flatten().next().is_none();
@@ -31,7 +34,10 @@ pub(super) fn open(root: &Path) -> Result<File> {
     }
     fs::create_dir_all(root.join("target")).with_context(|| root.display().to_string())?;
     let lock = File::create(root.join(LOCK))?;
-    lock.lock()?;
+    while let Err(error) = lock.try_lock() {
+        ensure!(matches!(error, TryLockError::WouldBlock) && !stop.load(Ordering::Relaxed), error);
+        thread::sleep(Duration::from_millis(100));
+    }
     for folder in &temporary {
         // Remove anything left behind by a grading run that was killed.
         let _ = fs::remove_dir_all(folder);
@@ -77,10 +83,12 @@ mod tests {
     fn only_files_of_earlier_gradings_are_replaced() {
         let Scratch(root) = &Scratch::new(&std::env::temp_dir()).unwrap();
         fs::create_dir_all(root.join("target/tmp/notes")).unwrap();
-        assert!(open(root).is_err());
+        let stop = &AtomicBool::new(true);
+        assert!(open(root, stop).is_err());
         fs::remove_dir(root.join("target/tmp/notes")).unwrap();
 
-        let _lock = open(root).unwrap();
+        let _lock = open(root, stop).unwrap();
+        assert!(open(root, stop).is_err(), "a stopped run does not wait for the lock");
         write(&files([("a.rs", "old"), ("b.rs", "old")]), root).unwrap();
         write(&files([("a.rs", "new")]), root).unwrap();
         for name in ["a.rs", "notes.txt"] {

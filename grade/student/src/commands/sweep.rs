@@ -116,7 +116,6 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         return hunt(options, root, corpus);
     }
     let shard = Shard::chosen(options.shard)?;
-    let stop = stop_at_signals()?;
     ensure!(options.runs != Some(0), "--runs must be at least 1");
     options.out.as_deref().map(check_free).transpose()?;
     let fresh = options.fresh_word(shard)?;
@@ -127,6 +126,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     super::switch::remind(&root, &labs);
     let course = scoring::course(&root, &labs)?;
     let (suite, binaries) = build(&Build { root }, &labs, runs)?;
+    // Until now there were no results to save, so a signal could simply end the process.
+    let stop = stop_at_signals()?;
     let mut abouts = test_names::select(&suite, &options.tests)?;
     if options.mit || std::env::var_os("LAB_TESTS").is_some_and(|tests| tests == "mit") {
         let mit = course.mit_tests();
