@@ -11,7 +11,7 @@ use super::deadlines::{Claim, Mark};
 use super::entry::{Attempt, Entry};
 use super::item::{Item, children, file_name, stem};
 use super::options::Layout;
-use super::platforms::{self, Platform, canvas, moodle};
+use super::platforms::{self, Platform, blackboard, canvas, moodle};
 use super::table::Table;
 use super::unused::{Fact, Kind};
 use super::{paths, reserved, sheet};
@@ -35,6 +35,14 @@ pub(super) fn uploads(
         items = in_downloads(&items, roster)?.unwrap_or(items);
     }
     let (platform, uploads) = platforms::read(items, chosen, roster)?;
+    if layout == Layout::Class && chosen.is_none() && platform == Platform::Plain {
+        // An unrecognized download is either a list of files, or a single folder.
+        let paths = match paths {
+            [folder] => children(folder).unwrap_or_default(),
+            files => files.to_vec(),
+        };
+        blackboard::check_language(&paths.into_iter().map(Item::of).collect::<Vec<_>>())?;
+    }
     let plain = uploads.iter().filter(|upload| upload.account.is_none());
     paths::check_plain(&plain.map(|upload| &upload.item).collect::<Vec<_>>())?;
     Ok((platform, uploads))

@@ -4,7 +4,7 @@
 //! Students control the end of a file name, and can make it look like any platform's. The platform is therefore
 //! detected from all paths together, before any individual name is parsed.
 
-mod blackboard;
+pub(super) mod blackboard;
 mod brightspace;
 pub(super) mod canvas;
 pub(super) mod classroom;

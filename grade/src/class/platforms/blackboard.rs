@@ -10,7 +10,7 @@ use std::io::Read as _;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::class::adapter::{Adapter, Hints, Upload};
+use crate::class::adapter::{Adapter, Hints, OTHERWISE, Upload};
 use crate::class::columns::Column;
 use crate::class::entry::{Account, Attempt};
 use crate::class::item::Item;
@@ -18,7 +18,9 @@ use crate::class::sheet::{Assignment, BLACKBOARD, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 use crate::files::text;
 
-const MARK: &str = "_attempt_";
+/// The word before the timestamp, in each language. Accepting any word would misread names that staff have chosen.
+const MARKS: [&str; 8] =
+    ["attempt", "尝试", "嘗試", "intento", "tentativa", "tentative", "Versuch", "poging"];
 
 /// The timestamp pattern in a file name, where `0` matches any digit.
 const STAMP: &str = "0000-00-00-00-00-00";
@@ -26,6 +28,7 @@ const STAMP: &str = "0000-00-00-00-00-00";
 pub(super) struct Name<'a> {
     /// The part before `_attempt_`: the assignment title, an underscore, and the username or group name.
     pub(super) owner: &'a str,
+    mark: &'a str,
     stamp: &'a str,
     is_receipt: bool,
 }
@@ -37,12 +40,33 @@ struct Receipt {
 }
 
 pub(super) fn split(name: &str) -> Option<Name<'_>> {
-    name.match_indices(MARK).find_map(|(start, _)| {
-        let (stamp, rest) = name[start + MARK.len()..].split_at_checked(STAMP.len())?;
+    readings(name).find(|name| MARKS.contains(&name.mark))
+}
+
+/// Fails if `items` contain a receipt and its upload, but with a word that is not in `MARKS`.
+pub(in crate::class) fn check_language(items: &[Item]) -> Result<()> {
+    for receipt in items.iter().filter(|item| readings(&item.name).any(|name| name.is_receipt)) {
+        let start = format!("{}_", receipt.name.trim_end_matches(".txt"));
+        ensure!(
+            !items.iter().any(|item| item.name.starts_with(&start)),
+            "`{}` looks like a Blackboard receipt in an unknown language; download the \
+             submissions in English, {OTHERWISE}",
+            receipt.show()
+        );
+    }
+    Ok(())
+}
+
+/// Returns each way to read `name` as `OWNER_WORD_TIMESTAMP`, from left to right.
+fn readings(name: &str) -> impl Iterator<Item = Name<'_>> {
+    name.match_indices('_').filter_map(|(start, _)| {
+        let (mark, rest) = name[start + 1..].split_once('_')?;
+        let (stamp, rest) = rest.split_at_checked(STAMP.len())?;
         let owner = &name[..start];
         let is_stamp = stamp.replace(|c: char| c.is_ascii_digit(), "0") == STAMP;
         (is_stamp && owner.contains('_')).then_some(Name {
             owner,
+            mark,
             stamp,
             is_receipt: rest == ".txt",
         })
@@ -72,7 +96,7 @@ impl Adapter for Blackboard {
             .collect();
 
         let mut uploads = Vec::new();
-        for (item, Name { owner, stamp, is_receipt }) in names {
+        for (item, Name { owner, stamp, is_receipt, .. }) in names {
             // If an attempt has only typed text and no files, keep its receipt so that staff review it.
             if is_receipt && with_files.contains(&(owner, stamp)) {
                 continue;
@@ -109,11 +133,12 @@ impl Adapter for Blackboard {
 }
 
 /// Reads the receipt next to a file, if it exists and its username matches the file name.
-fn receipt(item: &Item, Name { owner, stamp, .. }: &Name) -> Option<Receipt> {
-    let file = File::open(item.path.with_file_name(format!("{owner}{MARK}{stamp}.txt"))).ok()?;
+fn receipt(item: &Item, Name { owner, mark, stamp, .. }: &Name) -> Option<Receipt> {
+    let file = File::open(item.path.with_file_name(format!("{owner}_{mark}_{stamp}.txt"))).ok()?;
     let mut head = Vec::new();
     file.take(4096).read_to_end(&mut head).ok()?;
     let first = text::decode(head.split(|byte| *byte == b'\n').next()?).text;
+    let first = first.replace('：', ":").replace('（', "(").replace('）', ")");
     let (name, username) = first.split_once(':')?.1.trim().strip_suffix(')')?.rsplit_once('(')?;
     let receipt = Receipt { name: name.trim().to_owned(), username: username.to_owned() };
     owner.ends_with(&format!("_{username}")).then_some(receipt)

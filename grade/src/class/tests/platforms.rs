@@ -351,3 +351,13 @@ fn ids_of_another_kind_do_not_outweigh_names() {
         "student `ada`, who has a different",
     );
 }
+
+#[test]
+fn blackboard_in_another_language_is_read_or_refused() {
+    let start = "all|Lab_pb_01_尝试_2026-11-25-20-00-00";
+    let upload = format!("{start}_pb_02_attempt_2026-11-01-20-00-00_a.zip");
+    let listed = list(&[&upload, &format!("{start}.txt=名称：甲（pb_01）")], "", "", in_utc());
+    assert_eq!(listed, "pb_01=pb_01 2026-11-25T20:00:00Z");
+    let unknown = ["all|L_al_x_2026-11-25-20-00-00.txt", "all|L_al_x_2026-11-25-20-00-00_a.zip"];
+    expect_refusal(&unknown, "", "in English");
+}
