@@ -38,19 +38,20 @@ pub(super) enum Column {
 
 impl Column {
     /// Returns the accepted headers, normalized with [`text::key`], in order of preference.
-    fn spellings(self) -> &'static str {
+    pub(super) fn spellings(self) -> &'static str {
         match self {
             Column::Student => {
-                "student students studentname fullname rosteridentifier name 学生 姓名"
+                "student students studentname fullname rosteridentifier name 学生 姓名 学生姓名 真实姓名"
             }
             Column::FirstName => "firstname givenname",
             Column::LastName => "lastname surname familyname",
-            Column::Login => "username login sisloginid loginid netid user",
+            Column::Login => "username login sisloginid loginid netid user 用户名",
             Column::Github => "githubusername github",
             Column::Uid => "uid",
-            Column::Email => "emailaddress email mail 邮箱",
+            Column::Email => "emailaddress email mail 邮箱 电子邮箱 电子邮件",
             Column::Number => {
-                "studentid studentnumber sid sisuserid idnumber orgdefinedid uin 学号"
+                "studentid studentnumber sid sisuserid idnumber orgdefinedid uin 学号 \
+                 studentno 学号工号 工号学号 学工号 学生学号 學號"
             }
             Column::Alias => "alias aliases 别名",
             // In a table that also has `canvas_user_id`, `user_id` is the school's student number.

@@ -24,11 +24,21 @@ const KEYS: [&str; 7] = [
     "enrollment assessment assessmentinstance instance started remaining durationmin",
 ];
 
+/// The headers of columns that describe a student, or hold the comments that staff have returned to them.
+const DESCRIPTIONS: &str = "feedbackcomments feedbacktolearner feedbacktouser \
+    序号 学校 院系 学院 专业 年级 班级 性别 领取时间 批阅时间 批阅人 作业批语 批语 评语";
+
+pub(super) fn is_description(header: &str) -> bool {
+    let own = key(header);
+    DESCRIPTIONS.split(' ').any(|known| known == own)
+}
+
 /// Returns `true` if `header` names a routine column: one that the platform fills in for every student and that cannot
 /// affect a grade. `headers` is the table's whole header row.
 pub(super) fn is_routine(headers: &[String], header: &str) -> bool {
     let own = key(header);
     KEYS.iter().flat_map(|keys| keys.split_whitespace()).any(|known| known == own)
+        || is_description(header)
         || is_total(headers, header)
         || is_assessment_label(header) && has(headers, "UID") && has(headers, "UIN")
 }

@@ -2,16 +2,17 @@
 
 use super::claims::says_nothing;
 use super::platforms::{self, canvas, moodle};
-use super::routine::is_routine;
+use super::routine::{is_description, is_routine};
 use super::sheet::{self, Sheet};
 use super::table::{Row, Table};
 use super::unused::{Fact, Kind};
 use crate::files::text::{excerpt, key, normalized};
 
 /// Prefixes of normalized statuses, grouped by whether the platform considers the work submitted.
-const SUBMITTED: [&str; 3] = ["submitted", "graded", "ungraded"];
+const SUBMITTED: [&str; 8] =
+    ["submitted", "graded", "ungraded", "已交", "已提交", "待批阅", "已批阅", "已完成"];
 const UNSUBMITTED: [&str; 5] = ["draft", "inprogress", "notsubmitted", "unsubmitted", "reopened"];
-const ABSENT: [&str; 2] = ["nosubmission", "missing"];
+const ABSENT: [&str; 4] = ["nosubmission", "missing", "未交", "未提交"];
 
 /// The kind of information that a column holds.
 #[derive(Clone, Copy)]
@@ -39,7 +40,7 @@ enum Topic {
     Eligibility,
     /// An unrecognized column that is mostly `no` or 0, so any other value marks a special case.
     Exception,
-    /// A user profile field in Moodle's gradebook. Such a field is filled in for most students, so staff need not be
+    /// A field of the student's profile, or feedback that staff have given. Many students have one, so staff need not be
     /// alerted when it has a value.
     Profile,
     Unknown,
@@ -86,6 +87,11 @@ impl<'a> Statements<'a> {
         let topic = |n: usize| match &*key(&headers[n]) {
             _ if Some(n) == grade => Some(Topic::Grade),
             "status" | "submissionstatus" => Some(Topic::Status),
+            // In a plain roster, this column is about enrolment.
+            "状态" | "提交状态" if table.rows.iter().any(|row| is_status(&row.cells[n])) => {
+                table.mark_as_used(n);
+                Some(Topic::Status)
+            }
             "excused" | "exempt" => {
                 table.mark_as_used(n);
                 Some(Topic::Excuse)
@@ -97,10 +103,11 @@ impl<'a> Statements<'a> {
                 _ => grade.is_none().then(|| of_scores(n)),
             },
             "totalscore" | "pointsawarded" => Some(Topic::ReadOnlyGrade),
+            _ if is_description(&headers[n]) => Some(Topic::Profile),
             _ if is_routine(headers, &headers[n]) => None,
             // A column that is the same in every row describes the assignment, not a student.
             _ if table.rows.iter().all(|row| row.cells[n] == table.rows[0].cells[n]) => None,
-            "grade" | "score" => Some(Topic::OwnGrade),
+            "grade" | "score" | "分数" | "成绩" => Some(Topic::OwnGrade),
             _ if is_mostly(n, is_negative) => Some(Topic::Exception),
             _ if profile.contains(&n) && is_mostly(n, |cell| !is_blank(cell)) => {
                 Some(Topic::Profile)
@@ -130,7 +137,7 @@ impl<'a> Statements<'a> {
 
     /// Returns a fact for each non-blank profile field in a row.
     ///
-    /// Release 1782c429 reported these fields as unused cells. A grading run that reuses an output folder from that
+    /// Some releases reported these fields as unused cells. A grading run that reuses an output folder from such a
     /// release must report them in the same way.
     pub(super) fn profile(&self, row: &Row) -> Vec<Fact> {
         let columns = self.columns.iter().filter(|(_, topic)| matches!(topic, Topic::Profile));
@@ -208,9 +215,13 @@ fn is_known_grade(cell: &str) -> bool {
     let word = key(cell);
     let status = without_score(&word);
     number.trim().parse().is_ok_and(f64::is_finite)
-        || [&SUBMITTED[..], &UNSUBMITTED, &ABSENT].concat().contains(&status)
+        || is_status(status)
         || sheet::awaits_grade(status)
         || sheet::is_excuse(cell)
+}
+
+fn is_status(key: &str) -> bool {
+    [&SUBMITTED[..], &UNSUBMITTED, &ABSENT].concat().contains(&key)
 }
 
 /// Strips the trailing digits from a normalized status. They are the score of an earlier attempt: for example,

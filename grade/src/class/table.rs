@@ -336,7 +336,7 @@ fn find_header(text: &str, known: &[Column]) -> Result<(char, Row)> {
     let first = text.trim_start().lines().next().context("the file is empty")?;
     bail!(WrongTable(format!(
         "no header row found: expected a `student` or `submission` column, but the first row is \
-         `{}`",
+         `{}` (see grade/CLASS.md)",
         excerpt(first)
     )))
 }

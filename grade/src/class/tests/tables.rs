@@ -270,3 +270,16 @@ fn a_huge_table_is_refused_in_a_few_words() {
     let comment = format!("student,comment\nada,\"{}\"", "a,".repeat(100_000));
     assert_eq!(read(&["ada.zip"], comment, ""), "ada +0 ada");
 }
+
+#[test]
+fn the_manual_lists_every_accepted_header() {
+    use super::columns::Column::{Credit, Date, ExtraDays, Submission, Time};
+    let listed: Vec<_> =
+        include_str!("../../../CLASS.md").split('`').map(crate::files::text::key).collect();
+    let others = [ExtraDays, Submission, Time, Date, Credit];
+    for column in [&people::COLUMNS[..], &claims::COLUMNS, &others].concat() {
+        for header in column.spellings().split_whitespace() {
+            assert!(listed.iter().any(|one| one == header), "{header}");
+        }
+    }
+}

@@ -163,6 +163,7 @@ fn routine_columns_are_not_reported() {
         "Weighted Total [Total Pts: up to 35 Percentage] |9,Child Course ID",
         "github_username,identifier,name,points_available",
         "UID,UIN,Role,HW1,E2",
+        "Feedback comments,Feedback to Learner,院系,班级,领取时间,作业批语",
     ] {
         let cells = |name| vec![name; headers.split(',').count() + 1].join(",");
         let roster = format!("Username,{headers}\n{}\n{}", cells("al"), cells("bo"));
@@ -185,4 +186,11 @@ fn points_are_not_exported_to_a_moodle_scale() {
         class(&files, &roster, "", Tables::default()).unwrap().sheet.is_some()
     };
     assert!(has_sheet("Maximum grade") && !has_sheet("Scale"));
+}
+
+#[test]
+fn a_chaoxing_sheet_has_numbers_names_and_statuses() {
+    let sheet = "实验三,,\n学号/工号,学生姓名,状态\n1001,甲,待批阅\n1002,乙,未交\n1003,丙,待批阅";
+    assert_eq!(noted(&["1001.zip"], sheet, ""), "丙 Unmatched");
+    assert_eq!(noted(&["1001.zip"], "学号,状态\n1001,在读\n1002,在读", ""), "");
 }
