@@ -173,7 +173,22 @@ impl Class {
             symbols: Vec::new(),
         };
         class.note_unused(roster.as_ref(), times.as_ref(), tables.assignment.as_deref());
+        for name in roster.iter().flat_map(Roster::staff) {
+            class.leave_out_staff(name);
+        }
         Ok(class)
+    }
+
+    /// Removes a member of staff from the roster, unless they may have submitted something. Their trial submission would
+    /// then be unmatched, which withholds the zeros of the whole class.
+    fn leave_out_staff(&mut self, name: &str) {
+        if self.entries.iter().all(|entry| entry.student != name) && !self.unused.is_in_doubt(name)
+        {
+            eprintln!("{name}: left out, because the roster's `Role` column lists them as staff");
+            self.roster.remove(name);
+            self.identities.remove(name);
+            self.groups.remove(name);
+        }
     }
 
     /// Records the uploads and table cells that were not used.

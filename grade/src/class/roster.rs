@@ -57,6 +57,17 @@ impl Roster {
         }
     }
 
+    /// Returns the names of the course staff, whom platforms list along with the students.
+    pub(super) fn staff(&self) -> impl Iterator<Item = &String> {
+        const ROLES: &str =
+            "instructor teacher noneditingteacher ta teachingassistant reader grader staff";
+        let is_staff = |row: &Row| {
+            let role = text::key(self.table.cell(row, "Role"));
+            ROLES.split(' ').any(|known| known == role)
+        };
+        self.rows().filter(move |(_, row)| is_staff(row)).map(|(person, _)| &person.name)
+    }
+
     /// Returns the group of each student who has one.
     pub(super) fn groups(&self) -> BTreeMap<String, String> {
         let group = |person: &Person| Some((person.name.clone(), person.group.clone()?));

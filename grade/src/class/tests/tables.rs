@@ -283,3 +283,10 @@ fn the_manual_lists_every_accepted_header() {
         }
     }
 }
+
+#[test]
+fn staff_are_listed_only_if_they_submit() {
+    let roster = "Name,Role\nal,Student\nbo,TA\ncy,Instructor\ndi,Reader\ned,";
+    let class = class(&["bo.zip"], roster, "", Tables::default()).unwrap();
+    assert!(class.roster.keys().eq(["al", "bo", "ed"]));
+}
