@@ -27,6 +27,7 @@ mod item;
 mod matching;
 pub(crate) mod metadata;
 mod names;
+mod numbers;
 mod options;
 mod paths;
 mod people;
@@ -128,6 +129,7 @@ impl Class {
             entries = roster
                 .rename(platform, &entries, &mut unused)
                 .map_err(|error| with_advice(error, platform))?;
+            entries = names::without_attachments(entries, labs);
             names::check_unique(&entries)?;
         }
         let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);

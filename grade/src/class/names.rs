@@ -113,6 +113,20 @@ pub(super) fn entries(
     Ok(entries)
 }
 
+/// Drops uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
+pub(super) fn without_attachments(mut entries: Vec<Entry>, labs: &Labs) -> Vec<Entry> {
+    entries.sort_by(|a, b| a.student.cmp(&b.student));
+    let select = |own: &[Entry]| {
+        let mut own = own.to_vec();
+        // Labelled submissions have already been checked.
+        if own.len() > 1 && own.iter().any(|entry| !entry.name.contains('@')) {
+            skip_what_is_not_work(&mut own, labs);
+        }
+        own
+    };
+    entries.chunk_by(|a, b| a.student == b.student).flat_map(select).collect()
+}
+
 /// Checks that no two submissions would share a results folder.
 pub(super) fn check_unique(entries: &[Entry]) -> Result<()> {
     let mut names = BTreeSet::new();

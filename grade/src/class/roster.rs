@@ -96,7 +96,8 @@ impl Roster {
         unused: &mut Unused,
     ) -> Result<Vec<Entry>> {
         let authors = Authors::new(platform, entries, &[]);
-        let (matches, doubts) = authors.matches(&self.people)?;
+        let (mut matches, doubts) = authors.matches(&self.people)?;
+        authors.match_numbers(&self.people, &mut matches);
         for Doubt { person, why } in doubts {
             unused.add(&person.name, [Fact::new(Kind::Unmatched, "the roster", &why.to_string())]);
         }

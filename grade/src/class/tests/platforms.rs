@@ -361,3 +361,22 @@ fn blackboard_in_another_language_is_read_or_refused() {
     let unknown = ["all|L_al_x_2026-11-25-20-00-00.txt", "all|L_al_x_2026-11-25-20-00-00_a.zip"];
     expect_refusal(&unknown, "", "in English");
 }
+
+#[test]
+fn a_file_belongs_to_the_only_student_whose_number_it_contains() {
+    let roster = "学号,姓名\n2 026 001,甲\nPB26002,乙\n3,丙";
+    for (name, owner) in [
+        ("1班-2026001-甲-实验3", Some("甲")),
+        ("lab3pb26002final", Some("乙")),
+        ("2026001_3_lab", Some("甲")),
+        ("20260011", None),
+        ("2026-001-lab3", None),
+        ("2026001+PB26002", None),
+        ("2026001乙", None),
+    ] {
+        let expected = format!("{}={name}", owner.unwrap_or(name));
+        assert_eq!(students(&[&format!("{name}.zip")], roster), expected);
+    }
+    let several = ["2026001.zip", "2026001-v2.zip", "2026001-report.pdf"];
+    assert_eq!(students(&several, roster), "甲=2026001; 甲=2026001-v2");
+}
