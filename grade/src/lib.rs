@@ -78,6 +78,8 @@ pub mod submission;
 
 #[doc(hidden)]
 pub use compat::*;
+#[doc(hidden)]
+pub use labstudent::VERSION;
 pub use labstudent::print;
 use labstudent::testing;
 #[cfg(test)]

@@ -10,7 +10,7 @@ use grade::sandbox;
 
 /// Run seed sweeps, compute scores, and grade untrusted submissions.
 #[derive(Debug, Parser)]
-#[command(version)]
+#[command(version = grade::VERSION.as_str())]
 struct Options {
     /// Path to the workspace, or to any folder inside it.
     #[arg(long, default_value = ".", global = true)]

@@ -318,3 +318,17 @@ fn the_released_manifests_and_policy_are_read() {
         assert_eq!(names.join(" "), expected, "{release}");
     }
 }
+
+/// Recording a release uses up its name, so the tests cannot change again under that name.
+#[test]
+fn the_release_has_a_new_name_and_a_changelog() {
+    use labworkspace::release::{FILE, OWN};
+    for release in releases_with("solution.tar.gz") {
+        let name =
+            fs::read_to_string(testkit::stored(&release).join("RELEASE")).unwrap_or_default();
+        assert_ne!(name.trim(), OWN, "{release} has this name; put the next one in {FILE}");
+    }
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    assert_eq!(changelog.lines().find_map(|line| line.strip_prefix("## ")), Some(OWN));
+    assert!(graded(root(), &["--version"]).contains(OWN));
+}

@@ -7,7 +7,7 @@ use clap::Parser;
 use lablearn::learn;
 
 #[derive(Debug, Parser)]
-#[command(name = "learn", version)]
+#[command(name = "learn", version = labworkspace::release::VERSION.as_str())]
 struct Options {
     /// Path to your raftlab clone, or to any directory inside it.
     #[arg(long, default_value = ".")]

@@ -25,3 +25,6 @@ pub mod ledger;
 pub mod print;
 mod scoring;
 pub mod testing;
+
+#[doc(hidden)]
+pub use labworkspace::release::VERSION;

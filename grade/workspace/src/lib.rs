@@ -5,6 +5,7 @@
 //!   crates are supplied to students.
 //! - [`scan`] finds code that the grader rejects, applying the exceptions in the lab manifests.
 //! - [`links`] rewrites the book's links when pages are moved.
+//! - `release` names the release that a workspace belongs to.
 //! - [`cargo`] runs cargo and locates its target directory.
 //!
 //! `make learn` has to compile this crate before it can create a lab folder. To keep that build
@@ -21,6 +22,8 @@ mod compat;
 pub mod files;
 pub mod labs;
 pub mod links;
+#[doc(hidden)]
+pub mod release;
 pub mod scan;
 // staff: from here
 

@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result};
 use labrecord::{About, RunRecord, Verdict};
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
+use labworkspace::release;
 
 use crate::print::print;
 use crate::testing::cargo::Build;
@@ -51,6 +52,7 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         works &= mark != "BAD";
         print(&format!("{mark:<4}  {text}\n"));
     };
+    tell(good(release::described(release::of(&workspace::read(&root)?))));
     // Only print the version. There is no need to check it, because cargo refuses a compiler that is too old.
     let rustc = Command::new("rustc").arg("--version").output().context("failed to run rustc")?;
     tell(good(String::from_utf8_lossy(&rustc.stdout).trim().to_owned()));

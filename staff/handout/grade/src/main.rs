@@ -10,7 +10,7 @@ use labstudent::commands::Command;
 ///
 /// Instructor commands, such as `run` and `handout`, are only available in the raftlab repository.
 #[derive(Debug, Parser)]
-#[command(version)]
+#[command(version = labstudent::VERSION.as_str())]
 struct Options {
     /// Path to the workspace, or to any directory inside it.
     #[arg(long, default_value = ".", global = true)]
