@@ -277,6 +277,16 @@ fn a_term_does_not_count_an_unknown_grade_as_zero() {
     assert_eq!(term_of("grading-4", "23:59", &[], "service_score"), ["10", ""]);
 }
 
+/// The `grading-5` fixture has version 3 of `grading.json` and version 1 of `grade.json`.
+#[test]
+fn stored_results_keep_their_release() {
+    let tests = root().join("grade/tests");
+    let grade = read_grade(&tests.join("grading-5"), "al");
+    assert!(grade.notice().contains("raftlab 2027.1") && grade.ignored.contains_key("notes.md"));
+    let said = text(&command(&tests, &["diff", "grading-4", "grading-5"]).output().unwrap().stdout);
+    assert!(said.contains("ffd3818b or earlier -> raftlab 2027.1 at commit "), "{said}");
+}
+
 #[test]
 #[ignore = "make e2e"]
 fn a_regrade_counts_late_days_as_the_first_grading_did() {

@@ -3,6 +3,7 @@
 pub(crate) mod at_home;
 mod notes;
 mod remarks;
+mod stored;
 mod unrepeatable;
 
 use std::collections::BTreeMap;
@@ -35,6 +36,7 @@ pub struct Grade {
     ///
     /// The `notes` and `remarks` modules also store unrelated entries in this map. For example, a remark can say that a
     /// lab part does not compile with the staff's crates.
+    #[serde(flatten, with = "stored")]
     pub ignored: BTreeMap<String, String>,
     /// The submission's other workspaces and archives. They hold other versions of the work, and were not graded.
     #[serde(default)]
@@ -190,7 +192,7 @@ impl Grade {
             notes.extend(self.request_for_review());
         }
         notes.extend(Some(self.state()).filter(|state| !state.is_empty()));
-        notes.extend(self.notes().map(str::to_owned));
+        notes.extend(self.notes());
         notes.join("\n\n").trim_end().to_owned()
     }
 

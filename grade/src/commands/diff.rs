@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
+use super::run::settings::Settings;
 use crate::class::circumstances::Circumstances;
 use crate::class::deadlines::{Claim, Mark};
 use crate::class::grade::rounded;
@@ -15,7 +16,7 @@ use crate::print::print;
 /// Show the differences between two grading runs.
 ///
 /// Compares scores and everything else that affects a term total, such as submission times and
-/// extensions. Exits with code 1 if the runs differ.
+/// extensions. Exits with code 1 if any of these differ. Also says if the runs used different tests.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Output folder of the earlier grading run.
@@ -38,6 +39,17 @@ struct Key {
 
 pub fn run(options: &Options) -> Result<ExitCode> {
     let (old, new) = (Values::read(&options.old)?, Values::read(&options.new)?);
+    // The grades can be compared without `grading.json`, which staff may have withheld because of its secret.
+    if let (Ok(Some(old)), Ok(Some(new))) =
+        (Settings::find(&options.old), Settings::find(&options.new))
+        && !old.has_tests_of(&new)
+    {
+        print(&format!(
+            "the tests or their harness differ: {} -> {}\n",
+            old.origin(),
+            new.origin()
+        ));
+    }
     for key in old.0.keys().chain(new.0.keys()).collect::<BTreeSet<_>>() {
         let [before, after] =
             [&old, &new].map(|values| values.0.get(key).map_or("absent", String::as_str));

@@ -175,6 +175,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(&out, 0o700)?;
 
+    let commit = settings::commit(&root);
     let mut pristine = workspace::read(&root)?;
     // An autograder package cannot generate the handout. In that case, submissions are compared with the package's own
     // files instead. Those files include most of the handout.
@@ -183,7 +184,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     // Leave the policy out of the workspace's hash, because staff may change some policy settings before they resume a
     // grading run. The old and new policies are compared separately.
     pristine.remove("grade.toml");
-    let mut settings = options.settings(&out, &scope, &policy, &pristine)?;
+    let mut settings = options.settings(&out, &scope, &policy, &pristine, commit)?;
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
     settings.write(&out)?;
     let grading = settings.grading;
@@ -210,6 +211,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         results: Results::new(&out, class.gradebook(&terms, &policy), circumstances)?,
         formats,
         grading: &grading,
+        release: settings.release,
         builder,
         originals,
         reviews,
@@ -387,6 +389,7 @@ impl Options {
         scope: &Scope,
         policy: &Policy,
         files: &Files,
+        commit: Option<String>,
     ) -> Result<Settings> {
         // If `out` has a settings file but no gradebook, the earlier command failed before grading anything, for
         // example because of a policy error. There is nothing to resume, so ignore that file.
@@ -422,7 +425,7 @@ impl Options {
                 .map_or_else(|| Ok(scope.choice.clone()), |first| first.choice_for(scope))?,
             tests: scope.tests.clone(),
         };
-        let mut settings = Settings::new(grading, scope, files)?;
+        let mut settings = Settings::new(grading, scope, files, commit)?;
         if let Some(before) = before {
             settings.resume(before, scope, out)?;
         }

@@ -61,6 +61,7 @@ pub(crate) struct Grader<'a> {
     pub(crate) results: Results,
     pub(crate) formats: Formats,
     pub(crate) grading: &'a Grading,
+    pub(crate) release: Option<String>,
     pub(crate) builder: Builder,
     pub(crate) originals: Originals,
     pub(crate) reviews: Reviews,
@@ -242,6 +243,7 @@ impl Grader<'_> {
             tests: terms.into_iter().map(TestGrade::new).collect(),
             ..Grade::default()
         };
+        grade.note_release(self.release.as_deref());
         if policy.graded == Graded::Mit {
             grade.note_mit_only(&self.builder.labs);
         }

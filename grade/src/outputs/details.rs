@@ -28,6 +28,7 @@ pub(crate) struct Details {
     pub(crate) remarks: Vec<Remark>,
     /// A note saying that only the tests from MIT's labs were graded. Present if the policy has `graded = "mit"`.
     pub(crate) mit_only: Option<String>,
+    pub(crate) release: Option<String>,
     /// The first failure of each test that failed, keyed by the test's index in the grade.
     pub(crate) failures: BTreeMap<usize, Failure>,
 }
@@ -61,6 +62,7 @@ impl Details {
             timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),
             remarks: grade.remarks(),
             mit_only: grade.mit_only().map(str::to_owned),
+            release: grade.release().map(str::to_owned),
             failures: grade.tests.iter().enumerate().filter_map(failure).collect(),
         }
     }

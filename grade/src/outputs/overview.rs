@@ -172,6 +172,10 @@ impl<'a> Overview<'a> {
         self.details.values().find_map(|details| details.mit_only.as_deref())
     }
 
+    pub(crate) fn release(&self) -> Option<&'a str> {
+        self.details.values().find_map(|details| details.release.as_deref())
+    }
+
     /// Returns the score export's file name and the students missing from it, if there are any.
     pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&Standing<'a>>)> {
         let sheet = self.book.sheet.as_ref()?;

@@ -41,6 +41,13 @@ pub(super) fn page(overview: &Overview) -> Result<String, fmt::Error> {
     let mut page = Page { overview, html: head(&title, include_str!("page.css")) };
     page.navigation()?;
     page.figures()?;
+    if let Some(name) = overview.release() {
+        writeln!(
+            page.html,
+            "<p class=dim>Graded with the tests of raftlab {}.</p>",
+            escaped(name)
+        )?;
+    }
     if let Some(note) = overview.mit_only() {
         writeln!(page.html, "<p class=dim>{}</p>", escaped(note))?;
     }

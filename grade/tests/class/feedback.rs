@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use grade::workspace;
 
 use super::Course;
-use crate::common::{containing, read_grade, sources};
+use crate::common::{containing, graded, read_grade, sources};
 
 #[test]
 #[ignore = "make e2e"]
@@ -185,4 +185,23 @@ fn a_flood_of_errors_is_cut_short() {
     course.run("--out=out", 0);
     let report = course.read("out/ada/feedback/report.txt");
     assert!(report.contains("mismatched types") && report.len() < 21_000);
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn results_name_the_release_of_their_tests() {
+    let course = Course::new("class-release", "seeds = 1", 1);
+    let file = course.0.join("toy").join(labworkspace::release::FILE);
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(&file, "2001.1\n").unwrap();
+    course.run("--out=out", 0);
+    for name in ["index.html", "correct0/feedback/report.txt", "correct0/results.json"] {
+        assert!(course.read(&format!("out/{name}")).contains("raftlab 2001.1"), "{name}");
+    }
+
+    fs::write(&file, "2001.2\n").unwrap();
+    assert!(course.run("--out=out", 2).contains("which used raftlab 2001.1; go back"));
+    course.run("--out=new", 0);
+    let said = graded(&course.0, &["diff", "out", "new"]);
+    assert!(said.ends_with("raftlab 2001.1 -> raftlab 2001.2\nthe same grades\n"), "{said}");
 }

@@ -184,7 +184,7 @@ fn gradescope() {
     course.pack("--tests=raft_3 --time-limit=45s --out=new/short.zip", 0);
     course.expect("unzip -qo new/short.zip options -d autograder/source", 0);
     let results = grade(&packed(&course.submission(HANGS)));
-    assert_eq!(results["output"], "The grader stopped before all tests had run.");
+    assert!(results["output"].as_str().unwrap().starts_with("The grader stopped before"));
     // A machine that is very busy may not even get to 3A.
     let has_begun = !results["tests"][0]["output"].as_str().unwrap().starts_with("not finished");
     assert_eq!(sums(&results, fields), if has_begun { "5 of 12" } else { "0 of 12" });
@@ -235,7 +235,7 @@ fn prairielearn() {
     pack("--time-limit=45s");
     assert_eq!(course.json("pl/question/info.json")["externalGradingOptions"]["timeout"], 45);
     let results = grade(&course.submission(HANGS));
-    assert_eq!(results["message"], "The grader stopped before all tests had run.");
+    assert!(results["message"].as_str().unwrap().starts_with("The grader stopped before"));
     let is_partial =
         results["score"].as_f64().is_some_and(|score| (score * 22.0 - 5.0).abs() < 1e-9);
     assert!(is_partial || results["gradable"] == false, "{results:#}");

@@ -13,10 +13,25 @@ use crate::submission::scan::HashOrder;
 /// The keys under which the notes are stored in `Grade::ignored`.
 const MIT_ONLY: &str = "/graded tests";
 const HASH_ORDER: &str = "/hash order";
+pub(super) const RELEASE: &str = "/release";
 
 impl Grade {
-    pub(crate) fn notes(&self) -> impl Iterator<Item = &str> {
-        [MIT_ONLY, HASH_ORDER].into_iter().filter_map(|key| self.note(key))
+    pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
+        let release = self.release().map(|name| format!(
+            "Graded with the tests of raftlab {name}. To reproduce a run, you need the same release; \
+             your README.md names the one that you have."
+        ));
+        let notes = [MIT_ONLY, HASH_ORDER].into_iter().filter_map(|key| self.note(key));
+        notes.map(str::to_owned).chain(release)
+    }
+
+    /// Returns the release of the tests that gave this grade, unless they predate release names.
+    pub(crate) fn release(&self) -> Option<&str> {
+        self.note(RELEASE)
+    }
+
+    pub(crate) fn note_release(&mut self, name: Option<&str>) {
+        self.ignored.extend(name.map(|name| (RELEASE.to_owned(), name.to_owned())));
     }
 
     /// Returns the note saying that only MIT's tests were graded, if this grade has that note.
@@ -55,5 +70,5 @@ impl Grade {
 }
 
 pub(super) fn is_note(key: &str) -> bool {
-    [MIT_ONLY, HASH_ORDER].contains(&key)
+    [MIT_ONLY, HASH_ORDER, RELEASE].contains(&key)
 }

@@ -6,8 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
+use labworkspace::release;
 use serde::{Deserialize, Serialize};
 
 use super::scope::Scope;
@@ -22,8 +24,8 @@ const FILE: &str = "grading.json";
 /// The format version of the fields that `Settings` adds to [`Grading`]. A file without these fields is version 0.
 ///
 /// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore the deadlines.
-/// The higher version number makes such a release refuse the output folder instead.
-const VERSION: u32 = 2;
+/// The higher version number makes such a release refuse the output folder instead. Version 3 adds `release` and `commit`.
+const VERSION: u32 = 3;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Settings {
@@ -34,6 +36,10 @@ pub(crate) struct Settings {
     /// A hash of the workspace files that this run's tests depend on; see [`used_sources`]. `None` if the file was
     /// written by a release that did not store it.
     used_sources: Option<String>,
+    /// The release of the workspace, unless it predates release names.
+    pub(super) release: Option<String>,
+    /// The workspace's commit when the run began. Unlike `release`, it also covers the course's own changes.
+    commit: Option<String>,
     /// The assignment's name, if this run graded one of the policy's assignments.
     pub(crate) assignment: Option<String>,
     /// The template for the assignment's score export, which `grade term` fills in.
@@ -45,10 +51,17 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(super) fn new(grading: Grading, scope: &Scope, workspace: &Files) -> Result<Settings> {
+    pub(super) fn new(
+        grading: Grading,
+        scope: &Scope,
+        workspace: &Files,
+        commit: Option<String>,
+    ) -> Result<Settings> {
         Ok(Settings {
             version: VERSION,
             used_sources: Some(used_sources(workspace, &scope.tested(&grading.choice)?)),
+            release: release::of(workspace).map(str::to_owned),
+            commit,
             grading,
             assignment: scope.assignment.as_ref().map(|assignment| assignment.name.clone()),
             sheet: None,
@@ -80,9 +93,24 @@ impl Settings {
         self.check_same(&before, scope).with_context(|| {
             format!("{} belongs to another grading run", folder.join(FILE).display())
         })?;
+        // Keep the folder readable for the release that began it, which staff may go back to.
+        self.version = before.version.max(2);
+        self.commit = before.commit;
         self.grading = before.grading;
         self.used_sources = before.used_sources.or(self.used_sources.take());
         Ok(())
+    }
+
+    /// Returns `true` if no file that the tests depend on differs between the two runs.
+    pub(crate) fn has_tests_of(&self, other: &Settings) -> bool {
+        self.grading.sources == other.grading.sources
+            || self.used_sources.is_some() && self.used_sources == other.used_sources
+    }
+
+    /// Names the release and commit that the tests came from.
+    pub(crate) fn origin(&self) -> String {
+        let commit = self.commit.as_ref().map(|commit| format!(" at commit {commit}"));
+        release::described(self.release.as_deref()) + &commit.unwrap_or_default()
     }
 
     fn check_same(&self, before: &Settings, scope: &Scope) -> Result<()> {
@@ -109,8 +137,10 @@ impl Settings {
 
         let regrade = "undo the change, or pass this folder to --regrade with a new --out";
         ensure!(
-            old.sources == new.sources || before.used_sources == self.used_sources,
-            "workspace files have changed; {regrade}"
+            self.has_tests_of(before),
+            "workspace files have changed since that run, which used {}; go back to those files, \
+             or pass this folder to --regrade with a new --out",
+            before.origin()
         );
         let (old_labs, new_labs) = (scope.tested(&old.choice)?, scope.tested(&new.choice)?);
         let names: Vec<&str> = old_labs.chosen().iter().map(|lab| &*lab.name).collect();
@@ -142,6 +172,14 @@ impl Settings {
         }
         Ok(choice)
     }
+}
+
+/// Returns the commit that the workspace has checked out, if it is a git repository.
+pub(super) fn commit(root: &Path) -> Option<String> {
+    // Without `--git-dir`, git would describe a repository that merely contains the workspace.
+    let arguments = ["--git-dir=.git", "rev-parse", "--short=8", "HEAD"];
+    let output = Command::new("git").args(arguments).current_dir(root).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Hashes the workspace, excluding documentation and the tests of unused labs.
