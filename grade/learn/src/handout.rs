@@ -9,6 +9,7 @@
 mod contents;
 mod leak;
 mod manifests;
+mod news;
 mod pages;
 mod remnants;
 mod rubric;

@@ -272,7 +272,9 @@ fn update_folder_of(release: &str) {
     }
 
     let said = learner.learn(&[]);
-    assert!(!said.contains("conflict"), "{said}");
+    assert!(!said.contains("  conflict  "), "{said}");
+    let name = labworkspace::release::OWN;
+    assert!(said.contains(name) && learner.read("README.md").contains(name), "{said}");
     let mut updated = workspace::read(&learner.folder).unwrap();
     for (path, mine) in &work {
         assert_eq!(text(&updated[*path]).lines().last(), mine.lines().last(), "{path}");

@@ -6,10 +6,12 @@ use std::fmt::Write as _;
 use labworkspace::files::{Files, has_extension};
 use labworkspace::labs::{Labs, Place};
 use labworkspace::links::{resolved, with_links};
+use labworkspace::release;
 
 /// Fills in the templates, and removes references to omitted pages and to mutants.
 pub(super) fn adapt(tree: &mut Files, labs: &Labs) {
     let paths: BTreeSet<String> = tree.keys().cloned().collect();
+    let release = release::described(release::of(tree));
     let mut book = String::new();
     for (path, contents) in tree.iter_mut() {
         let is_template = path == "Makefile" || path == "README.md";
@@ -19,7 +21,7 @@ pub(super) fn adapt(tree: &mut Files, labs: &Labs) {
         }
         let mut text = String::from_utf8_lossy(contents).into_owned();
         if is_template {
-            text = filled_in(text, labs, &paths);
+            text = filled_in(text, labs, &paths).replace("{{release}}", &release);
         } else if path.starts_with("book/") {
             text = for_students(path, &text, labs, &paths);
             book.push_str(&text);

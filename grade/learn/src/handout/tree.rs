@@ -11,7 +11,7 @@ use labworkspace::labs::packages::Packages;
 use labworkspace::labs::{Lab, Labs, crates_of, sections};
 use labworkspace::links;
 
-use super::{manifests, pages, unit_tests};
+use super::{manifests, news, pages, unit_tests};
 
 /// The files that every tree includes, in addition to the packages that its labs need.
 const COMMON: [&str; 21] = [
@@ -155,6 +155,7 @@ pub(super) fn hand_out(staff: &Files, reader: Reader, labs: &Labs) -> Result<Fil
     let is_graded = |path: &str| labs.all().iter().any(|lab| inside(&lab.tests, path).is_some());
     unit_tests::remove(&mut tree, |path| !is_graded(path));
     tree.extend(workspace::sources(&labs.skeleton(staff)?, &labs.crates()));
+    news::add(&mut tree, staff);
     pages::adapt(&mut tree, labs);
     manifests::adapt(&mut tree)?;
     Ok(tree)

@@ -119,6 +119,7 @@ impl Handout {
     /// Updates the folder to the handout `tree`.
     pub fn update(&mut self, tree: Files, deleted: Deleted) -> Result<Changes> {
         let mut changes = Changes::default();
+        changes.news = super::news::between(&self.base, &tree);
         if let Some(unfinished) = self.unfinished.take() {
             self.apply(&unfinished, deleted, &mut changes)?;
             self.folder.rename(UNFINISHED, PRISTINE)?;

@@ -29,6 +29,8 @@ pub(super) enum Change {
 
 #[derive(Debug, Default)]
 pub struct Changes {
+    /// What the new release changes for students, if the update brings one.
+    pub(super) news: Option<String>,
     files: BTreeMap<String, Change>,
     /// Maps each conflicting file to a unified diff between its old and new handout versions, split into lines.
     diffs: BTreeMap<String, Vec<String>>,
@@ -90,6 +92,7 @@ impl Changes {
 
 impl fmt::Display for Changes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.news.as_deref().unwrap_or_default())?;
         if self.files.is_empty() {
             writeln!(f, "  up to date")?;
         }
