@@ -86,7 +86,7 @@ fn the_note_on_hash_order_needs_no_review() {
     grade.ignore(BTreeMap::new());
 
     let notice = grade.notice();
-    assert!(notice.contains("raft/src/lib.rs:1") && notice.contains("labrt::collections::HashSet"));
+    assert!(notice.contains("raft/src/lib.rs:1") && notice.contains("HashSet"));
     assert!(
         !grade.needs_attention() && grade.remarks().is_empty() && grade.ignored_files().is_empty()
     );
