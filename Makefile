@@ -87,10 +87,10 @@ real-clients: #: install Redis clients in target/clients, and test raftd with th
 fuzz: #: fuzz each of raftd's parsers with a million mutated inputs
 	FUZZ_INPUTS=1000000 cargo test -p labhost fuzzed
 
-soak: #: run the graded tests and stress tests of Labs 3 and 4, about 100,000 runs (half an hour on two cores)
-	$(GRADE) sweep --runs 300 3A 3B 3C 3D
-	$(GRADE) sweep --runs 200 4A 4B
-	$(GRADE) sweep --runs 900 --tables torture
+soak: #: run the graded tests and stress tests of Labs 3 and 4, about 100,000 runs (half an hour on two cores): make soak SHARD=2/8
+	$(GRADE) sweep $(addprefix --shard=,$(SHARD)) --runs 300 3A 3B 3C 3D
+	$(GRADE) sweep $(addprefix --shard=,$(SHARD)) --runs 200 4A 4B
+	$(GRADE) sweep $(addprefix --shard=,$(SHARD)) --runs 900 --tables torture
 
 budgets: RUNS := 100
 budgets: #: print how close runs come to the limits that the Lab 3 tests enforce: make budgets RUNS=100

@@ -1,4 +1,4 @@
-# The checks that are too slow for .ci/run, or that depend on the date. They must pass before a release.
+# The stages of `.ci/run release`, at full size.
 name: Slow checks
 on:
   schedule:
@@ -8,6 +8,7 @@ permissions:
   contents: read
 env:
   RUSTUP_TOOLCHAIN: "1.95"
+  FULL: "yes"
 jobs:
   sharded:
     runs-on: ubuntu-24.04
@@ -15,35 +16,39 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [mutants, truth, false-positives]
+        stage:
+          - all-mutants
+          - truth
+          - false-positives
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.95 --profile minimal
-      - run: make ${{ matrix.target }} SHARD=${{ matrix.shard }}/8
+      - run: SHARD=${{ matrix.shard }}/8 .ci/run ${{ matrix.stage }}
   whole:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     strategy:
       fail-fast: false
       matrix:
-        command:
-          - make soak
-          - make sweep RUNS=30 ONLY="1A 1B 2A 2B 3A 3B 3C 3D 4A 4B 4C 4D 5A 5B 5C 6A 6B 6C 6D"
-          - make determinism
-          - make released-solution
-          - .ci/newest-rust
-          - make attacks
-          - make newcomer
-          - make packages
-          - make book-test
-          - make other-systems
-          - make dead-faults
-          - make record-release COMMIT=HEAD
-          - .ci/gradescope
+        stage:
+          - soak
+          - sweep
+          - same-runs
+          - all-solutions
+          - dead-faults
+          - book-commands
+          - attacks
+          - newcomer
+          - install
+          - newest-rust
+          - macos
+          - wine-traces
+          - arm-traces
+          - fixtures
+          - gradescope
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq gdb strace redis-tools
-      - name: Run as root, which the full sandbox and the emulators' installation need
-        run: sudo --preserve-env env "PATH=$PATH" ${{ matrix.command }}
+      - name: Run as root, which the full sandbox and the installation of tools need
+        run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.stage }}
