@@ -35,15 +35,16 @@ impl Pinned {
     fn link(binary: &Path) -> io::Result<Pinned> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         let links = binary.with_file_name(".running-tests");
-        let mut options = File::options();
-        let lock =
-            options.read(true).append(true).create(true).open(links.with_extension("lock"))?;
+        let lock_path = links.with_extension("lock");
+        let open_lock = || File::options().read(true).append(true).create(true).open(&lock_path);
         // Killed processes leave their links behind, so clean up if no other process holds the lock. On a file system
         // without locks, the links remain until `cargo clean`.
-        if lock.try_lock().is_ok() {
+        let exclusive = open_lock()?;
+        if exclusive.try_lock().is_ok() {
             let _ = fs::remove_dir_all(&links);
-            lock.unlock()?;
         }
+        drop(exclusive); // `unlock` fails under Wine
+        let lock = open_lock()?;
         let _ = lock.lock_shared();
 
         fs::create_dir_all(&links)?;
