@@ -187,8 +187,14 @@ impl Record {
 
 pub(crate) fn append_line(file: &Path, mut line: String) -> io::Result<()> {
     line.push('\n');
+    let mut file = OpenOptions::new().create(true).append(true).read(cfg!(windows)).open(file)?;
+    if cfg!(windows) {
+        // Under Wine, simultaneous appends overwrite each other. The lock needs read access, and lasts until the file
+        // is closed. A file that cannot be locked is still written.
+        let _ = file.lock();
+    }
     // Append with a single write, so that lines from parallel tests are not interleaved.
-    OpenOptions::new().create(true).append(true).open(file)?.write_all(line.as_bytes())
+    file.write_all(line.as_bytes())
 }
 
 /// Returns the line that announces a failure before its run is analysed. The analysis may take up to `limit`.
