@@ -17,8 +17,8 @@ pub struct KvServer {
 
 #[derive(Debug, Default)]
 struct State {
-    // Part 2A: add the keys, with their values and versions. Use a `BTreeMap`, or
-    // `labrt::collections::HashMap`: the seed decides the order of std's only on Linux.
+    // Part 2A: add the keys, with their values and versions. Use a `BTreeMap`:
+    // the seed decides the order of a `HashMap` only on Linux.
 }
 
 impl KvServer {

@@ -1,11 +1,11 @@
 //! Versions of std's hash maps and sets that have a deterministic iteration order.
 //!
-//! The types in this module use a fixed hasher, so their order is the same on every system. The order is still
-//! arbitrary, so use a `BTreeMap` if it matters. You can also use std's own maps in the lab tests. However, the seed
-//! [decides their order](crate::sim::seed_std_hashers) only on Linux.
+//! The types in this module use a fixed hasher, so their order is the same in every run. It can still differ between
+//! processor architectures and Rust versions, so prefer `BTreeMap` and `BTreeSet` if you iterate. You can also use
+//! std's own maps in the lab tests. However, the seed [decides their order](crate::sim::seed_std_hashers) only on Linux.
 //!
 //! std defines `new` and `with_capacity` only for its own hasher. To use them with these types, import [`HashExt`].
-//! `default()` and `collect()` work without that import.
+//! `default()` and `collect()` work without that import. `from([..])` is not available: use `from_iter([..])`.
 //!
 //! ```
 //! use labrt::collections::{HashExt, HashMap, HashSet};

@@ -52,8 +52,10 @@ impl Scoring {
             points = Some(course.points(host, &selected));
             selected.retain(|about| tests.iter().any(|test| test.name() == about.test));
         }
-        let warning =
-            labscan::warning(&course, host, &selected, env::current_exe().ok().as_deref());
+        let program = env::current_exe().ok();
+        let seeds_hashers = labrt::sim::can_seed_std_hashers();
+        let cache = program.as_deref().map(|program| labscan::Cache { program, seeds_hashers });
+        let warning = labscan::warning(&course, host, &selected, cache);
         Ok(Scoring { course, warning, points })
     }
 

@@ -41,11 +41,17 @@ pub struct Warning {
     pub caveats: BTreeSet<String>,
 }
 
+/// Lets a test binary cache a scan that has nothing to report. A scan costs as much as several short tests.
+#[derive(Debug, Clone, Copy)]
+pub struct Cache<'a> {
+    /// The running executable, next to which the cache file is stored.
+    pub program: &'a Path,
+    /// `true` if the seed decides std's hash order, so that uses of std's hash tables are not reported.
+    pub seeds_hashers: bool,
+}
+
 /// Scans the crates that `tests` use, and returns the warnings. `host` is the lab whose test binary contains the tests.
-///
-/// A scan costs as much as several short tests, so a clean result is cached. The cache file is stored next to the
-/// running executable, whose path is `program`.
-pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Path>) -> Warning {
+pub fn warning(course: &Course, host: &Lab, tests: &[About], cache: Option<Cache>) -> Warning {
     let mut warning = Warning::default();
     let mut used = BTreeSet::new();
     // Grading scans each build separately, so group the tests by the set of student crates that they are built with.
@@ -73,7 +79,7 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], program: Option<&Pa
     }
 
     let used = Vec::from_iter(used);
-    let Some((work, all)) = assess(course, &used, program) else { return warning };
+    let Some((work, all)) = assess(course, &used, cache) else { return warning };
     warning.text = text(&all);
     warning.hash_order = all.hash_order.clone();
     let mut objections = all.rejected.iter().chain(&all.flagged);
@@ -103,7 +109,9 @@ fn caveat(lab: &Lab, name: &str, is_replaced: bool) -> String {
 
 /// Scans the sources of `crates` together. Returns the sources and the scan's results, or `None` if there is nothing to
 /// report.
-fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(Work, Assessment)> {
+fn assess(course: &Course, crates: &[&str], cache: Option<Cache>) -> Option<(Work, Assessment)> {
+    let program = cache.map(|cache| cache.program);
+    let is_seeded = cache.is_some_and(|cache| cache.seeds_hashers);
     // The compiler has just read these files, so an error is unlikely. If one occurs, skip the scan and run the tests.
     let (sources, _) =
         Work::read_sources(&course.root, crates).ok().filter(|_| !crates.is_empty())?;
@@ -122,7 +130,7 @@ fn assess(course: &Course, crates: &[&str], program: Option<&Path>) -> Option<(W
     let mut outlines = Outlines::default();
     let work = Work::select(sources, crates, &mut outlines);
     let assessment = Assessment::with_outlines(course, &work, crates, outlines);
-    if !text(&assessment).is_empty() || !assessment.hash_order.local_note().is_empty() {
+    if !text(&assessment).is_empty() || !assessment.hash_order.note_unless(is_seeded).is_empty() {
         return Some((work, assessment));
     }
     if let Some(file) = cache {
@@ -168,7 +176,8 @@ mod tests {
         let course = Course { root: root.into(), labs, rubric: Rubric::parse(policy).unwrap() };
         let (test, lab, title) = Default::default();
         let about = About { test, lab, part: part.into(), title, points: 1 };
-        warning(&course, &course.labs[0], &[about], Some(&root.join("program")))
+        let cache = Cache { program: &root.join("program"), seeds_hashers: true };
+        warning(&course, &course.labs[0], &[about], Some(cache))
     }
 
     #[test]

@@ -39,7 +39,7 @@ impl HashOrder {
     /// Returns a note that advises the student to replace std's randomly keyed types, with one line for each type
     /// used. Returns `None` if the code uses none of them.
     pub fn note(&self) -> Option<String> {
-        let mut note = "note: the seed decides std's hash order only on Linux, so on macOS and Windows a failure may \
+        let mut note = "note: where the seed cannot decide std's hash order, as on macOS and Windows, a failure may \
                         not be reproducible. This costs no points."
             .to_owned();
         for (name, lines) in &self.0 {
@@ -48,22 +48,24 @@ impl HashOrder {
             if lines.len() > 1 {
                 let _ = write!(note, " and {} more", lines.len() - 1);
             }
-            let _ = match *name {
-                "RandomState" => {
-                    write!(note, ": replace `{name}` with `labrt::rand` or `labrt::collections`")
-                }
-                _ => write!(note, ": replace `{name}` with `labrt::collections::{name}`"),
+            // Not `labrt::collections`, which lacks `from`, and whose order depends on the processor.
+            let replacement = match *name {
+                "HashMap" => "`BTreeMap` (keys need `Ord`)",
+                "HashSet" => "`BTreeSet` (elements need `Ord`)",
+                _ => "`labrt::rand`, or with a `BTreeMap` or `BTreeSet`",
             };
+            let _ = write!(note, ": replace `{name}` with {replacement}");
         }
         (!self.0.is_empty()).then_some(note)
     }
 
-    /// Returns the note to print on a student's machine. It is empty on Linux, where the seed controls the hash keys.
+    /// Returns the note for a tool that does not link labrt, and so assumes that the keys can be seeded on Linux.
     pub fn local_note(&self) -> String {
         self.note_unless(cfg!(target_os = "linux"))
     }
 
-    fn note_unless(&self, is_seeded: bool) -> String {
+    /// Returns the note to print on a student's machine. It is empty if the seed controls the hash keys.
+    pub fn note_unless(&self, is_seeded: bool) -> String {
         self.note().filter(|_| !is_seeded).map(|note| note + "\n").unwrap_or_default()
     }
 }
@@ -140,7 +142,7 @@ mod tests {
         assert_eq!(found.note_unless(true), "");
         let note = found.note_unless(false);
         let line =
-            "  raft/src/lib.rs:2 and 49 more: replace `HashMap` with `labrt::collections::HashMap`";
+            "  raft/src/lib.rs:2 and 49 more: replace `HashMap` with `BTreeMap` (keys need `Ord`)";
         assert_eq!(note.lines().skip(1).collect::<Vec<_>>(), [line]);
         assert_eq!(HashOrder::default().note_unless(false), "");
     }
