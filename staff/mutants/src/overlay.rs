@@ -35,15 +35,16 @@ impl<'a> Overlay<'a> {
         let packages = Packages::of(&sources.files)?;
         let solution = crates_of(sources.labs.all());
 
-        // An override also claims the dependencies of its crate, unless an earlier one has them. So these come first.
-        let linked: BTreeSet<&str> =
-            solution.iter().flat_map(|package| packages.linked_by(package)).collect();
-        let mut linked = Vec::from_iter(linked);
-        linked.sort_by_cached_key(|package| packages.linked_by(package).len());
+        // An override also claims the dependencies and dev-dependencies of its crate, which cargo then compiles again,
+        // unless an earlier override has them. So these come first.
+        let needed: BTreeSet<&str> =
+            solution.iter().flat_map(|package| packages.needed_by(package)).collect();
+        let mut needed = Vec::from_iter(needed);
+        needed.sort_by_cached_key(|package| packages.needed_by(package).len());
         let place = |package: &&str| {
             if solution.contains(package) { folder.join(package) } else { root.join(package) }
         };
-        let paths: Vec<PathBuf> = linked.iter().map(place).collect();
+        let paths: Vec<PathBuf> = needed.iter().map(place).collect();
         let mut settings = vec![format!("--config=paths={}", json!(paths))];
 
         // What is compiled again runs for too short a time to repay the optimizer.
