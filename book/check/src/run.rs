@@ -44,12 +44,18 @@ pub(crate) fn check(root: &Path, only: Option<&str>) -> Vec<String> {
     problems
 }
 
-/// Copies all files that git does not ignore.
+/// Copies all files that git does not ignore. Identical files stay, so that the harness is not built for each page.
 fn copy(root: &Path) -> Result<PathBuf, String> {
     let to = root.join("target/book-scratch");
-    let script = "set -e; mkdir -p \"$1\"; find \"$1\" -mindepth 1 -maxdepth 1 ! -name target -exec rm -rf {} +; \
-                  git ls-files -z --cached --others --exclude-standard | \
-                  tar --null --files-from=- --create | tar --extract --touch --directory \"$1\"";
+    let script = r#"
+        set -e
+        mkdir -p "$1" && cd "$1"
+        find . -path ./target -prune -o ! -type d ! -exec cmp -s {} "$OLDPWD/{}" ';' -exec rm {} +
+        find . -mindepth 1 ! -path './target/*' -type d -empty -delete
+        cd "$OLDPWD"
+        git ls-files -z --cached --others --exclude-standard | tar --null --files-from=- --create |
+            tar --extract --touch --skip-old-files --directory "$1"
+    "#;
     let status = Command::new("bash")
         .args(["-c", script, "copy"])
         .arg(&to)
