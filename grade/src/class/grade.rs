@@ -1,8 +1,6 @@
 //! A submission's grade, from which all its output files are generated.
 
 pub(crate) mod at_home;
-mod notes;
-mod remarks;
 mod stored;
 mod unrepeatable;
 
@@ -14,7 +12,7 @@ pub(crate) use labrecord::standing::rounded;
 use labrecord::{Record, RenderOptions, RunRecord, Verdict};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::remarks::Remark;
+pub(crate) use crate::compat::remarks::Remark;
 use crate::labs::test_names;
 use crate::policy::{Detail, Terms};
 use crate::sandbox::Confinement;

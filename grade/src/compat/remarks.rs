@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::is_note;
-use super::{Finding, Grade, Problem, TestGrade};
+use crate::class::grade::{Grade, Problem, TestGrade};
+use crate::submission::scan::Finding;
 
 /// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.
 const NOT_RUN: &str = "not run: ";
@@ -58,7 +59,7 @@ impl Grade {
 
     /// Returns the remarks that are stored in `self.ignored`. For example, a remark may say that the student has not
     /// worked on a crate, or that a lab was graded with the student's crates instead of the staff's.
-    pub(super) fn remarks_on_crates(&self) -> impl Iterator<Item = Remark> {
+    pub(crate) fn remarks_on_crates(&self) -> impl Iterator<Item = Remark> {
         self.ignored.iter().filter(|(_, why)| is_remark(why)).map(|(parts, why)| {
             let (title, text) = why.split_once("\n\n").unwrap_or((why, ""));
             Remark { title: format!("{parts}: {title}"), text: text.to_owned() }

@@ -5,7 +5,7 @@
 //! If an earlier release finished a grade, no notes are added to that grade. Adding them would make its existing
 //! reports out of date.
 
-use super::Grade;
+use crate::class::grade::Grade;
 use crate::files::text::counted;
 use crate::labs::{Lab, Labs};
 use crate::submission::scan::HashOrder;
@@ -13,7 +13,7 @@ use crate::submission::scan::HashOrder;
 /// The keys under which the notes are stored in `Grade::ignored`.
 const MIT_ONLY: &str = "/graded tests";
 const HASH_ORDER: &str = "/hash order";
-pub(super) const RELEASE: &str = "/release";
+pub(crate) const RELEASE: &str = "/release";
 
 impl Grade {
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
