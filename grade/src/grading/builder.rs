@@ -196,6 +196,10 @@ impl Builder {
         !own.is_empty() && own.iter().all(is_unchanged)
     }
 
+    pub(crate) fn has_secret(&self, recipe: &Recipe) -> bool {
+        self.labs.secret_reference().iter().any(|name| recipe.staffs.contains(name))
+    }
+
     /// Builds a lab's tests offline. `recipe` names the lab, and says which crates to take from the submission. Returns
     /// a [`CompileError`] if the submission is at fault.
     pub(crate) fn build(
@@ -207,7 +211,7 @@ impl Builder {
     ) -> Result<Binary> {
         let Recipe { lab, students, staffs } = recipe;
         let is_graded = purpose == Purpose::Grading;
-        let has_secret = self.labs.secret_reference().iter().any(|name| staffs.contains(name));
+        let has_secret = self.has_secret(recipe);
         ensure!(is_graded || !has_secret, "a readable binary would reveal the reference solution");
 
         let copy = Scratch::new(&self.work)?;

@@ -303,7 +303,8 @@ impl Grader<'_> {
                 self.progress.stage(&grade.submission, &format!("replaying {}", failed.test));
                 match self.examiner.analyse(&compiled.binary, failed) {
                     Ok(Some(plain)) => {
-                        let (report, files) = self.analyse_panic(compiled, failed).unwrap_or(plain);
+                        let (report, files) =
+                            self.analyse_panic(compiled, failed, &mut missing).unwrap_or(plain);
                         self.results.add_feedback(&grade.submission, &files)?;
                         test.analysis = Some(report);
                     }
@@ -328,11 +329,22 @@ impl Grader<'_> {
     ///
     /// Returns `None` if the failure is not a panic, if the panic comes from unimplemented code, or if the rerun is
     /// impossible. If a panic is not rerun, the ordinary report tells the student how to get the call stack.
-    fn analyse_panic(&self, compiled: &Compiled, failed: &RunRecord) -> Option<(String, Files)> {
+    /// A failed build is noted in `missing`.
+    fn analyse_panic(
+        &self,
+        compiled: &Compiled,
+        failed: &RunRecord,
+        missing: &mut Vec<String>,
+    ) -> Option<(String, Files)> {
         if failed.verdict != Verdict::Panic || failed.is_unwritten() {
             return None;
         }
-        self.examiner.analyse(compiled.with_call_stacks(self)?, failed).ok()?
+        let built = compiled.with_call_stacks(self)?.as_ref();
+        if let Some(error) = built.err().filter(|_| !self.is_stopped()) {
+            missing.push(format!("{}: cannot build for the call stack: {error:#}", failed.test));
+        }
+        // That binary lacks the hidden tests, so it may well produce no record.
+        self.examiner.analyse(built.ok()?, failed).ok()?
     }
 
     fn save(&self, grade: &Grade) -> Result<()> {

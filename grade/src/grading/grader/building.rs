@@ -23,19 +23,18 @@ pub(super) struct Compiled<'a> {
     pub(super) binary: Binary,
     recipe: Recipe<'a>,
     files: Files,
-    readable: OnceLock<Option<Binary>>,
+    readable: OnceLock<Result<Binary>>,
 }
 
 impl Compiled<'_> {
-    /// Returns a variant of the binary that can print call stacks, or `None` if the build fails. This variant is built
-    /// on demand, because few submissions panic.
+    /// Returns a variant of the binary that can print call stacks, or `None` if it would reveal the reference solution.
+    /// This variant is built on demand, because few submissions panic.
     pub(super) fn with_call_stacks(
         &self,
         Grader { builder, examiner, .. }: &Grader,
-    ) -> Option<&Binary> {
-        let build =
-            || builder.build(&self.recipe, &self.files, Purpose::CallStacks, examiner.stop).ok();
-        self.readable.get_or_init(build).as_ref()
+    ) -> Option<&Result<Binary>> {
+        let build = || builder.build(&self.recipe, &self.files, Purpose::CallStacks, examiner.stop);
+        (!builder.has_secret(&self.recipe)).then(|| self.readable.get_or_init(build))
     }
 }
 
