@@ -1,8 +1,4 @@
-//! Backward compatibility with earlier releases: their module paths, how to recognize their output files, and how
-//! newer facts are encoded in the strings of their `Grade`.
-
-pub(crate) mod notes;
-pub(crate) mod remarks;
+//! Backward compatibility with earlier releases: their module paths, and how to recognize their output files.
 
 pub use crate::class::grade;
 pub use crate::commands::{diff, doctor, handout, luck, merge, run, similar, sweep};

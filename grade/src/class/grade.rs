@@ -1,6 +1,7 @@
 //! A submission's grade, from which all its output files are generated.
 
 pub(crate) mod at_home;
+mod compat;
 mod stored;
 mod unrepeatable;
 
@@ -12,7 +13,7 @@ pub(crate) use labrecord::standing::rounded;
 use labrecord::{Record, RenderOptions, RunRecord, Verdict};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use crate::compat::remarks::Remark;
+pub(crate) use self::compat::remarks::Remark;
 use crate::labs::test_names;
 use crate::policy::{Detail, Terms};
 use crate::sandbox::Confinement;

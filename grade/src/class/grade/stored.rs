@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Grade;
-use crate::compat::notes::RELEASE;
+use super::compat::notes::RELEASE;
 
 type Entries = BTreeMap<String, String>;
 

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::super::{Grade, Problem, TestGrade};
 use super::notes::is_note;
-use crate::class::grade::{Grade, Problem, TestGrade};
 use crate::submission::scan::Finding;
 
 /// The prefix of `TestGrade::skipped` for a test that was not run because of a problem with its lab.

@@ -5,7 +5,7 @@
 //! If an earlier release finished a grade, no notes are added to that grade. Adding them would make its existing
 //! reports out of date.
 
-use crate::class::grade::Grade;
+use super::super::Grade;
 use crate::files::text::counted;
 use crate::labs::{Lab, Labs};
 use crate::submission::scan::HashOrder;
