@@ -15,6 +15,8 @@ pub(super) enum Column {
     Email,
     /// The student number assigned by the school.
     Number,
+    /// A name that only helps with matching; see [`is_recent`].
+    Likeness,
     Alias,
     CanvasId,
     /// Moodle's participant identifier, such as `Participant 7001`.
@@ -53,6 +55,7 @@ impl Column {
                 "studentid studentnumber sid sisuserid idnumber orgdefinedid uin 学号 \
                  studentno 学号工号 工号学号 学工号 学生学号 學號"
             }
+            Column::Likeness => "",
             Column::Alias => "alias aliases 别名",
             // In a table that also has `canvas_user_id`, `user_id` is the school's student number.
             Column::CanvasId => "canvasuserid canvasid id userid",
@@ -76,6 +79,15 @@ impl Column {
             Column::Late => "late islate 迟交",
             Column::Credit => "credit",
         }
+    }
+
+    /// Returns `true` if this column can supply a student's name in the gradebook.
+    pub(super) fn identifies(self) -> bool {
+        use Column::{
+            Alias, CanvasId, Email, FirstName, Github, LastName, Login, Number, Student, Uid,
+        };
+        [Student, FirstName, LastName, Login, Github, Uid, Email, Number, Alias, CanvasId]
+            .contains(&self)
     }
 
     /// Returns the rank of a normalized header among this column's spellings (0 is best), or `None` if it does not
@@ -104,6 +116,13 @@ impl Column {
         let distance = || strsim::damerau_levenshtein(key, &text::key(usual));
         (key.len() <= 2 * usual.len() && distance() <= mistakes).then_some(usual)
     }
+}
+
+/// Returns `true` for a header that releases up to ffd3818b ignored. In a table that worked then, it must not change the
+/// names and ids under which scores are exported.
+pub(super) fn is_recent(key: &str) -> bool {
+    const HEADERS: &str = "学生姓名 真实姓名 用户名 电子邮箱 电子邮件 studentno 学号工号 工号学号 学工号 学生学号 學號";
+    HEADERS.split(' ').any(|header| header == key)
 }
 
 /// Returns `true` if a header may be a synonym for `extra_days`.

@@ -15,6 +15,7 @@ pub(super) struct Numbers<'p> {
     roster: &'p [Person],
     by_number: Index,
     by_name: Index,
+    groups: BTreeSet<String>,
 }
 
 impl<'p> Numbers<'p> {
@@ -27,22 +28,51 @@ impl<'p> Numbers<'p> {
                 // A spreadsheet may have added thousands separators.
                 by_number.entry(key(number)).or_default().push(n);
             }
-            by_name.entry(key(&person.given)).or_default().push(n);
+            for name in person.names().chain(&person.likenesses).filter_map(|name| word(name)) {
+                by_name.entry(name).or_default().push(n);
+            }
         }
-        Numbers { roster, by_number, by_name }
+        let groups = roster.iter().filter_map(|person| word(person.group.as_ref()?)).collect();
+        Numbers { roster, by_number, by_name, groups }
     }
 
-    /// Returns the only student whose number is in `name`. Returns `None` if it has another student's name instead of
-    /// theirs, because the number may then be mistyped.
-    pub(super) fn owner(&self, name: &str) -> Option<&'p Person> {
-        let [mut numbered, mut named] = [const { BTreeSet::<usize>::new() }; 2];
-        for phrase in phrases(&normalized(name).to_lowercase()) {
-            numbered.extend(self.by_number.get(phrase).into_iter().flatten());
-            named.extend(self.by_name.get(&key(phrase)).into_iter().flatten());
+    /// Returns the only student whose number is in `name`. Returns `None` if it also names another student or a group,
+    /// because the number may then be mistyped, or the work shared.
+    pub(super) fn owner(&self, name: &str) -> Option<Owner<'p>> {
+        let name = normalized(name).to_lowercase();
+        let (mut numbered, mut names) = (BTreeMap::new(), Vec::new());
+        for phrase in phrases(&name) {
+            let owners = self.by_number.get(phrase).into_iter().flatten();
+            numbered.extend(owners.map(|owner| (owner, phrase)));
+            names.extend(self.by_name.get_key_value(&key(phrase)));
+            (!self.groups.contains(&key(phrase))).then_some(())?;
         }
-        let owner = numbered.first().filter(|_| numbered.len() == 1)?;
-        (named.is_empty() || named.contains(owner)).then(|| &self.roster[*owner])
+        let (owner, number) = numbered.pop_first().filter(|_| numbered.is_empty())?;
+        let (own, others): (Vec<_>, Vec<_>) =
+            names.into_iter().partition(|(_, all)| all.contains(owner));
+        // One student's name may be a part of another's.
+        let is_alone =
+            others.iter().all(|(other, _)| own.iter().any(|(own, _)| own.contains(*other)));
+        let may_be_date = own.is_empty() && is_date(number);
+        is_alone.then(|| Owner { person: &self.roster[*owner], may_be_date })
     }
+}
+
+pub(super) struct Owner<'p> {
+    pub(super) person: &'p Person,
+    /// The number also reads as a year or a date, and no name confirms it.
+    pub(super) may_be_date: bool,
+}
+
+/// Returns the key of a name, unless it has no letters.
+fn word(name: &str) -> Option<String> {
+    name.contains(char::is_alphabetic).then(|| key(name))
+}
+
+fn is_date(number: &str) -> bool {
+    number.parse::<u32>().is_ok_and(|n| {
+        matches!((n / 10_000, n / 100 % 100, n % 100), (0, 20, _) | (2000..2100, 1..=12, 1..=31))
+    })
 }
 
 /// Returns the substrings of `text` that split neither a number nor a word in Latin letters.

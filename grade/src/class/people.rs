@@ -83,6 +83,7 @@ impl Person {
         let handles = HANDLES.into_iter().flat_map(|column| table.values(row, column));
         let handles: Vec<String> = handles.map(table::id).collect();
         likenesses.extend(handles.iter().filter_map(|one| Some(one.split_once('@')?.0.to_owned())));
+        likenesses.extend(table.values(row, Column::Likeness).map(str::to_owned));
 
         let alias = table.id(row, Column::Alias);
         let name = full_names.first().or(handles.first()).or(alias.as_ref()).cloned();

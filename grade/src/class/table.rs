@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 pub(super) use super::cells::Row;
 use super::cells::{self, MAX_CELL, MAX_CELLS};
-use super::columns::{Column, suggests_extension};
+use super::columns::{Column, is_recent, suggests_extension};
 use crate::files::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
@@ -173,6 +173,14 @@ impl Table {
         if let Some(n) = self.position("identifier").filter(|_| self.has(Column::Github)) {
             self.columns.retain(|(_, n)| !["identifier", "name"].contains(&&*self.keys[*n]));
             self.columns.push((Column::Student, n));
+        }
+        if self.columns.iter().any(|(column, n)| column.identifies() && !is_recent(&self.keys[*n]))
+        {
+            for (column, n) in &mut self.columns {
+                if is_recent(&self.keys[*n]) && *column != Column::Number {
+                    *column = Column::Likeness;
+                }
+            }
         }
         Ok(())
     }
