@@ -283,7 +283,7 @@ fn stored_results_keep_their_release() {
     let tests = root().join("grade/tests");
     let grade = read_grade(&tests.join("grading-5"), "al");
     assert!(grade.notice().contains("raftlab 2027.1") && grade.ignored.contains_key("notes.md"));
-    let said = text(&command(&tests, &["diff", "grading-4", "grading-5"]).output().unwrap().stdout);
+    let said = text(&command(&tests, &["diff", "grading-4", "grading-5"]).output().unwrap().stderr);
     assert!(said.contains("ffd3818b or earlier -> raftlab 2027.1 at commit "), "{said}");
 }
 

@@ -79,6 +79,8 @@ pub(crate) struct Class {
     pub(crate) roster: BTreeMap<String, u64>,
     /// Maps each student to the name and ids that identify them across grading runs.
     pub(crate) identities: BTreeMap<String, Identity>,
+    /// The staff who were left out of the roster.
+    pub(crate) staff: Vec<Identity>,
     pub(crate) sheet: Option<Sheet>,
     platform: Platform,
     unused: Unused,
@@ -168,6 +170,7 @@ impl Class {
             roster: roster.as_ref().map(|roster| roster.extra_days.clone()).unwrap_or_default(),
             groups: roster.as_ref().map(Roster::groups).unwrap_or_default(),
             identities,
+            staff: Vec::new(),
             sheet,
             platform,
             unused,
@@ -188,7 +191,7 @@ impl Class {
         {
             eprintln!("{name}: left out, because the roster's `Role` column lists them as staff");
             self.roster.remove(name);
-            self.identities.remove(name);
+            self.staff.extend(self.identities.remove(name));
             self.groups.remove(name);
         }
     }

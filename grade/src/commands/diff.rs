@@ -44,11 +44,7 @@ pub fn run(options: &Options) -> Result<ExitCode> {
         (Settings::find(&options.old), Settings::find(&options.new))
         && !old.has_tests_of(&new)
     {
-        print(&format!(
-            "the tests or their harness differ: {} -> {}\n",
-            old.origin(),
-            new.origin()
-        ));
+        eprintln!("the tests or their harness differ: {} -> {}", old.origin(), new.origin());
     }
     for key in old.0.keys().chain(new.0.keys()).collect::<BTreeSet<_>>() {
         let [before, after] =

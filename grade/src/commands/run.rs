@@ -186,6 +186,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     pristine.remove("grade.toml");
     let mut settings = options.settings(&out, &scope, &policy, &pristine, commit)?;
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
+    settings.staff.clone_from(&class.staff);
     settings.write(&out)?;
     let grading = settings.grading;
     let building =

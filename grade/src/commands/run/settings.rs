@@ -24,7 +24,8 @@ const FILE: &str = "grading.json";
 /// The format version of the fields that `Settings` adds to [`Grading`]. A file without these fields is version 0.
 ///
 /// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore the deadlines.
-/// The higher version number makes such a release refuse the output folder instead. Version 3 adds `release` and `commit`.
+/// The higher version number makes such a release refuse the output folder instead. Version 3 adds `release`, `commit`
+/// and `staff`, which older releases can ignore.
 const VERSION: u32 = 3;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -37,8 +38,10 @@ pub(crate) struct Settings {
     /// written by a release that did not store it.
     used_sources: Option<String>,
     /// The release of the workspace, unless it predates release names.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) release: Option<String>,
     /// The workspace's commit when the run began. Unlike `release`, it also covers the course's own changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
     /// The assignment's name, if this run graded one of the policy's assignments.
     pub(crate) assignment: Option<String>,
@@ -48,6 +51,9 @@ pub(crate) struct Settings {
     /// students across runs.
     #[serde(default)]
     pub(crate) identities: BTreeMap<String, Identity>,
+    /// The staff who were left out of the roster, but whom another run may list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) staff: Vec<Identity>,
 }
 
 impl Settings {
@@ -66,6 +72,7 @@ impl Settings {
             assignment: scope.assignment.as_ref().map(|assignment| assignment.name.clone()),
             sheet: None,
             identities: BTreeMap::new(),
+            staff: Vec::new(),
         })
     }
 
@@ -174,12 +181,31 @@ impl Settings {
     }
 }
 
-/// Returns the commit that the workspace has checked out, if it is a git repository.
+/// Describes the commit that the workspace has checked out, if it is a git repository. Files that differ from the commit
+/// are named, since they are needed to resume the run.
 pub(super) fn commit(root: &Path) -> Option<String> {
-    // Without `--git-dir`, git would describe a repository that merely contains the workspace.
-    let arguments = ["--git-dir=.git", "rev-parse", "--short=8", "HEAD"];
-    let output = Command::new("git").args(arguments).current_dir(root).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    let git = |arguments: &str| {
+        // Without `--git-dir`, git would describe a repository that merely contains the workspace.
+        let arguments =
+            ["--git-dir=.git", "--no-optional-locks"].into_iter().chain(arguments.split(' '));
+        let output = Command::new("git").args(arguments).current_dir(root).output().ok()?;
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
+    };
+    let commit = git("rev-parse --short=8 HEAD")?;
+    let status = git("status --porcelain --ignored=matching").unwrap_or_default();
+    let paths = status.lines().filter_map(|line| line.get(3..));
+    let mut changed: Vec<_> = paths.filter(|path| !path.starts_with("target/")).take(4).collect();
+    if let Some(more) = changed.get_mut(3) {
+        *more = "...";
+    }
+    Some(if changed.is_empty() {
+        commit
+    } else {
+        format!("{commit} with uncommitted files ({})", changed.join(", "))
+    })
 }
 
 /// Hashes the workspace, excluding documentation and the tests of unused labs.

@@ -26,6 +26,8 @@ pub(super) struct Graded {
     /// Every student who is on the roster or has a submission. The key is the name that this grading run uses for the
     /// student.
     pub(super) members: BTreeMap<String, Member>,
+    /// The staff who were left out of the roster.
+    pub(super) staff: Vec<Identity>,
 }
 
 /// A student in one grading run.
@@ -190,6 +192,7 @@ impl Graded {
             book,
             circumstances,
             members,
+            staff: settings.staff,
         }
     }
 

@@ -198,7 +198,8 @@ impl<'a> Scorer<'a> {
 
     /// Returns the outcome for a student without a submission.
     fn missing(&self, student: &Student, available: u64) -> Outcome {
-        let is_member = student.members.contains_key(&self.n);
+        let is_member = student.members.contains_key(&self.n)
+            || self.grading.staff.iter().any(|staff| student.is(staff));
         // This student may have submitted under another name. Two names may belong to one person if no grading run
         // lists both.
         let is_apart = |other: &Vec<usize>| other.iter().all(|n| !student.members.contains_key(n));

@@ -283,6 +283,10 @@ impl Student {
         self.members.values().next_back().unwrap_or(&self.name)
     }
 
+    pub(super) fn is(&self, other: &Identity) -> bool {
+        self.names.contains(&other.name) && !self.contradicts(other)
+    }
+
     fn contradicts(&self, other: &Identity) -> bool {
         let differs = |(kind, id): (&String, &String)| {
             self.ids.get(kind).is_some_and(|own| own.to_lowercase() != id.to_lowercase())

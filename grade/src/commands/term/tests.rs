@@ -37,12 +37,12 @@ due = 2026-12-01T12:00:00Z
 ///
 /// Each student is a name, followed by ids such as `login=ada` and submissions such as `80@2` (80 points, two days
 /// late). In a submission, `?` stands for an unknown score or time. `+1` is a one-day extension. Everyone is on the
-/// roster unless marked `stray`.
+/// roster unless marked `stray` or `staff`.
 fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
     let policy = Policy::parse("seeds = 100\ncurve.slope = {}").unwrap();
     let tests = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
     let mut book = Gradebook { tests, ..Gradebook::default() };
-    let mut identities = BTreeMap::new();
+    let (mut identities, mut staff) = (BTreeMap::new(), Vec::new());
     for student in words.split(", ").filter(|student| *student != "-") {
         let mut words = student.split(' ');
         let student = words.next().unwrap().to_owned();
@@ -62,7 +62,8 @@ fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
                     time: days.parse().ok().and_then(after),
                     marks: Some(Marks { complete: true, needs_staff, passed, ..Marks::default() }),
                 });
-            } else if word == "stray" {
+            } else if word == "stray" || word == "staff" {
+                staff.extend((word == "staff").then(|| identity.clone()));
                 book.roster.remove(&student);
             } else {
                 book.roster.insert(student.clone(), word.parse().unwrap());
@@ -71,7 +72,8 @@ fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
         identities.insert(student, identity);
     }
     let settings = json!({
-        "secret": "s", "sources": "", "policy": {}, "assignment": "any", "identities": identities
+        "secret": "s", "sources": "", "policy": {}, "assignment": "any", "identities": identities,
+        "staff": staff
     });
     let settings: Settings = serde_json::from_value(settings).unwrap();
     (words != "-")

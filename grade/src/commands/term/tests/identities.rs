@@ -81,3 +81,9 @@ fn work_under_an_unknown_name_leaves_missing_work_open_until_it_is_claimed() {
     let claimed = results(COURSE, gradings, "students.ada.name.one = 'lovelace'");
     assert_eq!(claimed, "ada 50/1 ?/? ?/? 2, bob 0/0 ?/? ?/? 3");
 }
+
+#[test]
+fn staff_who_submitted_once_are_not_missing_from_other_runs() {
+    let gradings = ["ada 1@0, bob 1@0", "ada 1@0, bob staff", "-"];
+    assert_eq!(results(COURSE, gradings, ""), "ada 1/0 1/0 ?/? 3, bob 1/0 0/0 ?/? 3");
+}
