@@ -190,9 +190,10 @@ impl Ledger {
             lines.retain(|line| !line.starts_with(RESULTS));
             self.stamp(name, results_lines(results).chain(lines))?;
         }
+        let is_data = name.extension().is_some_and(|ending| ending == "json" || ending == "xml");
         let kept = match (is_current, self.is_unverified(name)) {
-            // Most such reports differ only in their wording, which is not worth a message.
-            (true, true) if !results.is_empty() => return Ok(()),
+            // Most such reports differ only in their wording, which is not worth a message. Data may be uploaded unread.
+            (true, true) if !results.is_empty() && !is_data => return Ok(()),
             (true, _) => Kept::Current,
             (false, false) => Kept::Outdated,
             (false, true) => Kept::Superseded(Some(Replacement {
@@ -263,7 +264,7 @@ impl Ledger {
             );
         }
         if !current.is_empty() {
-            eprintln!("kept these edited files:{current}");
+            eprintln!("kept these files, which may have been edited:{current}");
         }
         if !outdated.is_empty() {
             bail!(

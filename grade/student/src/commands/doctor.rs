@@ -52,7 +52,8 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         works &= mark != "BAD";
         print(&format!("{mark:<4}  {text}\n"));
     };
-    tell(good(release::described(release::of(&workspace::read(&root)?))));
+    let name = std::fs::read_to_string(root.join(release::FILE)).ok();
+    tell(good(release::described(name.as_deref().map(str::trim))));
     // Only print the version. There is no need to check it, because cargo refuses a compiler that is too old.
     let rustc = Command::new("rustc").arg("--version").output().context("failed to run rustc")?;
     tell(good(String::from_utf8_lossy(&rustc.stdout).trim().to_owned()));
