@@ -27,7 +27,7 @@ const REPLACEMENTS: [(&str, &str); 8] = [
     ("rand fastrand getrandom uuid", "Draw random numbers from `labrt::rand::rng()`."),
     ("chrono jiff time", "Use `labrt::time`."),
     ("lazy_static once_cell", "Keep state in a struct, or use a `const`."),
-    ("ahash dashmap hashbrown indexmap", "Use a `BTreeMap`, or `labrt::collections`."),
+    ("ahash dashmap hashbrown indexmap", "Use a `BTreeMap` or a `BTreeSet`."),
 ];
 
 /// A dependency that is unavailable in grading.
