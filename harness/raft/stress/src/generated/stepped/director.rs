@@ -332,11 +332,21 @@ impl<'a> Director<'a> {
     /// returns `None` if none is sent.
     #[track_caller]
     pub(super) fn deliver(&self, senders: &[ServerId], receivers: &[ServerId]) -> Option<()> {
-        let _step = self
-            .network
-            .script
-            .step(|| format!("deliver messages from {} to {}", list(senders), list(receivers)));
+        let _step = self.network.script.step(|| {
+            format!(
+                "deliver messages from {} to {}",
+                self.ends(senders, receivers),
+                self.ends(receivers, senders)
+            )
+        });
         self.network.deliver_soon(|message| message.goes(senders, receivers))
+    }
+
+    /// Lists each of `servers` that can exchange messages with one of `peers`.
+    fn ends(&self, servers: &[ServerId], peers: &[ServerId]) -> String {
+        let mut ends = self.all_but(&[]);
+        ends.retain(|end| servers.contains(end) && peers.iter().any(|peer| peer != end));
+        list(&ends)
     }
 
     /// Delivers `server`'s replies to `caller`. Unlike [`deliver`](Self::deliver), this leaves `server`'s requests to
@@ -356,8 +366,10 @@ impl<'a> Director<'a> {
     /// Waits briefly for these servers to reply to `caller`, and drops the replies.
     #[track_caller]
     pub(super) fn lose_answers(&self, servers: &[ServerId], caller: ServerId) {
-        let _step =
-            self.network.script.step(|| format!("drop replies from {} to {caller}", list(servers)));
+        let _step = self
+            .network
+            .script
+            .step(|| format!("drop replies from {} to {caller}", self.ends(servers, &[caller])));
         if self.network.is_pending(|message| message.goes(servers, &[caller])) {
             self.network.lose(|message| message.goes(servers, &[caller]));
         }

@@ -171,6 +171,7 @@ impl Reigns<'_, '_> {
         // to lack its entries.
         group.sort_by_cached_key(|server| director.network.term(*server));
         group.truncate(director.majority());
+        tracing::info!(target: topic::TEST, "scene: {} try to take over", list(&group));
         self.last_leader = director.elect_among(&group);
         if let Some(leader) = self.last_leader {
             director.commit(leader, &group);
