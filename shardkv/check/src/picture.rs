@@ -114,7 +114,7 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
         // follow are only the tester's interpretation of the controller's RPCs.
         track.mark(
             micros(proposed),
-            format!("{num} is proposed, in which it belongs to {}", step.to),
+            format!("{num} is proposed, in which {shard} belongs to {}", step.to),
         );
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
         let first = |action: &str, group: GroupId| {

@@ -21,14 +21,16 @@ const NOT_STARTED: &str = "what the handler does instead of calling start. Only 
     retry needs a new entry, since the earlier one may be lost, or from an earlier term and so never committed";
 const RETRIED: &str = "how the handler answers a retry of an operation that its service has already received: it must \
     return the result, and not wait for it or repeat an earlier error";
+const IGNORED: &str = "how the handler treats a retry: it must return the result if the operation has been executed, \
+    and otherwise call start again";
 const NOT_REFUSED: &str =
     "what the handler waits for on a server that does not lead: it must send the client away";
 const NOT_RELEASED: &str = "what ends a handler's wait once its server has lost leadership: its index may get another \
     entry, be covered by a snapshot, or stay empty";
 const NOT_RECEIVED: &str = "the apply loop: it has stopped taking committed entries from the apply channel. If it is \
     waiting on that channel, check Raft's applier";
-const NOT_WOKEN: &str = "how the result gets from the apply loop to the handler, and what the handler makes of it. Every \
-    entry must wake its request, even a duplicate, or one that is applied before the handler waits";
+const NOT_WOKEN: &str = "how the result gets from the apply loop to the handler, and what the handler makes of it. The \
+    loop must skip no entry, and each must wake its request, even a duplicate, or before the handler waits";
 
 pub(super) fn judge(trail: &mut Trail<'_>) -> Option<Finding> {
     let finding = find_step(trail)?;
@@ -100,7 +102,9 @@ fn on_server(trail: &mut Trail<'_>, attempts: &[Attempt], overdue: Micros) -> Op
     let appended = trail.say_received(attempts);
     let delivered = trail.say_delivered(server, end);
     let successor = trail.say_replaced(last);
-    trail.say_reloads(server, &(arrived..=end));
+    // If Raft did its part, a service that has completed nothing since it was loaded may have been loaded wrongly.
+    let since = if delivered.is_some() { last_served(trail, server).min(arrived) } else { arrived };
+    trail.say_reloads(server, &(since..=end));
     trail.say_answer(last);
     let is_leader = trail.reign(server, arrived).is_some();
     let has_progressed = trail.deliveries(server).any(|entry| Some(entry.at) > attempts[0].arrived);
@@ -127,7 +131,7 @@ fn on_server(trail: &mut Trail<'_>, attempts: &[Attempt], overdue: Micros) -> Op
     } else if !is_leader {
         (arrived, NOT_REFUSED)
     } else if trail.appends_nothing(attempts) {
-        (arrived, NOT_STARTED)
+        (arrived, if trail.is_whole { NOT_STARTED } else { IGNORED })
     } else if !has_progressed {
         trail.say(end, format!("{peer}'s Raft has delivered no entry since then"));
         return None;
@@ -139,6 +143,17 @@ fn on_server(trail: &mut Trail<'_>, attempts: &[Attempt], overdue: Micros) -> Op
         trail.say(end, format!("on {peer}, a task waits {waits}"));
     }
     Some(suspect(peer, at, rule))
+}
+
+/// Returns when a server last completed one of the run's recent operations, or else when the first of those began.
+fn last_served(trail: &Trail<'_>, server: usize) -> Micros {
+    let operations = &trail.subject.run.operations;
+    let recent = &operations[operations.len().saturating_sub(20)..];
+    let served = recent.iter().rev().find_map(|operation| {
+        let (end, (group, attempts)) = (operation.to?, trail.subject.attempts(operation)?);
+        (std::ptr::eq(group, trail.group) && attempts.last()?.server == server).then_some(end)
+    });
+    served.or(recent.first().map(|first| first.from)).unwrap_or(0)
 }
 
 /// Says so if a service has not received entries that its own Raft had committed by the time `overdue`. Returns when it

@@ -40,6 +40,8 @@ pub(super) struct Trail<'a> {
     /// A short name, such as `C2's put`.
     pub(super) name: String,
     pub(super) attempts: Vec<Attempt>,
+    /// `false` if the operation began before the recording, so that a missing step may have happened.
+    pub(super) is_whole: bool,
     /// All elections, ordered by term.
     elections: Vec<Elected>,
     /// The servers' states at the failure.
@@ -69,16 +71,21 @@ impl<'a> Trail<'a> {
         let is_direct = attempts.iter().any(|attempt| attempt.is_direct);
         let name =
             if is_direct { verb.to_owned() } else { format!("{}'s {verb}", operation.client) };
-        Some(Trail {
-            subject,
-            group,
-            operation,
-            name,
-            attempts,
-            elections,
-            last,
-            steps: Vec::new(),
-        })
+        let first = group.run.calls.first().map(|call| call.request.sent);
+        let is_whole = !subject.is_partial() || first.is_some_and(|first| first < operation.from);
+        let gap = format!("{name} begins; its first steps were not recorded");
+        let steps =
+            Vec::from_iter((!is_whole).then(|| Step::new(operation.from, Weight::Decisive, gap)));
+        Some(Trail { subject, group, operation, name, attempts, is_whole, elections, last, steps })
+    }
+
+    /// Follows a second operation, under a name that tells the two apart.
+    pub(super) fn other(&self, operation: &'a Operation) -> Option<Trail<'a>> {
+        let mut other = Trail::of(self.subject, operation)?;
+        if other.name == self.name {
+            other.name = format!("{} of {}", other.name, seconds(operation.from));
+        }
+        Some(other)
     }
 
     pub(super) fn say(&mut self, at: Micros, text: String) {
@@ -135,11 +142,12 @@ impl<'a> Trail<'a> {
 
     /// Returns the first time in a period at which a server's saved state grew, as it must with each new entry.
     pub(super) fn growth(&self, server: usize, period: &RangeInclusive<Micros>) -> Option<Micros> {
-        let mut size = 0;
+        let mut size = None;
         self.events(server).find_map(|event| {
             let EventKind::Saved { bytes, .. } = event.what else { return None };
-            (std::mem::replace(&mut size, bytes) < bytes && period.contains(&event.at))
-                .then_some(event.at)
+            let has_grown =
+                size.replace(bytes).map_or(!self.subject.is_partial(), |old| old < bytes);
+            (has_grown && period.contains(&event.at)).then_some(event.at)
         })
     }
 
@@ -195,7 +203,23 @@ impl<'a> Trail<'a> {
     pub(super) fn appends_nothing(&self, attempts: &[Attempt]) -> bool {
         let (Some(first), Some(last)) = (attempts.first(), attempts.last()) else { return false };
         let until = last.answer.as_ref().map_or(self.subject.end, |answer| answer.at);
-        self.growth(first.server, &(first.arrived.unwrap_or(until)..=until)).is_none()
+        let period = first.arrived.unwrap_or(until)..=until;
+        // A Raft that saves late, or not at all, shows new entries only in its requests.
+        let sends_more = || {
+            let mut ends = [None; 2];
+            for call in
+                exchanges(self.group.run, until).iter().filter(|call| call.from.0 == first.server)
+            {
+                let entries = call.request.prev.zip(call.request.entries.as_ref());
+                let end = &mut ends[usize::from(period.contains(&call.sent))];
+                *end = entries
+                    .map(|((prev, _), terms)| prev.saturating_add(terms.len() as u64))
+                    .max(*end);
+            }
+            ends[0].is_some() && ends[0] < ends[1]
+        };
+        let saves = self.subject.is_partial() || self.growth(first.server, &(0..=until)).is_some();
+        saves && self.growth(first.server, &period).is_none() && !sends_more()
     }
 
     /// Says when the operation was committed, and when it was delivered to a server's service, up to the time `until`.

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::slice;
 
-use labpage::happened::{Attempt, Meaning};
+use labpage::happened::{Attempt, Meaning, Step, Weight};
 use labrecord::finding::Finding;
 use labrecord::model::{Call, Event, EventKind, Micros, Operation, seconds};
 use labrecord::words::clip;
@@ -27,6 +27,8 @@ const SNAPSHOT: &str =
     "what a snapshot contains, which index it is saved with, and how it is restored";
 const OLD_SNAPSHOT: &str =
     "the order of snapshots and commands: a snapshot must not replace a newer state";
+const AFTER_SNAPSHOT: &str = "where the apply loop continues after a snapshot: the write is the very next entry, and \
+    must be applied to the restored state";
 const SECOND_COPY: &str = "the duplicate table: an earlier write was delivered again after this one, and must have no \
     effect, whatever it did the first time";
 const COMPUTED_EARLY: &str = "when the result is computed: the write was delivered after this request arrived, so the \
@@ -34,9 +36,23 @@ const COMPUTED_EARLY: &str = "when the result is computed: the write was deliver
 const RETRIED: &str = "how a retry is answered: this operation had been committed before, and needs a result even as a \
     duplicate";
 const NO_EFFECT: &str = "the apply loop: Raft delivered the write before this request, yet the result does not show \
-    it. Was it skipped as a duplicate, and what else changes that table? Or is an older result reused?";
+    it. Was it skipped, or is an older result reused? If there is a duplicate table, what else changes it?";
 
 pub(super) fn judge(trail: &mut Trail<'_>) -> Option<Finding> {
+    let write = missed_write(trail);
+    // If a write was acknowledged but never committed, the mistake is in its own steps.
+    let has_entries = trail.subject.run.operations.iter().any(|op| !op.entries.is_empty());
+    let lost = write.filter(|write| has_entries && write.entries.is_empty());
+    if let Some(mut lost) = lost.and_then(|write| trail.other(write))
+        && let Some(finding) = find_step(&mut lost, None)
+    {
+        trail.steps = lost.steps;
+        return Some(finding);
+    }
+    find_step(trail, write)
+}
+
+fn find_step<'a>(trail: &mut Trail<'a>, write: Option<&'a Operation>) -> Option<Finding> {
     let (operation, end) = (trail.operation, trail.operation.to?);
     let heard = |attempt: &Attempt| attempt.answer.as_ref()?.arrived.filter(|at| *at <= end);
     let last =
@@ -51,14 +67,17 @@ pub(super) fn judge(trail: &mut Trail<'_>) -> Option<Finding> {
     (!last.is_direct || blamed.last() == Some(&last.server)).then_some(())?;
 
     let (server, arrived, answer) = (last.server, last.arrived?, last.answer.as_ref()?);
-    let write = missed_write(trail);
     let of_write = write.and_then(|write| follow_write(trail, write, &last));
     if write.is_none() {
         trail.say_sent(0);
         trail.say_reloads(server, &(arrived..=answer.at));
     }
+    let first_own = trail.steps.len();
     let appended = trail.say_received(slice::from_ref(&last));
     let own = trail.say_delivered(server, answer.at);
+    if write.is_some() && own.is_some() {
+        trail.steps[first_own..].iter_mut().for_each(|step| step.weight = Weight::History);
+    }
     let successor = trail.say_replaced(&last);
     let is_unlogged = own.is_none() && trail.appends_nothing(slice::from_ref(&last));
     let has_old_reply = successor.is_some()
@@ -89,11 +108,22 @@ pub(super) fn judge(trail: &mut Trail<'_>) -> Option<Finding> {
         .is_some_and(|(write, result)| shows(&answer.text, write) && !shows(result, write));
     match own {
         _ if has_old_reply => sure_of_server(OLD_REPLY),
+        // A call that returned long before the failure is only a witness.
+        _ if last.is_direct
+            && !operation.reads
+            && end + AT_ONCE < trail.subject.verdict.at
+            && successor.is_none() =>
+        {
+            trail.steps.clear();
+            None
+        }
         _ if last.is_direct || answer.meaning == Meaning::Error => None,
         _ if is_altered && operation.reads => sure(OWN_RESULT, operation.client.clone(), end),
         None if has_newer_term && !is_unlogged => sure_of_server(OTHER_ENTRY),
         None if is_unawaited => sure_of_server(TOO_EARLY),
-        None if is_skipped && trail.commit().is_none() => sure_of_server(NOT_STARTED),
+        None if is_skipped && trail.is_whole && trail.commit().is_none() => {
+            sure_of_server(NOT_STARTED)
+        }
         _ => of_write.map(|(at, rule)| suspect(peer.clone(), at, &rule)),
     }
 }
@@ -111,12 +141,15 @@ fn missed_write<'a>(trail: &Trail<'a>) -> Option<&'a Operation> {
     let (wrong, others) = trail.subject.operations.split_first()?;
     let has = |read: &Operation, write| shows(read.answer.as_deref().unwrap_or_default(), write);
     let mut on_key = trail.subject.run.operations.iter().filter(|op| op.key == wrong.key);
-    if let Some(&write) = others.iter().rfind(|op| op.value.is_some()) {
+    let writes = others.iter().filter(|op| op.value.is_some());
+    if let Some(&write) = writes.max_by_key(|op| op.value != wrong.answer) {
         // An append that a put has since replaced is rightly missing, so follow that put.
         let is_later = |put: &&Operation| {
-            put.entries.first() > write.entries.first() && put.to.is_some_and(|to| to <= wrong.from)
+            let indices = put.entries.first().zip(write.entries.first());
+            indices.map_or(write.to.is_some_and(|to| to <= put.from), |(put, write)| put > write)
+                && put.to.is_some_and(|to| to <= wrong.from)
         };
-        let put = on_key.rfind(|op| op.replaces && is_later(op) && !has(wrong, op));
+        let put = on_key.rfind(|op| op.replaces && is_later(op)).filter(|put| !has(wrong, put));
         return put.filter(|_| !write.replaces && !has(wrong, write)).or(Some(write));
     }
     // The result contradicts a read, so take the last write that only this other read has seen.
@@ -132,7 +165,7 @@ fn follow_write<'a>(
     read: &Attempt,
 ) -> Option<(Micros, String)> {
     let (server, arrived, answered) = (read.server, read.arrived?, read.answer.as_ref()?.at);
-    let other = Trail::of(trail.subject, write);
+    let other = trail.other(write);
     let since = other
         .as_ref()
         .and_then(Trail::commit)
@@ -177,6 +210,10 @@ fn follow_write<'a>(
     {
         return Some((copy, SECOND_COPY.to_owned()));
     }
+    let is_shown = trail.operation.answer.as_deref().is_some_and(|result| {
+        write.value.as_ref().is_some_and(|value| result.contains(value))
+            || !write.replaces && shows(result, write)
+    });
     let is_installed = load.what != EventKind::Started;
     let (at, rule) = match delivered {
         _ if base >= index => {
@@ -185,6 +222,8 @@ fn follow_write<'a>(
                 format!("{SNAPSHOT}: this server has the write only from the snapshot {source}"),
             ));
         }
+        // The write took effect, so something else about the result is wrong, such as its version.
+        Some(_) if is_shown => return None,
         Some(write) if is_installed && write.at < load.at + AT_ONCE / 10 => (load.at, OLD_SNAPSHOT),
         Some(write) if write.at >= arrived => (write.at, COMPUTED_EARLY),
         _ if trail.commit().is_some_and(|own| {
@@ -193,6 +232,7 @@ fn follow_write<'a>(
         {
             (arrived, RETRIED)
         }
+        Some(_) if base > 0 && index == base + 1 => (load.at, AFTER_SNAPSHOT),
         Some(write) if write.at >= load.at => (write.at, NO_EFFECT),
         _ => (answered, STALE),
     };
@@ -214,7 +254,19 @@ fn say_moves(trail: &mut Trail<'_>, period: &RangeInclusive<Micros>, has_moved: 
         first.max(end.saturating_sub(2))..end
     };
     for marker in markers.get(quoted).unwrap_or_default() {
-        trail.say(marker.at, clip(&marker.text, 92));
+        // A remark at the end qualifies the whole line, so it must survive.
+        let remark = marker.text.rfind(" (").filter(|_| marker.text.ends_with(')'));
+        let (text, remark) = marker.text.split_at(remark.unwrap_or(marker.text.len()));
+        let weight = if has_moved && marker.at > *period.start() {
+            Weight::History
+        } else {
+            Weight::Decisive
+        };
+        trail.steps.push(Step::new(
+            marker.at,
+            weight,
+            clip(text, 92 - remark.len().min(40)) + remark,
+        ));
     }
     first < end
 }

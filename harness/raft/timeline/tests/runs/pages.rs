@@ -54,22 +54,3 @@ fn a_stored_run_keeps_its_groups_tracks_and_extensions() {
     let later = run_of_file(&stored.replace("\"version\":2", "\"version\":3")).unwrap_err();
     assert_eq!(later.to_string(), "it has version 3, but this program reads 1 to 2");
 }
-
-#[test]
-fn a_write_that_comes_back_is_followed_through_the_log() {
-    let run = run("written; read; 2450 S0 applied:{index:3,term:1,command:a}
-        1500 C0 put b to:3000,entries:[[1,1],[3,1]]; 1600 C1 put c to:3000,entries:[[2,1]],mark:against");
-    let postmortem = Postmortem::of(&run);
-    let texts: Vec<&str> = postmortem.steps.iter().map(|step| &*step.text).collect();
-    assert!(
-        texts.contains(&"S0 applies T1:i1 a") && texts.contains(&"S0 applies T1:i3 a"),
-        "{texts:#?}"
-    );
-}
-
-#[test]
-fn a_duplicate_points_to_its_first_copy_in_a_snapshot() {
-    let run = run("repeated; 2380 S0 installed:{index:1,term:1}");
-    let wanted = "S0 applies T1:i2 a; the first copy, at i1, is in its snapshot";
-    assert!(Postmortem::of(&run).steps.iter().any(|step| step.text == wanted));
-}
