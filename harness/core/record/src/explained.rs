@@ -151,6 +151,7 @@ struct Conclusion {
     report: Report,
     earlier: Option<String>,
     progress: Vec<String>,
+    routine_steps: Vec<usize>,
     advice: Option<String>,
     replay: Option<String>,
 }
@@ -162,6 +163,7 @@ impl Conclusion {
             report,
             earlier: None,
             progress: Vec::new(),
+            routine_steps: Vec::new(),
             advice: None,
             replay: None,
         }
@@ -177,10 +179,11 @@ impl Conclusion {
             conclusion.earlier = Some(labelled_line("earlier", &earlier.to_string()));
             // The record's hint includes its evidence, which a report would then show twice.
             let choice = choose(&record.details.findings);
-            conclusion.report.hint = match choice.earlier {
-                Some(shown) => choice.hint(Some(shown)),
-                None => stored::without_quotation(&report.hint, &earlier.text),
-            };
+            let hint = choice
+                .earlier
+                .map_or_else(|| report.hint.clone(), |shown| choice.hint(Some(shown)));
+            // Files and users' kits supply the hint as text.
+            conclusion.report.hint = stored::without_quotation(&hint, &earlier.text);
         }
         conclusion.progress = record
             .details
@@ -189,6 +192,7 @@ impl Conclusion {
             .flat_map(|steps| steps.lines())
             .map(String::from)
             .collect();
+        conclusion.routine_steps.clone_from(&record.details.routine_steps);
         conclusion.advice = advice::of(record).map(|advice| labelled_line("advice", &advice));
         conclusion.replay = replay.map(|replay| command_line("replay", replay));
         conclusion
@@ -232,9 +236,10 @@ impl Conclusion {
         }
         if self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
             overflow.extend(events("in full", self.progress.iter().map(String::as_str)));
-            IN_FULL.clone_into(&mut self.progress[0]);
+            self.progress.insert(0, IN_FULL.to_owned());
             while self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
-                self.progress.remove(1);
+                let routine = self.routine_steps.pop().filter(|n| *n < self.progress.len() - 1);
+                self.progress.remove(1 + routine.unwrap_or(0));
             }
         }
         overflow.extend(self.shorten(rows, |report| &mut report.expected));
@@ -314,6 +319,19 @@ mod tests {
             "{conclusion}"
         );
         assert!(!evidence.contains("votes"), "{evidence}");
+    }
+
+    #[test]
+    fn a_small_screen_loses_routine_steps_first() {
+        let mut record = failed("a fact", "a hint");
+        record.details.progress = Some("cause\nusual\nusual\nusual\nanswer".to_owned());
+        record.details.routine_steps = vec![1, 2, 3];
+        let shown =
+            record.render(RenderOptions { rows: Some(7), ..RenderOptions::default() }).conclusion;
+        assert!(
+            shown.contains("cause") && shown.contains("answer") && !shown.contains("usual"),
+            "{shown}"
+        );
     }
 
     #[test]

@@ -139,10 +139,11 @@ impl RunRecord {
     pub fn conclude(&mut self, new: impl IntoIterator<Item = Finding>) {
         let RunRecord { base, details, stop, .. } = self;
         let Some(report) = &mut base.report else { return };
-        if details.findings.is_empty() {
+        // A user's kit may have replaced the hint.
+        if details.findings.is_empty() || report.hint != choose(&details.findings).hint(None) {
             let is_place = matches!(base.verdict, Verdict::Panic | Verdict::Deadlock);
             let source = if is_place { Source::Place } else { Source::Check };
-            details.findings.push(Finding::new(source, &report.hint));
+            details.findings = vec![Finding::new(source, &report.hint)];
         }
         details.findings.extend(new);
 
@@ -177,7 +178,7 @@ mod tests {
             ([fact(Check, "a"), guess(Pattern, "a")], "check a", "Pattern"),
             ([fact(Contradiction, "clerk"), fact(Violation, "votes")], "check votes", "Violation"),
             ([fact(Contradiction, "clerk"), late()], "check clerk", "Contradiction"),
-            ([fact(Lock, "locks"), late()], "check locks", "Violation"),
+            ([fact(Lock, "locks"), late()], "check locks", "Lock"),
             ([fact(Lock, "locks"), fact(Violation, "votes")], "check votes", "Violation"),
             ([fact(Check, "a"), guess(Progress, "b")], "check a", "Check"),
             ([fact(Exit, ""), late()], "", "Exit"),

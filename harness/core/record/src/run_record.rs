@@ -76,6 +76,8 @@ pub struct Details {
     pub(crate) findings: Vec<Finding>,
     /// The steps of the operation that failed, one per line. Files have them at the end of `happened`.
     pub progress: Option<String>,
+    /// The positions of the lines in `progress` that are left out first on a small screen, in increasing order.
+    pub routine_steps: Vec<usize>,
     /// The seed of the run that failed, if the record's own seed stands for a batch that began with another run.
     pub failing_seed: Option<Seed>,
     /// `None` unless the run could not go on.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use labrecord::finding::{Finding, Source};
 use labrecord::model::micros;
-use labrecord::{EarlierViolation, Record};
+use labrecord::{EarlierViolation, Record, Verdict};
 
 use crate::Test;
 use crate::kit::Analysis;
@@ -32,11 +32,15 @@ pub(crate) fn findings_of(
 ) -> Vec<Finding> {
     let hint = |record: &Record| record.report.as_ref().map(|report| report.hint.clone());
     let original = hint(record);
-    if analysis.explain(record).names_lock {
+    let blame = analysis.explain(record);
+    if blame.names_lock {
         record.warnings.retain(|warning| Some(warning) != lock);
     }
     let violation = |text| Finding::shown(Source::Violation, "", text);
-    let edited = hint(record).filter(|hint| Some(hint) != original.as_ref());
+    // A panic's hint is always shown, and must stay ahead of its callers.
+    let is_ranked = record.verdict != Verdict::Panic;
+    let edited = hint(record)
+        .filter(|hint| is_ranked && (blame.rule.is_some() || Some(hint) != original.as_ref()));
     let earlier = record.earlier.take().map(|EarlierViolation { virtual_seconds, text }| {
         let at = Duration::try_from_secs_f64(virtual_seconds).unwrap_or_default();
         Finding { at: Some(micros(at)), ..violation(text) }
@@ -168,4 +172,46 @@ pub(crate) fn is_same_failure(in_file: &str, title: &str) -> bool {
     in_file == title
         || TITLES.contains(&(in_file, title))
         || (OUTPUT[0].contains(&in_file) && OUTPUT[1].contains(&title))
+}
+
+#[cfg(test)]
+mod tests {
+    use labrecord::model::Sample;
+    use labrecord::{About, RenderOptions, Report, RunRecord, Seed};
+
+    use super::*;
+    use crate::kit::Blame;
+
+    struct Editor;
+
+    impl Analysis for Editor {
+        fn explain(&mut self, record: &mut Record) -> Blame {
+            record.report.as_mut().unwrap().hint += " edited; the run shows: a vote";
+            record.earlier = Some(EarlierViolation { virtual_seconds: 1.0, text: "a vote".into() });
+            Blame::default()
+        }
+
+        fn draw(self: Box<Self>, _: Vec<Sample>, _: &mut Record) -> String {
+            String::new()
+        }
+    }
+
+    #[test]
+    fn a_kits_hint_appears_once_and_before_a_panics_callers() {
+        let [test, lab, part, title] = ["a_1A::t", "a", "1A", ""].map(str::to_owned);
+        let mut record =
+            RunRecord::new(Record::new(&About { test, lab, part, title, points: 1 }, Seed(1)));
+        let [title, expected, observed, hint, rerun] = ["", "", "", "place", ""].map(str::to_owned);
+        record.report = Some(Report { title, expected, observed, hint, rerun });
+        record.verdict = Verdict::Panic;
+        record.conclude([]);
+
+        let findings = findings_of(&mut Editor, &mut record, None);
+        record.conclude(findings.into_iter().chain([Finding::new(Source::Place, "callers")]));
+        let text = record.render(RenderOptions::default()).conclusion;
+        assert!(
+            text.contains("hint       place edited\n             callers\n  earlier"),
+            "{text}"
+        );
+    }
 }

@@ -195,6 +195,8 @@ impl TestCase {
             && let Some(progress) = happened::progress(&recording, self.test.kit.protocol())
         {
             record.details.progress = happened::lines(&progress.steps);
+            let is_routine = |n: &usize| progress.steps[*n].weight > happened::Weight::Decisive;
+            record.details.routine_steps = (0..progress.steps.len()).filter(is_routine).collect();
             findings.extend(progress.finding);
         }
 
