@@ -176,8 +176,12 @@ impl Table {
         }
         if self.columns.iter().any(|(column, n)| column.identifies() && !is_recent(&self.keys[*n]))
         {
+            // Beside a name, a number renames nobody.
+            let has_name = self.columns.iter().any(|(column, n)| {
+                matches!(column, Column::Student | Column::LastName) && !is_recent(&self.keys[*n])
+            });
             for (column, n) in &mut self.columns {
-                if is_recent(&self.keys[*n]) && *column != Column::Number {
+                if is_recent(&self.keys[*n]) && !(has_name && *column == Column::Number) {
                     *column = Column::Likeness;
                 }
             }

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use grade::workspace;
 
 use super::Course;
-use crate::common::{containing, graded, read_grade, sources};
+use crate::common::{command, containing, graded, read_grade, sources, text};
 
 #[test]
 #[ignore = "make e2e"]
@@ -202,6 +202,8 @@ fn results_name_the_release_of_their_tests() {
     fs::write(&file, "2001.2\n").unwrap();
     assert!(course.run("--out=out", 2).contains("which used raftlab 2001.1; go back"));
     course.run("--out=new", 0);
-    let said = graded(&course.0, &["diff", "out", "new"]);
-    assert!(said.ends_with("raftlab 2001.1 -> raftlab 2001.2\nthe same grades\n"), "{said}");
+    let diff = ["diff", "out", "new"];
+    assert_eq!(graded(&course.0, &diff), "the same grades\n");
+    let said = text(&command(&course.0, &diff).output().unwrap().stderr);
+    assert!(said.ends_with("raftlab 2001.1 -> raftlab 2001.2\n"), "{said}");
 }

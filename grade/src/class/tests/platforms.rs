@@ -385,7 +385,14 @@ fn a_file_belongs_to_the_only_student_whose_number_it_contains() {
 fn a_number_does_not_decide_if_the_name_suggests_another_author() {
     let roster =
         "sid,name,login,group\n7001,王伟,ww,\n7002,王伟东,wd,T1\n20261125,\"Ray, Bob\",bray,T1";
-    for name in ["7001_Bob_Ray", "bray-7001", "7001-王伟东", "7001-王伟-bray", "T1-7002"] {
+    for name in [
+        "7001_Bob_Ray",
+        "bray-7001",
+        "7001-王伟东",
+        "7001-王伟-bray",
+        "T1-7002",
+        "7002-王伟东-王伟",
+    ] {
         assert_eq!(students(&[&format!("{name}.zip")], roster), format!("{name}={name}"));
     }
     assert_eq!(students(&["7002-王伟东.zip"], roster), "王伟东=7002-王伟东");
@@ -398,4 +405,5 @@ fn a_newly_accepted_header_does_not_rename_students() {
     for header in ["用户名", "学生姓名"] {
         assert_eq!(students(&["lin.zip"], &format!("学号,{header}\n7001,lin")), "7001=lin");
     }
+    assert_eq!(students(&["x-7001.zip"], "id,Student No\n5,7001"), "5=x-7001");
 }
