@@ -71,7 +71,8 @@ impl<'a> Trail<'a> {
         let is_direct = attempts.iter().any(|attempt| attempt.is_direct);
         let name =
             if is_direct { verb.to_owned() } else { format!("{}'s {verb}", operation.client) };
-        let first = group.run.calls.first().map(|call| call.request.sent);
+        let runs = subject.run.groups.iter().map(|group| &group.run).chain([subject.run]);
+        let first = runs.filter_map(|run| Some(run.calls.first()?.request.sent)).min();
         let is_whole = !subject.is_partial() || first.is_some_and(|first| first < operation.from);
         let gap = format!("{name} begins; its first steps were not recorded");
         let steps =

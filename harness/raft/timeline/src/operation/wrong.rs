@@ -41,15 +41,33 @@ const NO_EFFECT: &str = "the apply loop: Raft delivered the write before this re
 pub(super) fn judge(trail: &mut Trail<'_>) -> Option<Finding> {
     let write = missed_write(trail);
     // If a write was acknowledged but never committed, the mistake is in its own steps.
-    let has_entries = trail.subject.run.operations.iter().any(|op| !op.entries.is_empty());
-    let lost = write.filter(|write| has_entries && write.entries.is_empty());
+    let lost = write.filter(|write| is_uncommitted(trail, write));
     if let Some(mut lost) = lost.and_then(|write| trail.other(write))
         && let Some(finding) = find_step(&mut lost, None)
     {
         trail.steps = lost.steps;
-        return Some(finding);
+        return Some(Finding { is_conclusive: false, ..finding });
     }
     find_step(trail, write)
+}
+
+/// Returns `true` if a write has no entry, although its entry would have been recognized.
+fn is_uncommitted(trail: &Trail<'_>, write: &Operation) -> bool {
+    let operations = &trail.subject.run.operations;
+    let overlaps =
+        |op: &&Operation| op.to.is_none_or(|to| write.from <= to) && Some(op.from) <= write.to;
+    // Entries are recognized by their keys and values, so concurrent writes of similar values may be confused.
+    let resembles = |op: &&Operation| {
+        op.key == write.key
+            && op
+                .value
+                .as_ref()
+                .zip(write.value.as_ref())
+                .is_some_and(|(other, own)| shows(other, write) || shows(own, op))
+    };
+    write.entries.is_empty()
+        && operations.iter().any(|op| !op.entries.is_empty())
+        && operations.iter().filter(overlaps).filter(resembles).count() == 1
 }
 
 fn find_step<'a>(trail: &mut Trail<'a>, write: Option<&'a Operation>) -> Option<Finding> {
@@ -100,6 +118,13 @@ fn find_step<'a>(trail: &mut Trail<'a>, write: Option<&'a Operation>) -> Option<
     let is_anothers =
         |entry: Delivery| trail.subject.run.operations.iter().any(|op| entry.is_of(op));
     let is_unawaited = appended.is_some() && meanwhile().filter_map(Delivery::of).all(is_anothers);
+    // An entry of unknown origin, such as a batch, may hold an earlier attempt.
+    let is_new = || {
+        trail
+            .deliveries(server)
+            .filter(|entry| (operation.from..=arrived).contains(&entry.at))
+            .all(is_anothers)
+    };
     let is_skipped = is_unlogged && !operation.reads && answer.meaning != Meaning::Rejection;
     // A long result is recorded only in part.
     let result = operation.answer.as_deref().filter(|result| !result.contains("..."));
@@ -121,7 +146,7 @@ fn find_step<'a>(trail: &mut Trail<'a>, write: Option<&'a Operation>) -> Option<
         _ if is_altered && operation.reads => sure(OWN_RESULT, operation.client.clone(), end),
         None if has_newer_term && !is_unlogged => sure_of_server(OTHER_ENTRY),
         None if is_unawaited => sure_of_server(TOO_EARLY),
-        None if is_skipped && trail.is_whole && trail.commit().is_none() => {
+        None if is_skipped && trail.is_whole && trail.commit().is_none() && is_new() => {
             sure_of_server(NOT_STARTED)
         }
         _ => of_write.map(|(at, rule)| suspect(peer.clone(), at, &rule)),
