@@ -50,7 +50,9 @@ impl<'p> Numbers<'p> {
         let (mut numbered, mut names, mut members) = (BTreeMap::new(), Vec::new(), Vec::new());
         for span in phrases(&name) {
             let phrase = &name[span.clone()];
-            let owners = self.by_number.get(phrase).into_iter().flatten();
+            let date = name.get(span.start..span.start + "2026-11-25".len());
+            let is_year = phrase.len() == 4 && date.is_some_and(|date| is_date(&key(date)));
+            let owners = self.by_number.get(phrase).filter(|_| !is_year).into_iter().flatten();
             numbered.extend(owners.map(|owner| (owner, phrase)));
             names.extend(self.by_name.get(&key(phrase)).map(|bearers| (span, bearers)));
             members.extend(self.by_group.get(&key(phrase)).into_iter().flatten());

@@ -395,6 +395,7 @@ fn a_number_does_not_decide_if_the_name_suggests_another_author() {
     ] {
         assert_eq!(students(&[&format!("{name}.zip")], roster), format!("{name}={name}"));
     }
+    assert_eq!(students(&["2025-2026-11-25.zip"], "sid\n2025\n2026"), "2025=2025-2026-11-25");
     assert_eq!(students(&["7002-王伟东.zip"], roster), "王伟东=7002-王伟东");
     assert_eq!(students(&["x-20261125.zip"], roster), "Ray, Bob=x-20261125");
     assert!(students(&["bray.zip", "x-20261125.zip"], roster).contains("x-20261125=x-20261125"));
