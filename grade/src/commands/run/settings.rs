@@ -221,3 +221,30 @@ fn used_sources(workspace: &Files, labs: &Labs) -> String {
     let files = workspace.iter().filter(|(path, _)| matters(Path::new(path)));
     hash::of_parts(files.flat_map(|(path, contents)| [path.as_bytes(), contents]))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::commit;
+
+    #[test]
+    fn a_commit_is_described_with_the_files_that_it_lacks() {
+        let root = tempfile::tempdir().unwrap();
+        let folder = testkit::Folder(root.path().to_owned());
+        assert_eq!(commit(&folder.0), None);
+
+        folder.write(".gitignore", "target/\nhidden.rs\n");
+        folder.write("target/built", "");
+        folder.write("lab.rs", "");
+        let git = "git -c user.name=Staff -c user.email=staff@example.org -c commit.gpgSign=false";
+        folder.ok(&format!("git init -q && git add -A && {git} commit -qm Start"));
+        let hash = &folder.ok("git rev-parse HEAD").0[..8];
+        assert_eq!(commit(&folder.0).unwrap(), hash);
+        assert_eq!(commit(&folder.0.join("target")), None);
+
+        folder.ok("echo >> lab.rs && touch new.rs hidden.rs");
+        let expected = format!("{hash} with uncommitted files (lab.rs, new.rs, hidden.rs)");
+        assert_eq!(commit(&folder.0).unwrap(), expected);
+        folder.ok("touch other.rs");
+        assert!(commit(&folder.0).unwrap().ends_with("(lab.rs, new.rs, other.rs, ...)"));
+    }
+}
