@@ -20,7 +20,7 @@ jobs:
           - lint portability wine
           - determinism seeds browser
           - solutions mutants
-          - book handout
+          - book
     env:
       CARGO_INCREMENTAL: "0"
     steps:

@@ -39,6 +39,7 @@ jobs:
           - dead-faults
           - book-commands
           - attacks
+          - handout
           - newcomer
           - install
           - newest-rust

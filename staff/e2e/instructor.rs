@@ -77,7 +77,8 @@ fn a_graded_failure_is_reproduced_in_the_handout() {
     home.ok(&format!("rm -rf graded && {GRADE} {CLASS}"));
     let feedback = check_grades(&home);
 
-    home.ok("rm -rf handout && make -C staff handout GRADE=../grade DIR=../handout LABS=3,4,6");
+    home.ok("rm -rf handout");
+    home.ok("make -C staff handout GRADE=../grade DIR=../handout LABS=1,2,3,4,4CD,5,6");
     // The handout was checked in the staff's build folder.
     let student =
         |command: &str| format!("cd handout && CARGO_TARGET_DIR=../staff/target {command}");
