@@ -156,7 +156,8 @@ fn a_test_from_another_crates_macro_is_not_lost() {
     let table =
         "#[test_case::test_case(3)]\nfn in_a_table(servers: u8) { assert_eq!(servers, 5); }";
     lab.staff.append("counter/lab/main.rs", table).keep();
-    lab.staff.ok("cargo add --package counter-lab --dev test-case@3");
+    // A later version enables more features of the harness's `syn`, which rebuilds everything.
+    lab.staff.ok("cargo add --package counter-lab --dev test-case{,-core,-macros}@=3.3.1");
     for filter in ["", "in_a_table"] {
         let output = lab.staff.fails(&format!("cargo test -p counter-lab {filter}"));
         output.has("`in_a_table` cannot run").has("#[test]");
