@@ -149,8 +149,21 @@ impl Examiner<'_> {
             bail!("{}; its last output was {:?}", end.words(&limits), clip(last_line, 300));
         };
         let mut again: RunRecord = serde_json::from_str(last)?;
-        if !repeats(failed, &again, binary.is_readable()) {
+        // The record of a shrunk run keeps the original run's trace. A readable binary can load its own debug symbols,
+        // which the graded one could not, so it may know a better place for the signature.
+        let is_same = (&again.trace, again.verdict) == (&failed.trace, failed.verdict)
+            && (binary.is_readable() || again.signature == failed.signature);
+        if again.report.is_none() || !is_same || again.does_not_repeat.is_some() {
             return Ok(None);
+        }
+
+        // The trace does not cover a panic's message, which may depend on the process. Quote the one that was graded,
+        // unless the report describes a shrunk run.
+        if failed.verdict == Verdict::Panic
+            && again.shrunk.is_none()
+            && let (Some(graded), Some(report)) = (&failed.report, &mut again.base.report)
+        {
+            report.observed.clone_from(&graded.observed);
         }
 
         let mut written = Files::new();
@@ -177,21 +190,6 @@ impl Examiner<'_> {
         let text = labworkspace::links::with_handout_paths((conclusion + &evidence).trim_end());
         Ok(Some((text, written)))
     }
-}
-
-/// Returns `true` if `again` is the same failure as `graded`.
-///
-/// A readable binary can load its own debug symbols, which the graded one could not. They may give the signature and the
-/// message a better source location.
-fn repeats(graded: &RunRecord, again: &RunRecord, is_readable: bool) -> bool {
-    let (Some(first), Some(second)) = (&graded.report, &again.report) else { return false };
-    // The trace does not cover a panic's message. A shrunk run has its own message, but the original run's trace.
-    let has_same_message = again.verdict != Verdict::Panic
-        || again.shrunk.is_some()
-        || first.observed.lines().next() == second.observed.lines().next();
-    again.does_not_repeat.is_none()
-        && (&again.trace, again.verdict) == (&graded.trace, graded.verdict)
-        && (is_readable || again.signature == graded.signature && has_same_message)
 }
 
 /// Returns `true` if a run may have hit a resource limit: its process died, or there was no room for another task's
