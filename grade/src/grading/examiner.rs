@@ -158,10 +158,11 @@ impl Examiner<'_> {
         }
 
         // The trace does not cover a panic's message, which may depend on the process. Quote the one that was graded,
-        // unless the report describes a shrunk run.
+        // unless the report describes a shrunk run, or only adds the panic's location in a library.
         if failed.verdict == Verdict::Panic
             && again.shrunk.is_none()
             && let (Some(graded), Some(report)) = (&failed.report, &mut again.base.report)
+            && !report.observed.starts_with(&graded.observed)
         {
             report.observed.clone_from(&graded.observed);
         }
