@@ -36,6 +36,16 @@ pub fn is_in_crates(path: &str, folders: &[&str]) -> bool {
     folders.iter().filter(|folder| folder.bytes().next() == path.bytes().next()).any(is_in)
 }
 
+/// Strips everything before the solution's crate from a backtrace's path. The grader builds a solution in one folder
+/// and runs it in another, so the path may still include the build folder.
+pub fn without_build_folder<'a>(path: &'a str, solution: &[&str]) -> &'a str {
+    if !path.starts_with('/') && !path.starts_with("target/") {
+        return path;
+    }
+    let mut tails = path.rmatch_indices('/').map(|(slash, _)| &path[slash + 1..]);
+    tails.find(|tail| is_in_crates(tail, solution)).unwrap_or(path)
+}
+
 /// Like `str::contains`, but treats `\` and `/` as equal. Does not allocate.
 fn contains_slashed(path: &str, part: &str) -> bool {
     let slashed = |byte: u8| if byte == b'\\' { b'/' } else { byte };

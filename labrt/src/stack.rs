@@ -9,7 +9,7 @@ use std::env;
 use std::path::Path;
 
 use crate::blame::is_in_workspace;
-use crate::place::{is_in_crates, with_slashes};
+use crate::place::{is_in_crates, with_slashes, without_build_folder};
 
 /// The maximum number of callers that a report lists. Only recursive code has a deeper call stack.
 const MAX_CALLERS: usize = 40;
@@ -59,15 +59,8 @@ fn parse(frame: &str) -> Option<(&str, &str, Option<&str>)> {
 /// except for those in the harness.
 pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<String> {
     let mut frames = frames_of_lab_code(backtrace);
-    // The grader builds a solution in one folder and runs it in another, so a path may still include the build folder.
-    // Strip everything before the solution's crate.
-    for (_, at) in
-        frames.iter_mut().filter(|(_, at)| at.starts_with('/') || at.starts_with("target/"))
-    {
-        let mut starts = at.rmatch_indices('/').map(|(slash, _)| slash + 1);
-        if let Some(start) = starts.find(|start| is_in_crates(&at[*start..], solution)) {
-            at.drain(..start);
-        }
+    for (_, at) in &mut frames {
+        *at = without_build_folder(at, solution).to_owned();
     }
     frames.retain(|(_, at)| match solution {
         [] => is_in_workspace(at) && !at.starts_with("harness/"),

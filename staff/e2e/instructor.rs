@@ -157,6 +157,29 @@ fn a_panic_has_the_same_stack_in_the_feedback_as_in_a_terminal() {
 
 #[test]
 #[ignore = "end to end"]
+fn a_panic_is_explained_even_if_its_rerun_words_it_differently() {
+    let home = course();
+    home.ok("rm -rf graded panics");
+    let handler = ") -> AppendEntriesReply {";
+    for (name, bug) in [
+        ("address", r#"assert!(args.term.0 == 0, "at {:p}", &args);"#),
+        ("library", "let _ = std::time::Duration::ZERO - std::time::Duration::MAX;"),
+    ] {
+        let raft = format!("panics/{name}/raft");
+        home.ok(&format!("mkdir -p {raft} && cp -r staff/raft/src {raft}"));
+        home.join(&raft).replace("src/replication.rs", handler, &[handler, bug].concat()).keep();
+    }
+    // The exit code would be 1 if a failure did not repeat.
+    home.ok(&format!(
+        "{GRADE} panics/* --tests raft_3B::basic_agree --policy grade.toml --secret e2e --out graded"
+    ));
+    let report = |name| Output(home.read(&format!("graded/{name}/feedback/report.txt")));
+    report("address").has("at 0x").has("in on_append_entries");
+    report("library").has("hint raft/src/replication.rs:").has("time.rs:").lacks("target/work");
+}
+
+#[test]
+#[ignore = "end to end"]
 fn a_second_test_binary_runs_and_stays_private() {
     let home = course();
     let staff = home.join("staff");

@@ -1,7 +1,7 @@
 //! Builds reports for failures that do not come from the tester's checks, such as panics, deadlocks and timeouts.
 
 use labrt::blame::{Panic, Stall, is_in_workspace};
-use labrt::place::is_in_crates;
+use labrt::place::{is_in_crates, without_build_folder};
 use labrt::sim::{self, FailureKind, TaskInfo};
 use labrt::time::Duration;
 use labworld::names::is_client;
@@ -192,7 +192,8 @@ fn outside_a_lab(end: &sim::Failure) -> Failure {
 
 /// If a library panicked in a call from the solution, returns the line of that call.
 pub(super) fn own_caller<'a>(panic: &'a Panic, solution: &[&str]) -> Option<&'a str> {
-    panic.caller.as_deref().filter(|caller| is_in_crates(caller, solution))
+    let caller = without_build_folder(panic.caller.as_deref()?, solution);
+    is_in_crates(caller, solution).then_some(caller)
 }
 
 fn panicked(
