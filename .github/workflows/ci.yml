@@ -37,7 +37,7 @@ jobs:
       - name: Tools that are installed
         run: sudo apt-get update -qq && sudo apt-get install -y -qq gdb strace shellcheck mypy pyflakes3
       - if: contains(matrix.stages, 'wine')
-        run: sudo apt-get install -y -qq --no-install-recommends wine wine64 gcc-mingw-w64-x86-64-win32
+        run: sudo apt-get install -y -qq --no-install-recommends wine wine64 wine64-preloader gcc-mingw-w64-x86-64-win32
       - run: .ci/run ${{ matrix.stages }}
   # What students and instructors run on a Mac. The sandbox there has only resource limits.
   macos:
