@@ -105,8 +105,8 @@ pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     Panic { message, place, caller, backtrace }
 }
 
-/// Returns the `file:line` of a backtrace's innermost workspace frame. Frames without a line number are skipped.
+/// Returns the `file:line` of a backtrace's innermost workspace frame, or only its file if the line was optimized out.
 pub(crate) fn caller(backtrace: &Backtrace) -> Option<String> {
     let mut places = frames_of_lab_code(backtrace).into_iter().map(|(_function, place)| place);
-    places.find(|place| is_in_workspace(place) && place.ends_with(|c: char| c.is_ascii_digit()))
+    places.find(|place| is_in_workspace(place))
 }

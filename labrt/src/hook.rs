@@ -28,7 +28,7 @@ pub struct Panic {
     /// The source line, as `file:line`.
     pub place: Option<String>,
     /// If `place` is in std or a third-party crate, the innermost calling line in the workspace. It is known only if
-    /// the binary has line numbers.
+    /// the binary has line numbers. If the line was optimized out, this is only its file.
     pub caller: Option<String>,
     /// The backtrace, whose symbols are resolved only if needed. This is `None` for a panic raised by a failed harness
     /// check.

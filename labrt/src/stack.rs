@@ -71,6 +71,7 @@ pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<
 
 fn describe(place: &str, frames: &[(String, String)]) -> Vec<String> {
     let has_line = |at: &str| at.ends_with(|c: char| c.is_ascii_digit());
+    let remark = |at: &str| if has_line(at) { "" } else { " (line optimized out)" };
     let mut frames: Vec<_> = frames.iter().map(|(name, at)| (short_name(name), &**at)).collect();
     // Merge duplicate frames. They come from recursion, or from a closure and its enclosing function being on the same
     // line. Keep the outer frame, because it has the more useful name.
@@ -81,15 +82,17 @@ fn describe(place: &str, frames: &[(String, String)]) -> Vec<String> {
     let mut lines = Vec::new();
     // Skip the frames deeper than the reported location, which belong to `#[track_caller]` functions.
     if let Some(own) = frames.iter().position(|(_, at)| *at == place) {
-        lines.push(format!("in {}", frames[own].0));
+        lines.push(format!("in {}{}", frames[own].0, remark(place)));
         frames.drain(..=own);
     } else if frames.first().is_some_and(|(_, at)| !has_line(at) && is_in_workspace(place)) {
         lines.push(format!("in {}, or in a function that it calls", frames.remove(0).0));
     }
-    lines.extend(frames.iter().take(MAX_CALLERS).map(|(name, at)| {
-        let remark = if has_line(at) { "" } else { " (line optimized out)" };
-        format!("called from {name} at {at}{remark}")
-    }));
+    lines.extend(
+        frames
+            .iter()
+            .take(MAX_CALLERS)
+            .map(|(name, at)| format!("called from {name} at {at}{}", remark(at))),
+    );
     if frames.len() > MAX_CALLERS {
         lines.push("... (RUST_BACKTRACE=1 prints all callers)".to_owned());
     }
@@ -139,6 +142,7 @@ mod tests {
             "called from send at b.rs:8",
         ];
         assert_eq!(described("a.rs:4", &frames), expected);
+        assert_eq!(described("a.rs", &frames)[..2], ["in at (line optimized out)", expected[1]]);
     }
 
     #[test]

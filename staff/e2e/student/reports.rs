@@ -312,6 +312,20 @@ let replied = match request {";
 
 #[test]
 #[ignore = "end to end"]
+fn a_librarys_panic_is_reported_in_its_caller_even_without_a_line() {
+    // The optimizer merges the two panics.
+    let subtractions = "let ms = std::time::Duration::from_millis;
+        let first = ms(self.current_term.0) - ms(args.term.0);
+        let second = ms(args.term.0) - ms(7);
+        std::hint::black_box((first, second));";
+    let labs = my_labs();
+    let _bug = on_request_vote(&labs, subtractions);
+    labs.fails("cargo test raft_3A::initial_election -- LAB_SHRINK=no")
+        .has("hint raft/src/election.rs in on_request_vote (line optimized out)");
+}
+
+#[test]
+#[ignore = "end to end"]
 fn a_debugger_stops_at_a_panic_and_after_a_reply_is_assigned() {
     let labs = my_labs();
     let _bug = on_request_vote(&labs, MERGED_CALLS);
