@@ -106,7 +106,7 @@ pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
 }
 
 /// Returns the `file:line` of a backtrace's innermost workspace frame, or only its file if the line was optimized out.
-pub(crate) fn caller(backtrace: &Backtrace) -> Option<String> {
+fn caller(backtrace: &Backtrace) -> Option<String> {
     let mut places = frames_of_lab_code(backtrace).into_iter().map(|(_function, place)| place);
     places.find(|place| is_in_workspace(place))
 }

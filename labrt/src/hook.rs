@@ -17,7 +17,7 @@ use crate::mode::{Mode, mode};
 use crate::outcome::{TaskInfo, seconds};
 use crate::place::file_line;
 use crate::real;
-use crate::stack::{call_stack, frames_of_lab_code};
+use crate::stack::{call_site, call_stack, frames_of_lab_code};
 
 /// The details of a panic, as recorded by the panic hook.
 #[derive(Debug, Clone, Default)]
@@ -46,8 +46,9 @@ impl Panic {
     }
 
     pub(crate) fn message_with_caller(&self) -> String {
-        let caller = self.caller.as_ref().map(|caller| format!(", in a call at {caller}"));
-        self.message.clone() + &caller.unwrap_or_default()
+        let Some(caller) = &self.caller else { return self.message.clone() };
+        let site = self.backtrace.as_ref().and_then(|stack| call_site(&frames_of_lab_code(stack)));
+        format!("{}, in a call at {}", self.message, site.as_ref().unwrap_or(caller))
     }
 }
 

@@ -69,8 +69,23 @@ pub fn call_stack(backtrace: &Backtrace, place: &str, solution: &[&str]) -> Vec<
     describe(place, &frames)
 }
 
+/// Locates the innermost workspace frame, for a message that has no call stack below it. If that frame has lost its
+/// line, the result also names the function and the nearest caller that has a line.
+pub(crate) fn call_site(frames: &[(String, String)]) -> Option<String> {
+    let mut frames = frames.iter().filter(|(_, at)| is_in_workspace(at));
+    let (name, at) = frames.next()?;
+    if has_line(at) {
+        return Some(at.clone());
+    }
+    let outer = frames.find(|(_, at)| has_line(at)).map(|(_, at)| format!(", reached from {at}"));
+    Some(format!("{at} (in {}{})", short_name(name), outer.unwrap_or_default()))
+}
+
+fn has_line(place: &str) -> bool {
+    place.ends_with(|c: char| c.is_ascii_digit())
+}
+
 fn describe(place: &str, frames: &[(String, String)]) -> Vec<String> {
-    let has_line = |at: &str| at.ends_with(|c: char| c.is_ascii_digit());
     let remark = |at: &str| if has_line(at) { "" } else { " (line optimized out)" };
     let mut frames: Vec<_> = frames.iter().map(|(name, at)| (short_name(name), &**at)).collect();
     // Merge duplicate frames. They come from recursion, or from a closure and its enclosing function being on the same
@@ -87,12 +102,9 @@ fn describe(place: &str, frames: &[(String, String)]) -> Vec<String> {
     } else if frames.first().is_some_and(|(_, at)| !has_line(at) && is_in_workspace(place)) {
         lines.push(format!("in {}, or in a function that it calls", frames.remove(0).0));
     }
-    lines.extend(
-        frames
-            .iter()
-            .take(MAX_CALLERS)
-            .map(|(name, at)| format!("called from {name} at {at}{}", remark(at))),
-    );
+    for (name, at) in frames.iter().take(MAX_CALLERS) {
+        lines.push(format!("called from {name} at {at}{}", remark(at)));
+    }
     if frames.len() > MAX_CALLERS {
         lines.push("... (RUST_BACKTRACE=1 prints all callers)".to_owned());
     }
@@ -143,6 +155,11 @@ mod tests {
         ];
         assert_eq!(described("a.rs:4", &frames), expected);
         assert_eq!(described("a.rs", &frames)[..2], ["in at (line optimized out)", expected[1]]);
+
+        let frames = frames.map(|(name, at)| (name.to_owned(), at.to_owned()));
+        assert_eq!(call_site(&frames).unwrap(), "a.rs (in at, reached from b.rs:8)");
+        assert_eq!(call_site(&frames[1..2]).unwrap(), "a.rs (in on_reply)");
+        assert_eq!(call_site(&frames[2..]).unwrap(), "b.rs:8");
     }
 
     #[test]

@@ -16,10 +16,11 @@ use parking_lot::Mutex;
 
 use self::gauge::Gauge;
 pub(crate) use self::gauge::cpu_time;
-use crate::blame::{self, Stall};
+use crate::blame::Stall;
 use crate::budget::heap::Refused;
 use crate::place::file_line;
 use crate::sim::{Failure, FailureKind, TaskInfo};
+use crate::stack::{call_site, frames_of_lab_code};
 
 /// State that the simulation's thread shares with the watchdog.
 #[derive(Default)]
@@ -268,7 +269,8 @@ impl Watchdog {
             self.progress.refused.get()
         {
             stall = Some(Stall::OutOfMemory);
-            let place = blame::caller(backtrace).map_or(since, |place| format!("at {place}"));
+            let place = call_site(&frames_of_lab_code(backtrace))
+                .map_or(since, |place| format!("at {place}"));
             let ceiling = ceiling >> 20;
             format!(
                 "has taken the run beyond {ceiling} MiB of memory by allocating {bytes} bytes {place}"
