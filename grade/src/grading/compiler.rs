@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::atomic::AtomicBool;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -65,6 +66,22 @@ impl Compiler {
 
     /// Runs cargo in the workspace at `root`, with write access to `target` only.
     pub(crate) fn cargo(
+        &self,
+        arguments: &[impl AsRef<OsStr>],
+        root: &Path,
+        stop: &AtomicBool,
+    ) -> Result<Output> {
+        let output = self.cargo_once(arguments, root, stop)?;
+        if output.status.success() || !output.stdout.is_empty() {
+            return Ok(output);
+        }
+        // Cargo failed before compiling anything. It cannot take its lock on the registry's index in the sandbox, so it
+        // may have read a file that another cargo was rewriting.
+        thread::sleep(Duration::from_secs(1));
+        self.cargo_once(arguments, root, stop)
+    }
+
+    fn cargo_once(
         &self,
         arguments: &[impl AsRef<OsStr>],
         root: &Path,

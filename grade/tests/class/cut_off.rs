@@ -206,3 +206,18 @@ fn a_signal_ends_the_first_build() {
     assert!(ended(run, 1).contains("stopped while building"));
     assert!(!course.0.join("finished").exists());
 }
+
+#[test]
+fn a_build_survives_another_cargo_updating_the_index() {
+    let course = Course::new("class-index", "", 1);
+    // As above, this script stands in for cargo. Its first call in each sandbox fails.
+    let script = format!(
+        r#"case "$*" in *--frozen*) mkdir target/tried && echo 'error: no matching package' >&2 && exit 101; esac
+        exec '{}' test "$@""#,
+        env!("CARGO")
+    );
+    fs::write(course.0.join("toy/test"), script).unwrap();
+    let mut run = course.command("--out=out");
+    run.env("CARGO", "sh");
+    ended(run, 0);
+}
