@@ -1,5 +1,6 @@
 //! Tests of the timeline's recorder: it does not change a run, and it misses nothing.
 
+use std::fs::File;
 use std::process::Output;
 
 use labrunner::Record;
@@ -12,10 +13,9 @@ use crate::child::{self, GRADED, root};
 
 /// Runs one graded test, or one of this binary. Returns its output, its record, and its timeline if there is one.
 fn recorded(test: &str, variables: &[(&str, &str)]) -> (Output, Record, Option<Run>) {
-    // Runs of the same graded test write and remove the same page.
-    #[expect(clippy::disallowed_types, reason = "this is outside the simulation")]
-    static ONE_AT_A_TIME: std::sync::Mutex<()> = std::sync::Mutex::new(());
-    let _turn = ONE_AT_A_TIME.lock();
+    // Runs of the same graded test write and remove the same page, and each test here has its own process.
+    let turn = File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/recorder.lock")).unwrap();
+    turn.lock().unwrap();
     let scratch = tempfile::tempdir().unwrap();
     let records = scratch.path().join("records.jsonl");
     let mut command = if test.starts_with("recorder::") {
