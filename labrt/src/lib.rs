@@ -116,6 +116,7 @@ mod real;
 mod scheduler;
 pub mod sim;
 mod stack;
+mod stall;
 pub mod sync;
 mod task;
 pub mod thread;

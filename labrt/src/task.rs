@@ -16,6 +16,7 @@ use crate::mode::{Mode, mode};
 use crate::node::Killed;
 use crate::observe::{self, ObserveError};
 use crate::real;
+use crate::stall;
 use crate::time::Instant;
 
 /// The panic payload of a killed task.
@@ -156,11 +157,15 @@ pub(crate) fn preempt() {
 
 fn reschedule(voluntary: bool) {
     observe::abort_if_observing();
-    if must_not_block() {
-        return;
+    if !must_not_block() {
+        suspend_unless_killed(|kernel| kernel.begin_yield(voluntary));
     }
-    let yields = kernel::with(|kernel| kernel.begin_yield(voluntary));
-    if !yields || backend::suspend() == Signal::Kill {
+}
+
+/// Suspends the running task. `begin` arranges for it to run again, or returns `false` if it has been killed.
+#[inline(always)]
+pub(crate) fn suspend_unless_killed(begin: impl FnOnce(&mut Kernel) -> bool) {
+    if !kernel::with(begin) || backend::suspend() == Signal::Kill {
         or_unwind(check_killed());
     }
 }
@@ -185,6 +190,7 @@ fn interrupt(interruption: Interruption) {
     match interruption {
         Interruption::Polls => end_this_task(),
         Interruption::Preempted => preempt(),
+        Interruption::Stall(micros) => stall::offer(micros, Some(Location::caller())),
         Interruption::Gap => {}
     }
     if kernel::with(|kernel| kernel.gap_hook.is_some()) {

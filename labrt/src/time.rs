@@ -38,6 +38,13 @@ pub fn sleep_until(deadline: Instant) {
     debugger::point();
 }
 
+/// Like [`Instant::now`], but returns `None` on a thread that is outside any run, and does not count as polling.
+#[doc(hidden)]
+pub fn try_now() -> Option<Instant> {
+    let now = || Instant { nanos: ask(real::local_now, |kernel| kernel.local_now()) };
+    (mode() != Mode::Outside).then(now)
+}
+
 /// A point in time on a node's clock, like [`std::time::Instant`].
 ///
 /// ```

@@ -105,7 +105,7 @@ impl Kernel {
         taken_at: &'static Location<'static>,
     ) -> bool {
         let is_undisturbed = self.calls < MAX_OPERATIONS
-            && self.gap_hook.is_none()
+            && !self.is_watching_locks()
             && !self.chooser.may_preempt(&self.queue)
             && self.held.len() < self.held.capacity();
         if is_undisturbed {
@@ -120,13 +120,13 @@ impl Kernel {
     pub(crate) fn release(&mut self, lock: Key) {
         let Some(slot) = self.current else { return };
         let is_it = |held: &mut Held| (held.slot, held.lock) == (slot, lock);
-        if self.gap_hook.is_some() || self.held.pop_if(is_it).is_none() {
+        if self.is_watching_locks() || self.held.pop_if(is_it).is_none() {
             self.release_any(slot, lock);
         }
     }
 
     /// The slow path of [`release`](Self::release). It is used if locks are released out of order, or if the harness
-    /// has installed a hook to preempt tasks between critical sections (`gap_hook`).
+    /// may interrupt tasks between critical sections.
     #[cold]
     fn release_any(&mut self, slot: u32, lock: Key) {
         let place = self.held.iter().rposition(|held| (held.slot, held.lock) == (slot, lock));

@@ -14,6 +14,7 @@ mod diagnose;
 mod locks;
 mod nodes;
 mod schedule;
+mod stalls;
 mod tasks;
 mod timers;
 mod trace;
@@ -43,6 +44,7 @@ use crate::watchdog::Progress;
 pub(crate) use clock::{Rate, to_nanos};
 pub(crate) use locks::{Access, Users};
 pub(crate) use nodes::{MAIN_NODE, NodeId};
+pub(crate) use stalls::Stalls;
 pub(crate) use tasks::{State, Task, TaskRef, Waiting};
 pub(crate) use timers::EventFn;
 pub(crate) use trace::{Trace, TraceStep, TraceWhat};
@@ -131,6 +133,8 @@ pub(crate) enum Interruption {
     Polls,
     /// The scheduler has decided to preempt the task.
     Preempted,
+    /// The task may [stall](crate::stall) for this many microseconds.
+    Stall(u32),
     /// A [`gap`] hook is installed, and must be called if this operation ends a gap between two critical sections.
     Gap,
 }
@@ -187,6 +191,7 @@ pub(crate) struct Kernel {
     /// added last for its message type; see `channel/tap.rs`.
     pub(crate) taps: Vec<Box<dyn Any + Send>>,
     pub(crate) gap_hook: Option<gap::Hook>,
+    pub(crate) stalls: Option<Box<Stalls>>,
     pub(crate) locals: Locals,
     /// The folders of the solution's crates. Code in these folders must not call functions that are reserved for the
     /// harness; see `guard.rs`.
@@ -242,6 +247,7 @@ impl Kernel {
             waitables: 0,
             taps: Vec::new(),
             gap_hook: None,
+            stalls: None,
             locals: Locals::new(),
             solution: &[],
             seeds_std_hashers: false,
@@ -429,11 +435,22 @@ impl Kernel {
     /// Like [`interruption`](Self::interruption), but does not count an operation.
     #[inline(always)]
     pub(crate) fn preemption_or_gap(&mut self) -> Option<Interruption> {
+        // Preemption is drawn first, so that a run in which every stall is omitted equals one without stalls.
         if self.preempts() {
             Some(Interruption::Preempted)
+        } else if self.stalls.is_some()
+            && let Some(micros) = self.draw_stall()
+        {
+            Some(Interruption::Stall(micros))
         } else {
             self.gap_hook.as_ref().map(|_| Interruption::Gap)
         }
+    }
+
+    /// Returns `true` if the harness may interrupt a task at any lock operation, and needs to know where it is.
+    #[inline(always)]
+    fn is_watching_locks(&self) -> bool {
+        self.gap_hook.is_some() || self.stalls.is_some()
     }
 
     /// Returns `true` if another task should run before the next operation of the running task.

@@ -128,6 +128,7 @@ impl Kernel {
     pub(crate) fn dequeue(&mut self, slot: u32) {
         match self.tasks[slot as usize].state {
             State::Ready => {
+                self.tasks[slot as usize].is_stalled = false;
                 self.queue.retain(|next| !matches!(next, Runnable::Task(other) if *other == slot));
                 for node in &mut self.nodes {
                     node.stalled.retain(|&other| other != slot);

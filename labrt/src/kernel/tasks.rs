@@ -13,7 +13,7 @@ use crate::sim::TaskInfo;
 pub(crate) enum State {
     /// No task is in this slot.
     Free,
-    /// The task is runnable. It is either in the run queue, or set aside because its node is paused.
+    /// The task is runnable. It is either in the run queue, or set aside because it has stalled or its node is paused.
     Ready,
     Running,
     /// The task is blocked until one of its keys is notified or its timer fires.
@@ -44,6 +44,7 @@ impl Waiting {
     pub(crate) const RELOCK: &str = "a mutex, after a wait,";
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Task {
     /// The task's sequence number, starting at 0 for the main task. Unlike slots, these are never reused.
     pub(crate) serial: u64,
@@ -63,6 +64,8 @@ pub(crate) struct Task {
     pub(crate) timed_out: bool,
     /// Set if the task was woken by a notification, and has not run since.
     pub(crate) notified: bool,
+    /// Set while the task is off its core; see `stalls.rs`.
+    pub(super) is_stalled: bool,
     /// `Some(n)` if the task has been killed. The task must then unwind until only `n` entries remain in `nodes`.
     /// `Some(0)` ends the task.
     pub(crate) unwind_to: Option<usize>,
@@ -74,8 +77,8 @@ pub(crate) struct Task {
     pub(super) calls: u32,
     /// The source line at which the task acquired the lock that it released last. Reset to `None` when the task blocks.
     ///
-    /// The kernel uses this field to detect gaps between critical sections, and updates it only while a hook for such
-    /// gaps is installed.
+    /// The kernel uses this field to detect gaps between critical sections, and updates it only while the harness
+    /// watches lock operations.
     pub(crate) released: Option<&'static Location<'static>>,
     /// The task's scheduling priority. With the `Pct` and `Pos` schedules, the highest priority runs first. The
     /// `Random` schedule ignores this field.
@@ -97,6 +100,7 @@ impl Task {
             wait: Waiting::default(),
             timed_out: false,
             notified: false,
+            is_stalled: false,
             unwind_to: None,
             unwinding: false,
             swallowed: 0,

@@ -12,6 +12,7 @@ use crate::observe;
 use crate::place::file_line;
 use crate::real;
 use crate::sim::FailureKind;
+use crate::stall;
 use crate::task::{self, Woken, park};
 
 /// Acquires a mutex in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
@@ -150,8 +151,10 @@ pub(super) fn release(lock: Key) -> Option<Interruption> {
 
 #[inline(never)]
 pub(super) fn interrupt_after_unlock(interruption: Interruption) {
-    if matches!(interruption, Interruption::Preempted) {
-        task::preempt();
+    match interruption {
+        Interruption::Preempted => task::preempt(),
+        Interruption::Stall(micros) => stall::offer(micros, None),
+        Interruption::Polls | Interruption::Gap => {}
     }
     gap::offer_unlock();
 }
