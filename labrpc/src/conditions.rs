@@ -53,7 +53,8 @@ pub struct Conditions {
     pub delay: DelayRange,
     /// Additional delay for requests.
     pub extra_request_delay: DelayRange,
-    /// Additional delay per full 1,000 bytes of a message. Messages do not queue behind each other.
+    /// Additional delay per full 1,000 bytes of a message. Messages do not slow each other down, as they do
+    /// on a link with a limited [`Bandwidth`](crate::Bandwidth).
     pub per_kilobyte: Duration,
     /// Probability that a request is lost. The caller gets `NoReply` at the time when the request would have arrived.
     pub request_loss: f64,

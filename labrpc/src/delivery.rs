@@ -12,7 +12,7 @@
 use std::{
     panic::Location,
     sync::{
-        Arc, OnceLock,
+        Arc, OnceLock, Weak,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::Duration,
@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use crate::{
     Decision, MessageKind, NetEvent, NetEventKind, Outgoing,
     calls::{Answer, Call, CallKey, Phase},
-    fate::notice_delay,
+    fate::{Fate, notice_delay},
     late::LateMessages,
     order::Turn,
     reply::Execution,
@@ -146,7 +146,11 @@ impl Message {
         if !has_path {
             fate.delay = state.no_path_delay(&self.route, kind, request);
         }
-        let keeps_order = state.keeps_order;
+        let previous = (state.keeps_order && has_path && !fate.lost).then(|| {
+            let own = Arc::downgrade(self.turn.insert(Arc::default()));
+            state.line_up(self.route.request_link, own)
+        });
+        let pipe = if has_path { state.pipe(self.route.request_link) } else { None };
         drop(state);
 
         self.show(NetEventKind::RequestSent);
@@ -154,16 +158,29 @@ impl Message {
             self.show(NetEventKind::NoPath);
             return self.answer_later(fate.delay, Answer::NoReply);
         }
+        match pipe {
+            None => self.carry_request(&fate, is_awaited, previous),
+            Some(pipe) => pipe.send(
+                self.body.bytes.len(),
+                Box::new(move || self.carry_request(&fate, is_awaited, previous)),
+            ),
+        }
+    }
+
+    /// Applies the fate of a request that has been transmitted. With in-order delivery, `previous` is the place of the
+    /// request before it.
+    fn carry_request(self: Box<Self>, fate: &Fate, is_awaited: bool, previous: Option<Weak<Turn>>) {
+        let kind = MessageKind::Request;
         if fate.lost {
             self.show(NetEventKind::RequestLost);
             return self.answer_later(fate.delay, Answer::NoReply);
         }
         let arrival = fate.delay + fate.late.unwrap_or_default();
-        if keeps_order {
+        if let Some(previous) = previous {
             if fate.late.is_some() {
                 self.show(NetEventKind::RequestLate);
             }
-            return self.deliver_in_order(arrival);
+            return self.deliver_in_order(arrival, previous);
         }
         if let Some(gap) = fate.duplicate {
             self.show(NetEventKind::RequestDuplicated);

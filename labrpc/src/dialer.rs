@@ -1,6 +1,7 @@
 //! Creates client ends by name, for clients that do not know their servers in advance.
 
-use std::{fmt, sync::Weak};
+use std::fmt;
+use std::sync::{Arc, Weak};
 
 use labrt::node::Node;
 
@@ -37,8 +38,8 @@ impl Dialer {
             // The test has dropped its network. Create a dummy route, which only holds the caller and server names.
             None => State::default().route(&caller, server),
         };
-        let network = self.network.clone();
-        ClientEnd(Link { network, owner: self.owner.clone(), route, transport: None })
+        let (network, owner) = (self.network.clone(), self.owner.clone());
+        ClientEnd(Link { network, owner, route, transport: None, last_reply: Arc::default() })
     }
 }
 

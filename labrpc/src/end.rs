@@ -4,7 +4,8 @@ use std::{
     any::type_name, fmt, ops::Deref, panic::Location, sync::Arc, sync::Weak, time::Duration,
 };
 
-use labrt::{node::Node, oneshot};
+use labrt::{node::Node, oneshot, time::Instant};
+use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -54,6 +55,23 @@ pub struct Link {
     pub(crate) route: Arc<Route>,
     /// The transport, such as TCP, that carries calls in place of a simulated network. `None` for a simulated network.
     pub(crate) transport: Option<Arc<dyn Transport>>,
+    pub(crate) last_reply: Arc<Mutex<Option<Instant>>>,
+}
+
+/// Tells whether a server has been answering, without calling it.
+///
+/// A service can keep clones of the ends that it gives to a protocol, and so tell a slow network from a partition. No
+/// lab needs this.
+pub trait LastReply {
+    /// Returns when a call through this end or one of its clones last returned a reply, on the caller's clock. Returns
+    /// `None` if none has.
+    fn last_reply(&self) -> Option<Instant>;
+}
+
+impl LastReply for ClientEnd {
+    fn last_reply(&self) -> Option<Instant> {
+        *self.0.last_reply.lock()
+    }
 }
 
 impl ClientEnd {
@@ -132,7 +150,12 @@ impl Link {
     fn finish<R: Rpc>(&self, answer: Option<Answer>) -> Result<R::Reply, NoReply> {
         let refusal = match answer {
             Some(Answer::Reply(bytes)) => match labgob::from_bytes(&bytes) {
-                Ok(reply) => return Ok(reply),
+                Ok(reply) => {
+                    if let Some(now) = labrt::time::try_now() {
+                        *self.last_reply.lock() = Some(now);
+                    }
+                    return Ok(reply);
+                }
                 Err(error) => {
                     format!("cannot read the reply as a {}: {error}", type_name::<R::Reply>())
                 }

@@ -46,6 +46,7 @@
 //! - [`Service`] holds a server's handlers, one per method.
 //! - [`Network`] connects the servers by name, and decides what happens to every message.
 //! - [`Conditions`] configures link delays and fault probabilities, and has presets for the labs.
+//! - [`Bandwidth`] limits how much data a link carries. Links are unlimited by default.
 //! - [`Stats`] and [`NetEvent`] report what happened. A [`MessageId`] identifies a message across runs with the
 //!   same seed.
 //! - [`Network::intercept`] overrides the random faults for individual messages.
@@ -73,6 +74,7 @@
 //! the real engine, a busy machine can exceed the time bounds, and a reply that arrives just as its server is
 //! killed may still be delivered.
 
+mod bandwidth;
 mod calls;
 mod compat;
 mod conditions;
@@ -92,9 +94,10 @@ mod service;
 mod state;
 mod watch;
 
+pub use bandwidth::Bandwidth;
 pub use conditions::{Conditions, DelayRange};
 pub use dialer::Dialer;
-pub use end::{ClientEnd, NoReply, Rpc};
+pub use end::{ClientEnd, LastReply, NoReply, Rpc};
 pub use message::{Decision, MessageId, MessageKind, Outgoing};
 pub use network::{Network, Stats};
 pub use service::Service;

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use labrt::node::Node;
 
 use crate::{
-    ClientEnd, Conditions, Decision, Dialer, MessageId, NetEvent, Outgoing, Service,
+    Bandwidth, ClientEnd, Conditions, Decision, Dialer, MessageId, NetEvent, Outgoing, Service,
     delivery::{Shared, report_aborted},
     state::Server,
 };
@@ -121,6 +121,30 @@ impl Network {
     /// Panics if called outside [`labrt::sim::run`].
     pub fn set_link_conditions(&self, from: &str, to: &str, conditions: Option<Conditions>) {
         self.shared.state.lock().link_between(from, to).1.conditions = conditions;
+    }
+
+    /// Sets the bandwidth of each link, in each direction. This also applies to messages that are being transmitted.
+    /// Links configured with [`set_link_bandwidth`](Self::set_link_bandwidth) are not affected.
+    pub fn set_bandwidth(&self, bandwidth: Bandwidth) {
+        self.shared.state.lock().bandwidth = bandwidth;
+        self.update_pipes();
+    }
+
+    /// Overrides the bandwidth of the link from `from` to `to`. Pass `None` to return to the network-wide bandwidth.
+    ///
+    /// # Panics
+    ///
+    /// Panics if called outside [`labrt::sim::run`].
+    pub fn set_link_bandwidth(&self, from: &str, to: &str, bandwidth: Option<Bandwidth>) {
+        self.shared.state.lock().link_between(from, to).1.bandwidth = bandwidth;
+        self.update_pipes();
+    }
+
+    fn update_pipes(&self) {
+        let pipes = self.shared.state.lock().pipes();
+        for (pipe, bandwidth) in pipes {
+            pipe.set_bandwidth(bandwidth);
+        }
     }
 
     /// Enables or disables in-order delivery of subsequent requests and one-way messages on each link.

@@ -3,7 +3,7 @@
 //! Each request waits until the previous request on its link has been delivered or lost. If the previous request is a
 //! one-way message, the wait lasts until that message's handler returns.
 
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 use labrt::event;
@@ -27,10 +27,8 @@ impl Drop for Turn {
 }
 
 impl Message {
-    /// Delivers this request after `delay`, but not before those that were sent earlier on its link.
-    pub(crate) fn deliver_in_order(mut self: Box<Self>, delay: Duration) {
-        let own = Arc::downgrade(self.turn.insert(Arc::default()));
-        let previous: Weak<Turn> = self.network.state.lock().line_up(self.route.request_link, own);
+    /// Delivers this request after `delay`, but not before the `previous` one on its link.
+    pub(crate) fn deliver_in_order(self: Box<Self>, delay: Duration, previous: Weak<Turn>) {
         event::after(delay, move || match previous.upgrade() {
             Some(previous) => *previous.next.lock() = Some(self),
             None => self.deliver_request(),

@@ -8,6 +8,7 @@ use crate::{
     Decision, MessageKind, NetEventKind,
     calls::{Answer, Phase},
     delivery::{Message, report_aborted},
+    fate::Fate,
     service::Handler,
     state::Server,
 };
@@ -74,6 +75,8 @@ impl Message {
         if let Some(call) = self.call.and_then(|key| state.calls.get_mut(key)) {
             call.phase = phase;
         }
+        let has_path = fault != Some(NetEventKind::NoPath);
+        let pipe = if has_path { state.pipe(self.route.reply_link) } else { None };
         drop(state);
 
         let leaving = SendGuard(&self);
@@ -82,6 +85,23 @@ impl Message {
             self.show(fault);
         }
         leaving.disarm();
+        match pipe {
+            None => self.carry_reply(&fate, fault, server),
+            Some(pipe) => pipe.send(
+                self.body.bytes.len(),
+                Box::new(move || self.carry_reply(&fate, fault, server)),
+            ),
+        }
+    }
+
+    /// Applies the fate of a reply that has been transmitted.
+    fn carry_reply(
+        mut self: Box<Self>,
+        fate: &Fate,
+        fault: Option<NetEventKind>,
+        server: Arc<Server>,
+    ) {
+        let kind = MessageKind::Reply;
         match fault {
             Some(NetEventKind::NoPath) => self.answer_later(fate.delay, Answer::NoReply),
             Some(NetEventKind::ReplyLost) => self.answer(Answer::NoReply),

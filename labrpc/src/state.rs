@@ -10,7 +10,8 @@ use std::{
 use labrt::{collections::HashMap, node::Node, rand::Stream};
 
 use crate::{
-    Conditions, MessageId, MessageKind, Service, Stats,
+    Bandwidth, Conditions, MessageId, MessageKind, Service, Stats,
+    bandwidth::Pipe,
     calls::Calls,
     fate::{self, Fate},
     order::Turn,
@@ -59,6 +60,9 @@ pub(crate) struct Link {
     pub(crate) up: bool,
     /// The conditions that were set for this link, or `None` if it uses the network-wide conditions.
     pub(crate) conditions: Option<Conditions>,
+    /// The bandwidth that was set for this link, or `None` if it has the network-wide bandwidth.
+    pub(crate) bandwidth: Option<Bandwidth>,
+    pipe: Weak<Pipe>,
     requests: Messages,
     replies: Messages,
     /// The random stream that decides how long callers take to notice that their server is gone.
@@ -81,6 +85,8 @@ impl Link {
         Link {
             up: true,
             conditions: None,
+            bandwidth: None,
+            pipe: Weak::new(),
             requests: messages("requests"),
             replies: messages("replies"),
             notices: stream("notices"),
@@ -100,6 +106,7 @@ pub(crate) struct State {
     links: Vec<Link>,
     routes: HashMap<(ServerId, ServerId), Arc<Route>>,
     pub(crate) conditions: Conditions,
+    pub(crate) bandwidth: Bandwidth,
     /// When a request is late, the probability that its caller waits for the reply instead of getting `NoReply`.
     pub(crate) await_late_probability: f64,
     pub(crate) keeps_order: bool,
@@ -166,6 +173,21 @@ impl State {
 
     fn conditions_of(&self, link: LinkId) -> &Conditions {
         self.link(link).conditions.as_ref().unwrap_or(&self.conditions)
+    }
+
+    /// Returns the pipe through which a link's messages must pass, or `None` if the link is unlimited.
+    #[inline]
+    pub(crate) fn pipe(&mut self, link: LinkId) -> Option<Arc<Pipe>> {
+        let link = &mut self.links[link.0];
+        let bandwidth = link.bandwidth.unwrap_or(self.bandwidth);
+        (bandwidth != Bandwidth::UNLIMITED).then(|| Pipe::of(&mut link.pipe, bandwidth))
+    }
+
+    /// Returns the pipes that are in use, each with the bandwidth that its link has now.
+    pub(crate) fn pipes(&self) -> Vec<(Arc<Pipe>, Bandwidth)> {
+        let of =
+            |link: &Link| Some((link.pipe.upgrade()?, link.bandwidth.unwrap_or(self.bandwidth)));
+        self.links.iter().filter_map(of).collect()
     }
 
     /// Assigns a link's next sequence number to a new message, whose size is `bytes`. Returns that number and the

@@ -5,6 +5,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+mod bandwidth;
 mod by_name;
 mod calls;
 mod conditions;
