@@ -31,11 +31,12 @@ use std::sync::{Arc, Once};
 pub use labfs::DiskFault;
 use labfs::Volume;
 use labrecord::model::micros;
-pub use labrpc::{Conditions, Decision, DelayRange, MessageKind, Network, Outgoing};
+pub use labrpc::{Bandwidth, Conditions, Decision, DelayRange, MessageKind, Network, Outgoing};
 pub use labrun::{FailedSeed, Seed, Tally, Test};
 use labworld::choices::ScenarioFault;
 pub use labworld::{
-    Begun, Client, Env, Failure, Group, Program, Running, ServerId, UNRELIABLE, World,
+    BandwidthLimit, Begun, Client, Env, Failure, Group, Program, Running, ServerId, UNRELIABLE,
+    World,
 };
 pub use linearize::model::Model;
 
@@ -45,7 +46,8 @@ use crate::net::{Peer, Service};
 /// Creates a test with the given title.
 ///
 /// Pass the scenario to [`Test::run`], which runs it on ten seeds unless the `LAB_` environment
-/// variables say otherwise.
+/// variables say otherwise. Tasks may [stall](Test::with_stalls), unless you call
+/// [`Test::without_stalls`].
 #[track_caller]
 pub fn scenario(title: &'static str) -> Test {
     static ADVICE: Once = Once::new();
@@ -57,7 +59,7 @@ pub fn scenario(title: &'static str) -> Test {
             );
         });
     }
-    Test::new("", title)
+    Test::new("", title).with_stalls()
 }
 
 /// Starts a group of servers named `S0`, `S1`, and so on.

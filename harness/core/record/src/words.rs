@@ -9,6 +9,10 @@ pub const SUBJECT: &str = "subject";
 /// The timeline track that has a span for each directed scenario, and a marker for each of its steps.
 pub const SCENARIO: &str = "directed steps";
 
+/// The timeline tracks that have a span and a marker for each time that a task lost its core.
+#[doc(hidden)]
+pub const STALLS: &str = "stalls";
+
 /// Returns `true` if this is the name of a client, such as `C3`.
 #[inline]
 pub fn is_client(name: &str) -> bool {

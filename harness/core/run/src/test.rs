@@ -56,6 +56,7 @@ pub struct Test {
     pub(crate) no_locked_calls: bool,
     pub(crate) virtual_time_only: bool,
     pub(crate) seeds_std_hashers: bool,
+    pub(crate) has_stalls: bool,
     pub(crate) method: Method,
     pub(crate) place: &'static Location<'static>,
 }
@@ -87,6 +88,7 @@ impl Test {
             no_locked_calls: false,
             virtual_time_only: false,
             seeds_std_hashers: false,
+            has_stalls: false,
             method: Method::Seeds,
             place: Location::caller(),
         }
@@ -134,6 +136,20 @@ impl Test {
     /// always do this.
     pub const fn seed_std_hashers(self) -> Test {
         Test { seeds_std_hashers: true, ..self }
+    }
+
+    /// Lets the seed *stall* any task but the scenario's own: take it off its core for up to a millisecond, at any lock
+    /// or channel operation. Messages and timers can then get between two of the task's steps.
+    ///
+    /// In any period, the stalls that begin on one node add up to at most a millisecond plus a tenth of that period.
+    /// A quarter of the seeds have none. `raftlab::test::scenario` turns stalls on, and [`new`](Self::new) does not.
+    pub const fn with_stalls(self) -> Test {
+        Test { has_stalls: true, ..self }
+    }
+
+    /// Turns [stalls](Self::with_stalls) off. Use this for a scenario that depends on sub-millisecond timing.
+    pub const fn without_stalls(self) -> Test {
+        Test { has_stalls: false, ..self }
     }
 
     /// Makes failure reports add `--ignored` to their `rerun` command.

@@ -171,6 +171,10 @@ impl ScenarioFault {
     #[doc(hidden)]
     pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
 
+    /// A task loses its core for up to a millisecond.
+    #[doc(hidden)]
+    pub const PREEMPT: ScenarioFault = ScenarioFault { name: "preempt", verb: Verb::Stall };
+
     /// A wildcard step. Listing it in [`Subset::faults`] keeps every `ScenarioFault` except `SHORT_WAIT`. The wildcard
     /// itself never occurs in a run.
     #[doc(hidden)]
@@ -185,7 +189,7 @@ impl ScenarioFault {
     const SPAN: u64 = 1 << 48;
 
     // Add new kinds at the end, because a kind's position in this list determines its range of step numbers.
-    const KINDS: [ScenarioFault; 16] = [
+    const KINDS: [ScenarioFault; 17] = [
         ScenarioFault::PAUSE_CLIENT,
         ScenarioFault::KILL_CLIENT,
         ScenarioFault::DEAFEN_CLIENT,
@@ -202,6 +206,7 @@ impl ScenarioFault {
         ScenarioFault::GARBAGE,
         ScenarioFault::SHORT_WAIT,
         ScenarioFault::TORN_SIZE,
+        ScenarioFault::PREEMPT,
     ];
 
     const fn of_a_disk(name: &'static str) -> ScenarioFault {

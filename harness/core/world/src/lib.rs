@@ -32,6 +32,7 @@
 
 #![expect(clippy::missing_panics_doc, reason = "a panic is how a run fails")]
 
+mod bandwidth;
 pub mod choices;
 pub mod client;
 mod compat;
@@ -53,6 +54,7 @@ pub mod report;
 mod requirement;
 #[doc(hidden)]
 pub mod retries;
+mod stalls;
 pub mod task;
 pub mod text;
 #[doc(hidden)]
@@ -63,6 +65,7 @@ pub mod topic;
 pub mod view;
 mod world;
 
+pub use bandwidth::BandwidthLimit;
 pub use client::{Begun, Client};
 #[doc(hidden)]
 #[expect(deprecated, reason = "released code uses this path")]

@@ -58,7 +58,7 @@ pub(crate) struct Shared {
     weather: Mutex<Weather>,
     measures: Arc<Measures>,
     choices: Arc<Choices>,
-    recording: Option<Arc<Recording>>,
+    pub(crate) recording: Option<Arc<Recording>>,
     pub(crate) observers: Arc<Observers>,
     /// The names of all servers, in all groups.
     pub(crate) servers: Mutex<Vec<String>>,

@@ -1,7 +1,7 @@
 //! Selects the steps to quote from client operations, timeline tracks, and the log output of the servers involved.
 
 use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
-use labrecord::words::{SUBJECT, clip};
+use labrecord::words::{STALLS, SUBJECT, clip};
 
 use super::subject::whole_tracks;
 use super::{EXITED, Group, Step, Subject, UNAPPLIED, Weight};
@@ -83,7 +83,7 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     let weight = if subject.tracks.is_empty() { Weight::Holder } else { Weight::Context };
-    for track in &subject.run.tracks {
+    for track in subject.run.tracks.iter().filter(|track| track.name != STALLS) {
         if track.server.is_some_and(|server| subject.verdict.subject.servers.contains(&server)) {
             steps.extend(entries(track, weight).into_iter().rev().take(2));
         }

@@ -2,7 +2,7 @@
 //! remaining fault is necessary for the failure.
 
 use labrecord::model::{Event, EventKind, Fate, Micros, seconds};
-use labrecord::words::clip;
+use labrecord::words::{STALLS, clip};
 
 use super::exchange::{Exchange, SLOW};
 use super::{Group, Protocol, Step, Subject, Weight};
@@ -14,6 +14,9 @@ const FEW: usize = 8;
 /// The number of late messages that a report shows if the run has more than `FEW` message faults. Only messages for
 /// which `Mishap::has_harmed` is `true` are eligible.
 const HARMFUL: usize = 2;
+
+/// The number of stalls that a report shows.
+const LAST_STALLS: usize = 3;
 
 /// Faults that are injected in the same millisecond share a report line. Their text is clipped to this many characters.
 const LONGEST: usize = 175;
@@ -51,6 +54,23 @@ pub(super) fn injected(subject: &Subject<'_>, protocol: &dyn Protocol) -> Vec<St
         Step::new(at, weight, format!("test: {}", clip(&texts.join("; "), LONGEST)))
     };
     moments.iter().map(step).collect()
+}
+
+/// Returns report lines for the last stalls. Shrinking removes those that follow a race, but often keeps earlier ones,
+/// because they shift the timing that leads to it.
+pub(super) fn stalls(subject: &Subject<'_>) -> Vec<Step> {
+    let tracks = subject.run.tracks.iter().filter(|track| track.name == STALLS);
+    let mut stalls: Vec<_> = tracks.flat_map(|track| &track.markers).collect();
+    stalls.retain(|stall| stall.at <= subject.end);
+    stalls.sort_by_key(|stall| stall.at);
+
+    let (earlier, last) = stalls.split_at(stalls.len().saturating_sub(LAST_STALLS));
+    let summary = earlier.first().map(|first| {
+        let text = format!("the first of {} stalls; only the timeline has them all", stalls.len());
+        Step::new(first.at, Weight::Fault, text)
+    });
+    let lines = last.iter().map(|stall| Step::new(stall.at, Weight::Fault, stall.text.clone()));
+    summary.into_iter().chain(lines).collect()
 }
 
 /// Returns `true` if a server involved in the failure was affected between `at` and the end of that millisecond. A

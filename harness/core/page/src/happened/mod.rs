@@ -179,6 +179,7 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
         injected.iter().cloned().partition(|fault| faults::starts_a_server(&subject, fault));
     steps.splice(..0, restarts);
     steps.extend(others);
+    steps.extend(faults::stalls(&subject));
     steps.extend(faults::of_messages(&subject));
     steps.extend(calls::of(&subject));
     steps.retain(|step| step.at <= subject.end);

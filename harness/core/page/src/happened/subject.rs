@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use labrecord::Verdict;
 use labrecord::model::{Event, EventKind, FailureReport, Mark, Micros, Operation, Run, Track};
-use labrecord::words::{SCENARIO, SUBJECT, is_client};
+use labrecord::words::{SCENARIO, STALLS, SUBJECT, is_client};
 
 use super::exchange::Exchange;
 use super::{Group, PARTIAL, Protocol};
@@ -120,9 +120,8 @@ impl<'a> Subject<'a> {
 
 /// Returns the timeline tracks that a lab has added and that are not specific to one server.
 pub(super) fn whole_tracks(run: &Run) -> impl Iterator<Item = &Track> {
-    run.tracks
-        .iter()
-        .filter(|track| track.server.is_none() && ![super::TRACK, SCENARIO].contains(&&*track.name))
+    let own = [super::TRACK, SCENARIO, STALLS];
+    run.tracks.iter().filter(move |track| track.server.is_none() && !own.contains(&&*track.name))
 }
 
 /// Returns the names that the failed check passed to `Failure::about`. Ignores names that were logged long before the

@@ -26,8 +26,8 @@ use crate::settings::{Seeds, Settings, variables};
 /// test does not take much longer than a passing one.
 const HURRIED: Duration = Duration::from_secs(1);
 
-const NOT_SHRUNK: &str = "the run was not shrunk, because the scenario also fails without any \
-    fault. Either the bug needs no faults, or the scenario relies on a fault's effect";
+const NEEDS_NO_FAULT: &str = "because the scenario also fails without any fault. Either the bug \
+    needs no faults, or the scenario relies on a fault's effect";
 
 /// The result of shrinking.
 pub(crate) struct Smaller {
@@ -69,16 +69,20 @@ pub(crate) fn shrink(
         runs: 0,
         began: now(),
     };
-    if search.may_presuppose_a_fault() {
-        record.warnings.push(NOT_SHRUNK.to_owned());
-        return None;
+    search.try_without_stalls();
+    let is_shrinkable = !search.may_presuppose_a_fault();
+    if is_shrinkable {
+        search.run();
     }
-    search.run();
     let is_minimal = !search.allowance.is_used_up();
     let shrunk = search.save(is_minimal);
     let smaller =
         shrunk.map(|shrunk| Smaller { options: search.options, run: search.best, shrunk });
-    if smaller.is_none() && !is_minimal {
+    if !is_shrinkable {
+        let what =
+            smaller.as_ref().map_or("the run was not shrunk", |_| "only stalls were removed");
+        record.warnings.push(format!("{what}, {NEEDS_NO_FAULT}"));
+    } else if smaller.is_none() && !is_minimal {
         record
             .warnings
             .push(format!("shrinking stopped before it found a smaller run. {SHRINK_MORE}"));
@@ -108,6 +112,19 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    /// Drops all stalls if the failure does not need them. Most failures do not, and no scenario can rely on one.
+    fn try_without_stalls(&mut self) {
+        if !self.all.faults.iter().any(|(step, ..)| ScenarioFault::PREEMPT.includes(*step)) {
+            return;
+        }
+        let options = RunOptions { may_stall: false, ..self.options.clone() };
+        let run = self.case.run(self.seed, &options);
+        self.runs += 1;
+        if self.fails_alike(&run) {
+            (self.best, self.options) = (run, options);
+        }
+    }
+
     /// Returns `true` if the scenario may rely on a fault happening, as in `assert!(has_noticed_the_crash)`. Removing
     /// faults from such a scenario could make correct code fail.
     ///
@@ -116,7 +133,7 @@ impl Search<'_> {
     fn may_presuppose_a_fault(&self) -> bool {
         if self.failure.always
             || self.case.test.is_lab()
-            || self.all.faults.len() + self.all.messages.len() == 0
+            || self.best.happened.faults.len() + self.best.happened.messages.len() == 0
         {
             return false;
         }
@@ -159,8 +176,17 @@ impl Search<'_> {
     fn leave_out_faults(&mut self) {
         let mut short_waits = self.options.kept.faults.clone().unwrap_or_default();
         short_waits.retain(|step| ScenarioFault::SHORT_WAIT.includes(*step));
-        let faults = names(&self.best.happened.faults);
-        self.reduce(faults, |kept, left| kept.faults = Some(&left | &short_waits));
+        // Stalls can outnumber the other faults a hundred to one, so each kind is reduced by itself.
+        for is_stall in [false, true] {
+            let (faults, others): (Vec<_>, Vec<_>) = names(&self.best.happened.faults)
+                .into_iter()
+                .partition(|step| ScenarioFault::PREEMPT.includes(*step) == is_stall);
+            if is_stall && faults.is_empty() {
+                return;
+            }
+            let fixed = &BTreeSet::from_iter(others) | &short_waits;
+            self.reduce(faults, |kept, left| kept.faults = Some(&left | &fixed));
+        }
     }
 
     fn shorten_waits(&mut self) {

@@ -24,6 +24,7 @@
 //! - Version 2 names those faults too.
 //! - Version 3 adds the disk fault `fault torn-size 1`, and `fault short-wait 4`, which cuts the scenario's fourth long
 //!   wait to a tenth of its length.
+//! - Version 4 adds stalls, such as `fault preempt 12`. The run of an earlier version has none, even with `fault all`.
 
 mod fit;
 
@@ -38,6 +39,9 @@ use labworld::choices::{Events, Happened, ScenarioFault, Step, Subset};
 use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
+
+use crate::run::RunOptions;
+use crate::settings::Settings;
 
 /// The maximum length in bytes of a line in a replay file, excluding its comment. Warnings quote these lines, so the
 /// limit keeps the warnings short.
@@ -157,7 +161,7 @@ impl Line<'_> {
 /// Describes the valid values for a key, for use in error messages.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester supports versions 1 to 3",
+        "version" => "this tester supports versions 1 to 4",
         "seed" => "expected a number, such as 0x5eed",
         "fault" => "expected `all`, or a verb and a number, such as `crash 17`",
         "command" => "expected `all`, or a verb and a number, such as `agree 3`",
@@ -201,6 +205,12 @@ impl Replay {
     /// The maximum size of a replay file, in MiB. Most are a few KiB.
     pub(crate) const MAX_MIB: usize = 16;
 
+    /// Returns the options that replay this file, whose contents are `text`.
+    pub(crate) fn options(&self, text: &str, settings: &Settings) -> RunOptions {
+        let may_stall = lines(text).any(|line| line.key == "version" && line.value == "4");
+        RunOptions { kept: self.kept.clone(), may_stall, ..RunOptions::usual(settings) }
+    }
+
     fn lists(&self, kind: ScenarioFault) -> bool {
         self.kept.faults.iter().flatten().any(|step| kind.includes(*step))
     }
@@ -211,7 +221,7 @@ impl Replay {
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == "1" => add(&mut kept.faults, value, Some(ScenarioFault::ALL))?,
-            "version" if value == "2" || value == "3" => {}
+            "version" if ["2", "3", "4"].contains(&value) => {}
             "test" => crate::compat::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
             "fails" => value.clone_into(fails),
@@ -294,7 +304,9 @@ impl Display for Replay {
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
             faults.as_mut().is_none_or(|faults| faults.remove(&ScenarioFault::ALL));
-        let version = if has_all_scenario_faults {
+        let version = if self.lists(ScenarioFault::PREEMPT) {
+            4
+        } else if has_all_scenario_faults {
             1
         } else if self.lists(ScenarioFault::SHORT_WAIT) || self.lists(ScenarioFault::TORN_SIZE) {
             3

@@ -9,7 +9,7 @@ use labrt::place::is_in_crates;
 use labrt::{sim, thread};
 use labworld::names;
 use labworld::recording::Recording;
-use labworld::topic::{CLIENT, FAULT, START, TEST};
+use labworld::topic::{CLIENT, FAULT, STALL, START, TEST};
 use tracing::{Event, Metadata};
 
 /// Records the log lines of one run. It must be the default subscriber on the thread that executes the run.
@@ -59,7 +59,7 @@ impl Listener for Scribe {
                 }
             }
             // Skip the harness's lines on these topics, because the recording has separate event kinds for them.
-            START | CLIENT | "apply" if is_harness => {}
+            START | CLIENT | STALL | "apply" if is_harness => {}
             _ => {
                 let line = EventKind::Log { topic: topic.to_owned(), text };
                 self.recording.tape_of(group).add_of_task(server, task, line);

@@ -1,0 +1,66 @@
+//! Turns the scheduler's stalls into named faults, so that shrinking can omit them and reports can show them.
+
+use std::sync::Arc;
+
+use labrecord::model::{Run, micros};
+use labrecord::words::STALLS;
+use labrt::place::file_line;
+use labrt::sim::{self, Stall, StallPlace};
+
+use crate::choices::ScenarioFault;
+use crate::recording::Recording;
+use crate::task::is_testers;
+use crate::{World, names, topic};
+
+impl World {
+    /// Lets the seed take tasks off their core for up to a millisecond, for the rest of the run.
+    #[doc(hidden)]
+    pub fn stall_tasks(&self) {
+        let (choices, recording) = (Arc::clone(self.choices()), self.shared.recording.clone());
+        sim::stall_tasks(move |stall| {
+            // The tester's own tasks inject faults at exact moments.
+            let happens = !is_testers(&stall.task)
+                && choices.scenario_fault(ScenarioFault::PREEMPT, || describe(stall));
+            if happens {
+                tracing::debug!(target: topic::STALL, "{}", describe(stall));
+                if let Some(recording) = &recording {
+                    draw(recording, stall);
+                }
+            }
+            happens
+        });
+    }
+}
+
+/// Describes a stall, as in ``S0: task `Next` stalls for 250 µs before src/lib.rs:23``.
+fn describe(Stall { task, length, place, .. }: &Stall) -> String {
+    let name = match &task.name {
+        Some(name) => format!("`{name}`"),
+        None => format!("from {}", file_line(task.spawned_at)),
+    };
+    let place = match place {
+        StallPlace::Before(at) => format!("before {}", file_line(at)),
+        StallPlace::AfterUnlock(at) => format!("after it releases the lock of {}", file_line(at)),
+    };
+    format!("{}: task {name} stalls for {} µs {place}", task.node, length.as_micros())
+}
+
+fn draw(recording: &Recording, stall: &Stall) {
+    if !recording.main().has_begun() {
+        return;
+    }
+    let (from, to) = (micros(sim::elapsed()), micros(sim::elapsed() + stall.length));
+    let text = describe(stall);
+    // The timeline has rows only for the servers of a group without a name.
+    let server = names::server(&stall.task.node);
+    recording.after_all(move |run: &mut Run| {
+        let end = run.end;
+        let row = match server.filter(|server| server.0 < run.servers) {
+            Some(server) => run.server_track(server.0, STALLS),
+            None => run.track(STALLS),
+        };
+        row.begin(from, "stalled");
+        row.end(to.min(end));
+        row.mark(from, text);
+    });
+}

@@ -1,0 +1,195 @@
+//! Stalls expose races between handlers. They are reported and replayed, and slow a server down only a little.
+
+use std::env;
+use std::process::Command;
+use std::sync::Arc;
+
+use raftlab::net::{Rpc, Service};
+use raftlab::sync::{Mutex, RwLock};
+use raftlab::test::{ServerId, World, scenario, start};
+use raftlab::time::{Duration, Instant};
+use raftlab::{channel, thread};
+
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Next;
+
+impl Rpc for Next {
+    const METHOD: &'static str = "Next";
+    type Reply = u64;
+}
+
+const TWICE: &str = "a token was issued twice";
+
+/// Three clients ask for tokens. Each incarnation of the server gets its handler from `handler`.
+fn tokens<H: Fn(Next) -> u64 + Send + Sync + 'static>(world: &World, handler: fn() -> H) {
+    let _servers = start(world, 1, move |_, _| Service::new().on(handler()));
+    let clients = [(); 3].map(|()| {
+        let client = world.client();
+        let server = client.end("S0");
+        client.begin(move || (0..20).filter_map(|_| server.call(&Next).ok()).collect::<Vec<_>>())
+    });
+    let mut tokens = clients.map(raftlab::test::Begun::wait).concat();
+    tokens.sort_unstable();
+    assert!(tokens.windows(2).all(|pair| pair[0] != pair[1]), "{TWICE}");
+}
+
+fn gap_between_mutexes() -> impl Fn(Next) -> u64 {
+    let last = Mutex::new(0);
+    move |Next| {
+        let token = *last.lock() + 1;
+        *last.lock() = token;
+        token
+    }
+}
+
+fn gap_between_read_and_write() -> impl Fn(Next) -> u64 {
+    let last = RwLock::new(0);
+    move |Next| {
+        let token = *last.read() + 1;
+        *last.write() = token;
+        token
+    }
+}
+
+fn gap_between_channel_operations() -> impl Fn(Next) -> u64 {
+    let (issue, issued) = channel::unbounded();
+    move |Next| {
+        let token = issued.len() as u64;
+        let _ = issue.send(());
+        token
+    }
+}
+
+fn no_gap() -> impl Fn(Next) -> u64 {
+    let last = Mutex::new(0);
+    move |Next| {
+        let mut last = last.lock();
+        *last += 1;
+        *last
+    }
+}
+
+#[test]
+fn races_between_handlers_are_found_only_with_stalls() {
+    let test = scenario("tokens").default_runs(200);
+    let failures = [
+        test.count_failures(|world| tokens(world, gap_between_mutexes)),
+        test.count_failures(|world| tokens(world, gap_between_read_and_write)),
+        test.count_failures(|world| tokens(world, gap_between_channel_operations)),
+    ];
+    for tally in failures {
+        assert!(tally.failed.len() >= tally.seeds / 4, "{tally}");
+    }
+    test.run(|world| tokens(world, no_gap));
+    test.without_stalls().run(|world| tokens(world, gap_between_mutexes));
+}
+
+#[test]
+fn a_busy_task_loses_at_most_a_tenth_of_its_time() {
+    scenario("a busy task").default_runs(100).run(|world| {
+        let busy = world.client().begin(|| {
+            let (lock, began) = (Mutex::new(()), Instant::now());
+            for _ in 0..10 {
+                (0..1000).for_each(|_| drop(lock.lock()));
+                thread::sleep(Duration::from_millis(9));
+            }
+            began.elapsed()
+        });
+        let took = busy.wait();
+        assert!(took < Duration::from_millis(102), "{took:?}");
+    });
+}
+
+#[test]
+fn a_stalled_task_can_be_killed_or_paused() {
+    scenario("crashes").default_runs(100).run(|world| {
+        let steps = Arc::new(Mutex::new(0));
+        let counter = Arc::clone(&steps);
+        let servers = start(world, 1, move |_, _| {
+            let counter = Arc::clone(&counter);
+            thread::spawn(move || {
+                loop {
+                    *counter.lock() += 1;
+                    thread::sleep(Duration::from_micros(10));
+                }
+            });
+            Service::new()
+        });
+        for _ in 0..20 {
+            servers.restart(ServerId(0));
+            world.sleep(Duration::from_micros(300));
+            let _pause = servers.pause(ServerId(0));
+            let before = steps.try_lock().map(|steps| *steps);
+            world.sleep(Duration::from_millis(2));
+            assert_eq!(steps.try_lock().map(|steps| *steps), before);
+        }
+        servers.crash(ServerId(0));
+        assert!(*steps.lock() > 0);
+    });
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn racy() {
+    scenario("a race").default_runs(100).run(|world| tokens(world, gap_between_mutexes));
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn wrong_without_a_race() {
+    scenario("no race").run(|world| {
+        tokens(world, no_gap);
+        panic!("wrong on every seed");
+    });
+}
+
+/// Runs one of the ignored tests, and returns whether it passed, and its output with single spaces.
+fn run(test: &str, variables: &[(&str, &str)]) -> (bool, String) {
+    let mut command = Command::new(env::current_exe().expect("this program"));
+    command.args([test, "--exact", "--ignored"]).envs(variables.iter().copied());
+    let output = command.output().expect("it starts");
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (output.status.success(), printed.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+fn word_after<'a>(text: &'a str, label: &str) -> &'a str {
+    let (_, rest) = text.split_once(label).unwrap_or_else(|| panic!("no {label} in: {text}"));
+    rest.split(' ').next().unwrap_or_default()
+}
+
+#[test]
+fn the_stall_is_in_the_report_the_timeline_and_the_replay_file() {
+    const STALL: &str = "S0: task `Next` stalls for";
+    let (_, report) = run("racy", &[("LAB_SHRINK", "60")]);
+    assert!(report.contains(STALL) && report.contains("tests/stalls.rs:"), "{report}");
+    let replay = word_after(&report, "LAB_REPLAY=");
+    let page = std::fs::read_to_string(replay.replace(".replay", ".html")).unwrap();
+    assert!(page.contains(STALL));
+
+    let (passes, replayed) = run("racy", &[("LAB_REPLAY", replay)]);
+    assert!(!passes && replayed.contains(TWICE) && replayed.contains(STALL), "{replayed}");
+}
+
+/// Before version 4, `fault all` did not include stalls.
+#[test]
+fn a_replay_file_of_an_earlier_release_has_no_stalls() {
+    let seed = word_after(&run("racy", &[("LAB_SHRINK", "no")]).1, "LAB_SEED=").to_owned();
+    let file = format!("{}/stalls.replay", env!("CARGO_TARGET_TMPDIR"));
+    for version in 1..=4 {
+        let all = "fault all\ncommand all\nmessage all";
+        std::fs::write(&file, format!("version {version}\ntest racy\nseed {seed}\n{all}")).unwrap();
+        let (passes, printed) = run("racy", &[("LAB_REPLAY", &file)]);
+        assert_eq!(passes, version < 4, "{printed}");
+    }
+}
+
+#[test]
+fn a_report_shows_no_stalls_that_the_failure_does_not_need() {
+    for seed in ["1", "2", "3", "4"] {
+        let (_, report) = run("wrong_without_a_race", &[("LAB_SEED", seed)]);
+        assert!(
+            report.contains("wrong on every seed") && !report.contains("stalls for"),
+            "{report}"
+        );
+    }
+}
