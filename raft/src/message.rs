@@ -44,9 +44,23 @@ impl AppendEntriesArgs {
         LogIndex(self.prev_log.index.0 + self.entries.len() as u64)
     }
 
-    /// The index of the first new entry; `None` in a heartbeat.
-    pub(crate) fn first_index(&self) -> Option<LogIndex> {
-        if self.entries.is_empty() { None } else { Some(self.prev_log.index.next()) }
+    /// The indexes of the new entries; `None` in a heartbeat.
+    pub(crate) fn span(&self) -> Option<Span> {
+        let span = Span { first: self.prev_log.index.next(), last: self.last_index() };
+        if self.entries.is_empty() { None } else { Some(span) }
+    }
+}
+
+/// The part of the log that a request carries, including both ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Span {
+    pub(crate) first: LogIndex,
+    pub(crate) last: LogIndex,
+}
+
+impl Span {
+    pub(crate) fn of_snapshot(last_included: EntryId) -> Span {
+        Span { first: LogIndex(0), last: last_included.index }
     }
 }
 

@@ -1,15 +1,24 @@
 //! What a leader knows about its followers, what it sends them, and when (§5.3).
 //!
-//! - New entries are sent immediately, but at most one request with entries or a snapshot is in flight
-//!   to each follower. Commands that arrive meanwhile are sent together once it is acknowledged.
-//! - Entries that are not acknowledged are sent again with the next heartbeat, or later if they are large.
+//! New entries are sent immediately, but at most one request with entries or a snapshot is in flight to each follower.
+//! Commands that arrive meanwhile are sent together once it is acknowledged.
+//!
+//! A timeout cannot tell a lost request from a slow link, where a second copy would only delay the first. So while a
+//! request is unacknowledged, heartbeats ask whether it has arrived. It counts as lost only if:
+//!
+//! - its call has failed;
+//! - the follower fell silent just when it was sent; or
+//! - it is so small that the next heartbeat might as well carry it.
+//!
+//! Even then, nothing large is sent until the follower has answered again.
 
 use std::time::Duration;
 
 use raftapi::{LogIndex, ServerId};
 use tracing::debug;
 
-use crate::message::{AppendEntriesArgs, Call, InstallSnapshotArgs, Request};
+use crate::log::{Entry, Log};
+use crate::message::{AppendEntriesArgs, Call, InstallSnapshotArgs, Request, Span};
 use crate::state::{Role, State, Time};
 
 /// Every follower is sent a request at least this often. The lab allows about ten heartbeats a second.
@@ -18,19 +27,16 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(10);
 /// A request that the network reports as lost is sent again after this time.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(20);
-/// A snapshot that is not acknowledged is sent again after this time. Snapshots are large.
-pub(crate) const SNAPSHOT_RESEND_AFTER: Duration = Duration::from_millis(500);
+/// If no heartbeat is answered this long after a request was sent, the link was probably down. The request's call can
+/// then take seconds to fail.
+pub(crate) const OUTAGE_AFTER: Duration = Duration::from_millis(400);
 /// A follower that has not replied for this time is sent only heartbeats.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(1);
 /// The most bytes of commands in one request, unless a single command is larger. A follower saves them before it
 /// looks at the next heartbeat.
 pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
-
-/// How long a request of this size may take to arrive: 50 ms for every full 100 kB. To send it again within that
-/// time would only add to the load of a slow link.
-fn transfer_time(bytes: usize) -> Duration {
-    Duration::from_millis(50 * (bytes / 100_000) as u64)
-}
+/// Commands of this many bytes cost about as much as the packet headers of a heartbeat and its reply.
+pub(crate) const SMALL_BYTES: usize = 500;
 
 /// What a leader knows about one follower (Figure 2, "Volatile state on leaders"), and has sent to it.
 #[derive(Debug, Default)]
@@ -39,7 +45,7 @@ pub(crate) struct Progress {
     pub(crate) match_index: LogIndex,
     /// Index of the next entry to send; if the snapshot covers it, the snapshot is sent. Above `match_index`.
     pub(crate) next_index: LogIndex,
-    /// The last request with entries or a snapshot, until it is acknowledged or its call has ended.
+    /// The last request with entries or a snapshot, until it is answered, or can be sent again.
     pub(crate) in_flight: Option<InFlight>,
     /// When the next request is due.
     pub(crate) next_send: Time,
@@ -51,12 +57,26 @@ pub(crate) struct Progress {
 
 #[derive(Debug)]
 pub(crate) struct InFlight {
-    /// Index of the first entry; for a snapshot, its last included index.
-    pub(crate) first: LogIndex,
-    /// Index of the last entry. Acknowledged once `match_index` reaches it.
-    pub(crate) last: LogIndex,
-    /// When it may be sent again.
-    resend_at: Time,
+    /// It is acknowledged once `match_index` reaches the end of this span.
+    pub(crate) span: Span,
+    sent_at: Time,
+    is_small: bool,
+    has_failed: bool,
+}
+
+impl InFlight {
+    fn new(span: Span, is_small: bool, now: Time) -> InFlight {
+        InFlight { span, sent_at: now, is_small, has_failed: false }
+    }
+
+    /// Returns `true` if a fast network would have brought the reply by now.
+    fn is_overdue(&self, now: Time) -> bool {
+        self.has_failed || now >= self.sent_at + HEARTBEAT_INTERVAL
+    }
+
+    fn is_lost(&self, now: Time) -> bool {
+        self.has_failed || self.is_small && self.is_overdue(now)
+    }
 }
 
 impl Progress {
@@ -69,17 +89,39 @@ impl Progress {
         now >= self.last_reply + UNREACHABLE_AFTER
     }
 
-    /// Returns `true` if the next request may carry entries or a snapshot.
-    fn can_send(&self, now: Time) -> bool {
-        let is_lost = |sent: &InFlight| sent.resend_at <= now;
-        !self.is_unreachable(now) && self.in_flight.as_ref().is_none_or(is_lost)
+    /// Returns `true` if the entries from `next_index` on are all in the log, and add little to a heartbeat.
+    fn lacks_little(&self, log: &Log) -> bool {
+        let add = |bytes: usize, entry: &Entry| {
+            Some(bytes + entry.command.len()).filter(|&bytes| bytes <= SMALL_BYTES)
+        };
+        self.next_index > log.last_included().index
+            && log.entries_from(self.next_index).iter().try_fold(0, add).is_some()
     }
 
-    /// Records that the call whose first entry was `first` has ended; `None` for a heartbeat.
-    pub(crate) fn on_call_end(&mut self, first: Option<LogIndex>) {
-        if self.in_flight.as_ref().is_some_and(|sent| first == Some(sent.first)) {
-            self.in_flight = None;
+    /// Returns `true` if the next request may carry entries or a snapshot.
+    fn can_send(&self, log: &Log, now: Time) -> bool {
+        let can_replace = |sent: &InFlight| sent.is_lost(now) && self.lacks_little(log);
+        !self.is_unreachable(now) && self.in_flight.as_ref().is_none_or(can_replace)
+    }
+
+    /// The `prevLogIndex` of a heartbeat. The follower accepts it only if it has that entry, so a heartbeat can
+    /// acknowledge a request whose own reply is lost or late. First, though, the two logs must be known to match.
+    fn index_to_probe(&self, now: Time) -> LogIndex {
+        let prev = self.next_index.prev();
+        let is_following = prev == self.match_index && !self.is_unreachable(now);
+        match &self.in_flight {
+            Some(sent) if is_following && sent.is_overdue(now) => sent.span.last,
+            _ => prev,
         }
+    }
+
+    /// Records a reply to a request that carried `span`; `None` for a heartbeat.
+    pub(crate) fn on_reply(&mut self, span: Option<Span>, now: Time) {
+        let previous_reply = std::mem::replace(&mut self.last_reply, now);
+        self.in_flight.take_if(|sent| {
+            let met_outage = !sent.is_overdue(previous_reply) && now >= sent.sent_at + OUTAGE_AFTER;
+            span == Some(sent.span) || sent.is_lost(now) || met_outage
+        });
     }
 
     /// "If successful: update nextIndex and matchIndex for follower" (Figure 2). A late reply
@@ -87,7 +129,7 @@ impl Progress {
     pub(crate) fn on_stored(&mut self, index: LogIndex) {
         self.match_index = self.match_index.max(index);
         self.next_index = self.next_index.max(self.match_index.next());
-        if self.in_flight.as_ref().is_some_and(|sent| sent.last <= self.match_index) {
+        if self.in_flight.as_ref().is_some_and(|sent| sent.span.last <= self.match_index) {
             self.in_flight = None;
         }
     }
@@ -101,7 +143,7 @@ impl State {
         let (last, commit) = (self.log.last_entry().index, self.commit_index);
         let Role::Leader { followers } = &mut self.role else { return };
         for follower in followers.values_mut().filter(|follower| !follower.is_unreachable(now)) {
-            if follower.next_index <= last && follower.can_send(now) {
+            if follower.next_index <= last && follower.can_send(&self.log, now) {
                 follower.next_send = now;
             } else if follower.commit_sent < commit.min(follower.match_index) {
                 follower.next_send = follower.next_send.min(now + COMMIT_NOTICE_DELAY);
@@ -133,9 +175,10 @@ impl State {
     /// The next request for a follower: the entries or the snapshot that it lacks, or a heartbeat.
     fn next_request(&mut self, to: ServerId, now: Time) -> Request {
         let included = self.log.last_included();
-        let follower = self.follower(to).expect("only leaders send");
+        let Role::Leader { followers } = &mut self.role else { unreachable!("only leaders send") };
+        let follower = followers.get_mut(&to).expect("every peer is a follower");
         follower.next_send = now + HEARTBEAT_INTERVAL;
-        if follower.can_send(now) && follower.next_index <= included.index {
+        if follower.can_send(&self.log, now) && follower.next_index <= included.index {
             Request::Install(self.snapshot_request(to, now))
         } else {
             Request::Append(self.append_request(to, now))
@@ -146,8 +189,7 @@ impl State {
         let last_included = self.log.last_included();
         let data = self.snapshot.clone();
         debug!(target: "snap", "sends {last_included} to {to}");
-        let resend_at = now + SNAPSHOT_RESEND_AFTER + transfer_time(data.len());
-        let sent = InFlight { first: last_included.index, last: last_included.index, resend_at };
+        let sent = InFlight::new(Span::of_snapshot(last_included), false, now);
         self.follower(to).expect("only leaders send").in_flight = Some(sent);
         InstallSnapshotArgs { term: self.current_term, leader_id: self.me, last_included, data }
     }
@@ -155,11 +197,12 @@ impl State {
     fn append_request(&mut self, to: ServerId, now: Time) -> AppendEntriesArgs {
         let Role::Leader { followers } = &mut self.role else { unreachable!("only leaders send") };
         let follower = followers.get_mut(&to).expect("every peer is a follower");
+        let can_send = follower.can_send(&self.log, now);
+        let prev = if can_send { follower.next_index.prev() } else { follower.index_to_probe(now) };
         // If a snapshot is needed but cannot be sent now, a heartbeat has its last included entry as `prev_log`.
         let included = self.log.last_included();
-        let prev_log = self.log.id_at(follower.next_index.prev()).unwrap_or(included);
+        let prev_log = self.log.id_at(prev).unwrap_or(included);
         let first = prev_log.index.next();
-        let can_send = follower.can_send(now);
         let entries = if can_send { self.log.batch_from(first, MAX_BATCH_BYTES) } else { &[] };
         let args = AppendEntriesArgs {
             term: self.current_term,
@@ -171,35 +214,37 @@ impl State {
         let last = args.last_index();
         if last >= first {
             debug!(target: "log", "sends {first}..={last} to {to}");
-            let bytes = entries.iter().map(|entry| entry.command.len()).sum();
-            let next_heartbeat = now + HEARTBEAT_INTERVAL;
-            let resend_at = next_heartbeat + transfer_time(bytes);
-            follower.in_flight = Some(InFlight { first, last, resend_at });
+            let is_small = follower.lacks_little(&self.log);
+            follower.in_flight = Some(InFlight::new(Span { first, last }, is_small, now));
         }
         follower.commit_sent = follower.commit_sent.max(args.leader_commit.min(last));
         args
     }
 
-    /// Handles the loss of a request or its reply. A lost RequestVote is repeated by the next election.
+    /// Handles the failure of a call that `began` at that time. A lost RequestVote is repeated by the next election.
     // lab 6: from here
     #[expect(clippy::match_same_arms, reason = "the lines of Lab 6 stand apart")]
     // lab 6: to here
-    pub(crate) fn on_no_reply(&mut self, to: ServerId, asked: &Request, now: Time) {
-        let (term, first) = match asked {
+    pub(crate) fn on_no_reply(&mut self, to: ServerId, asked: &Request, began: Time, now: Time) {
+        let of_snapshot = |last_included| Some(Span::of_snapshot(last_included));
+        let (term, span) = match asked {
             Request::Vote(_) => return,
-            Request::Append(args) => (args.term, args.first_index()),
-            Request::Install(args) => (args.term, Some(args.last_included.index)),
+            Request::Append(args) => (args.term, args.span()),
+            Request::Install(args) => (args.term, of_snapshot(args.last_included)),
             // lab 6: from here
             Request::ExtendedVote(..) | Request::TimeoutNow(_) => return,
-            Request::ExtendedAppend(args, _) => (args.term, args.first_index()),
-            Request::ExtendedInstall(args, _) => (args.term, Some(args.last_included.index)),
+            Request::ExtendedAppend(args, _) => (args.term, args.span()),
+            Request::ExtendedInstall(args, _) => (args.term, of_snapshot(args.last_included)),
             // lab 6: to here
         };
         if term != self.current_term {
             return;
         }
         let Some(follower) = self.follower(to) else { return };
-        follower.on_call_end(first);
+        if let Some(sent) = &mut follower.in_flight {
+            // The failure of an earlier copy says nothing about this one.
+            sent.has_failed |= span == Some(sent.span) && began >= sent.sent_at;
+        }
         if !follower.is_unreachable(now) {
             follower.next_send = follower.next_send.min(now + RETRY_DELAY);
         }

@@ -5,7 +5,7 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, ServerId, Term};
 use tracing::debug;
 
 use crate::log::Entry;
-use crate::message::{AppendEntriesArgs, AppendEntriesReply};
+use crate::message::{AppendEntriesArgs, AppendEntriesReply, Span};
 use crate::state::{Role, State, Time};
 
 impl State {
@@ -87,7 +87,7 @@ impl State {
         reply: &AppendEntriesReply,
         now: Time,
     ) {
-        if !self.is_current_reply(from, asked.term, reply.term, asked.first_index(), now) {
+        if !self.is_current_reply(from, asked.term, reply.term, asked.span(), now) {
             return;
         }
         if reply.success {
@@ -99,13 +99,13 @@ impl State {
     }
 
     /// Returns `true` if a reply is to a request of the current term, which this server leads. If so,
-    /// records that the call whose first entry was `first` has ended.
+    /// records that the follower has answered the request that carried `span`.
     pub(crate) fn is_current_reply(
         &mut self,
         from: ServerId,
         asked: Term,
         replied: Term,
-        first: Option<LogIndex>,
+        span: Option<Span>,
         now: Time,
     ) -> bool {
         if self.adopt_newer_term(replied, now) {
@@ -117,8 +117,7 @@ impl State {
         }
         // This server sent the request as leader of the current term, but may have stepped down since.
         let Some(follower) = self.follower(from) else { return false };
-        follower.last_reply = now;
-        follower.on_call_end(first);
+        follower.on_reply(span, now);
         true
     }
 

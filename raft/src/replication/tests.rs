@@ -1,6 +1,8 @@
 use super::*;
 use crate::message::{Call, Request};
-use crate::progress::{COMMIT_NOTICE_DELAY, HEARTBEAT_INTERVAL, RETRY_DELAY, UNREACHABLE_AFTER};
+use crate::progress::{
+    COMMIT_NOTICE_DELAY, HEARTBEAT_INTERVAL, RETRY_DELAY, SMALL_BYTES, UNREACHABLE_AFTER,
+};
 use crate::testing::{
     NOW, S0, S1, S2, accepted, append, append_to, elect, entries, follower, follower_with, id,
     leader, log, rejected, restart, terms,
@@ -142,10 +144,39 @@ fn unacknowledged_entries_are_sent_again_with_the_next_heartbeat() {
 }
 
 #[test]
+fn a_heartbeat_asks_for_large_entries_instead_of_carrying_them() {
+    let mut state = settled_leader(2, &[1]);
+    send(&mut state, &"x".repeat(SMALL_BYTES + 1), NOW);
+    let later = NOW + HEARTBEAT_INTERVAL;
+    let heartbeat = append_to(&state.on_timer(later), S1);
+    assert_eq!((heartbeat.prev_log, heartbeat.entries.len()), (id(2, 2), 0));
+
+    state.on_append_reply(S1, &heartbeat, &rejected(2, Some(id(1, 1))), later);
+    assert_eq!(state.send_due(later), []);
+    state.on_append_reply(S1, &heartbeat, &accepted(2), later);
+    assert_eq!(state.commit_index, LogIndex(2));
+}
+
+#[test]
+fn the_fate_of_an_earlier_request_does_not_resend_large_entries() {
+    let mut state = settled_leader(2, &[1]);
+    let small = append_to(&send(&mut state, "a", NOW), S1);
+    let later = NOW + HEARTBEAT_INTERVAL;
+    let heartbeat = append_to(&send(&mut state, &"x".repeat(SMALL_BYTES), later), S1);
+    assert_eq!(heartbeat.entries, [], "the follower may be unreachable");
+    state.on_append_reply(S1, &heartbeat, &rejected(2, Some(id(1, 1))), later);
+    assert_eq!(append_to(&state.send_due(later), S1).entries.len(), 2);
+
+    state.on_no_reply(S1, &Request::Append(small.clone()), NOW, later);
+    state.on_append_reply(S1, &small, &accepted(2), later);
+    assert_eq!(state.send_due(later), []);
+}
+
+#[test]
 fn a_lost_request_is_sent_again_soon() {
     let mut state = settled_leader(2, &[1]);
     let first = send(&mut state, "a", NOW);
-    state.on_no_reply(S1, &first[0].request, NOW);
+    state.on_no_reply(S1, &first[0].request, NOW, NOW);
     assert_eq!(state.deadline(), NOW + RETRY_DELAY);
     assert_eq!(state.on_timer(NOW + RETRY_DELAY), first[..1]);
 }
@@ -264,7 +295,7 @@ fn a_reply_to_a_request_of_an_earlier_term_is_ignored() {
     let (mut state, _) = elect(state); // T4
     state.on_append_reply(S1, &old, &accepted(2), NOW);
     assert_eq!(progress(&state, S1), (0, 3));
-    state.on_no_reply(S1, &Request::Append(old), NOW);
+    state.on_no_reply(S1, &Request::Append(old), NOW, NOW);
     assert_eq!(state.deadline(), NOW + HEARTBEAT_INTERVAL);
 }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     log::Log,
     message::{AppendEntriesArgs, Call, Request},
-    progress::HEARTBEAT_INTERVAL,
+    progress::{HEARTBEAT_INTERVAL, OUTAGE_AFTER},
     state::Role,
     testing::{
         NOW, S1, accepted, append, append_to, elect, entries, follower, follower_with, id, install,
@@ -194,12 +194,40 @@ fn while_a_snapshot_is_in_flight_heartbeats_ask_whether_it_arrived() {
 }
 
 #[test]
-fn a_lost_snapshot_is_sent_again() {
+fn a_lost_snapshot_is_sent_again_once_the_follower_answers() {
     let (mut state, args) = leader_of_a_laggard(&log(id(2, 8), &[3]));
-    state.on_no_reply(S1, &Request::Install(args.clone()), NOW);
+    state.on_no_reply(S1, &Request::Install(args.clone()), NOW, NOW);
     let later = state.deadline();
     assert!(later < NOW + HEARTBEAT_INTERVAL);
-    assert_eq!(install_to_s1(&state.on_timer(later)), args);
+    let heartbeat = append_to(&state.on_timer(later), S1);
+    state.on_append_reply(S1, &heartbeat, &rejected(5, Some(id(0, 0))), later);
+    assert_eq!(install_to_s1(&state.send_due(later)), args);
+}
+
+/// Lets S1 reject the heartbeat that is due at `now`. Returns whether the leader then sends it anything.
+fn resends_after_rejection(state: &mut State, now: Time) -> bool {
+    let heartbeat = append_to(&state.on_timer(now), S1);
+    state.on_append_reply(S1, &heartbeat, &rejected(5, Some(id(0, 0))), now);
+    state.send_due(now).iter().any(|call| call.to == S1)
+}
+
+#[test]
+fn a_snapshot_on_a_slow_link_is_never_sent_again() {
+    let (mut state, _) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    // Once the follower has answered, not even an outage is evidence of a loss.
+    for beat in (1..100).chain(200..10_000) {
+        assert!(!resends_after_rejection(&mut state, NOW + beat * HEARTBEAT_INTERVAL));
+    }
+}
+
+#[test]
+fn a_snapshot_that_was_sent_into_an_outage_is_sent_again_once() {
+    let (mut state, args) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    let healed = NOW + OUTAGE_AFTER;
+    assert!(resends_after_rejection(&mut state, healed));
+
+    state.on_no_reply(S1, &Request::Install(args), NOW, healed);
+    assert!(!resends_after_rejection(&mut state, healed + HEARTBEAT_INTERVAL));
 }
 
 #[test]
