@@ -9,7 +9,7 @@ use raft::{ApplyMsg, LogIndex, Persister, Raft};
 use crate::{
     Clerk, KvServer,
     message::{Op, Output},
-    rsm::{Rsm, StateMachine as _},
+    rsm::{Isolation, Rsm, StateMachine as _},
     state::KvState,
 };
 
@@ -28,7 +28,20 @@ impl KvServer {
         persister: Arc<Persister>,
         max_raft_state: Option<usize>,
     ) -> KvServer {
-        KvServer { rsm: Rsm::with_raft(start_raft, persister, max_raft_state, KvState::default()) }
+        let (isolation, state) = (Isolation::Undetectable, KvState::default());
+        KvServer { rsm: Rsm::with_raft(start_raft, isolation, persister, max_raft_state, state) }
+    }
+
+    /// Like [`with_raft`](Self::with_raft), for a Raft whose leader steps down when no majority answers. Requests then
+    /// need no timeout.
+    #[doc(hidden)]
+    pub fn with_quorum_checking_raft(
+        start_raft: impl FnOnce(Sender<ApplyMsg>) -> Raft,
+        persister: Arc<Persister>,
+        max_raft_state: Option<usize>,
+    ) -> KvServer {
+        let (isolation, state) = (Isolation::StepsDown, KvState::default());
+        KvServer { rsm: Rsm::with_raft(start_raft, isolation, persister, max_raft_state, state) }
     }
 
     /// Returns the value of a key once this server has applied the entry at `index`, or `None` if that takes long.

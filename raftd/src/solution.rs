@@ -18,7 +18,7 @@ use raftext::{Applied, Change, ExtendedView, Extension, Extensions as _, Options
 
 /// The items that `KvServer` needs in order to use the Lab 6 extensions.
 trait Server: Sized {
-    /// Set this to `true` once both functions are implemented.
+    /// Set this to `true` once `with_raft` and `read_at_index` are implemented.
     const TAKES_RAFT: bool = false;
 
     /// Like `KvServer::new`, but passes the apply channel to `start_raft` instead of calling
@@ -31,6 +31,16 @@ trait Server: Sized {
     ) -> Self {
         drop((start_raft, persister, max_raft_state));
         todo!("add `KvServer::with_raft`")
+    }
+
+    /// Optional: like `with_raft`, but may rely on the leader stepping down when no majority
+    /// answers. Requests then need no timeout, which would make clients retry on a slow link.
+    fn with_quorum_checking_raft(
+        start_raft: impl FnOnce(Sender<ApplyMsg>) -> Raft,
+        persister: Arc<Persister>,
+        max_raft_state: Option<usize>,
+    ) -> KvServer {
+        KvServer::with_raft(start_raft, persister, max_raft_state)
     }
 
     /// Returns the value of a key once the entry at `index` has been applied. If this returns
@@ -100,7 +110,7 @@ fn start_server(startup: Startup) -> Arc<dyn ExtendedServer> {
         with_options(Vec<ClientEnd>, usize, Arc<Persister>, Sender<Applied>, Options) -> Raft
     );
     let start_raft = |apply| with_options(peers, me, disk, relay.to(apply), options);
-    Arc::new(Extended(KvServer::with_raft(start_raft, persister, max_raft_state)))
+    Arc::new(Extended(KvServer::with_quorum_checking_raft(start_raft, persister, max_raft_state)))
 }
 
 fn batch_clerk(ends: Vec<ClientEnd>) -> BatchClerk {

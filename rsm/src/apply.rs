@@ -44,7 +44,6 @@ impl<M: StateMachine> ApplyLoop<M> {
     fn apply(&mut self, message: ApplyMsg) -> LogIndex {
         match message {
             ApplyMsg::Command { index, term, command } => {
-                self.waiters.lock().deadlines.on_commit(EntryId { term, index });
                 let op = labgob::from_bytes(&command).expect("all commands are from submit");
                 let output = self.machine.apply(op);
                 self.waiters.lock().complete(EntryId { term, index }, output);

@@ -54,13 +54,13 @@
 //! - `server.rs`: [`Rsm`], which submits an operation and waits for its result.
 //! - `waiters.rs`: which caller waits for which entry.
 //! - `apply.rs`: the task that executes committed operations and takes snapshots.
-//! - `deadlines.rs`: when a caller gives up. A fixed timeout is enough for the lab.
+//! - `patience.rs`: when a caller gives up. A fixed timeout is enough for the lab.
 //! - Out of scope: duplicates. An operation that is submitted twice is executed twice, so a service
 //!   makes its operations safe to repeat, as versions do.
 
 mod apply;
-mod deadlines;
 mod machine;
+mod patience;
 mod server;
 mod waiters;
 

@@ -7,11 +7,12 @@ use labrt::{
     channel::{self, Receiver, RecvTimeoutError, Sender},
     sync::Mutex,
     thread,
+    time::Instant,
 };
 use raft::{EntryId, Persister, Raft};
 use tracing::debug;
 
-use crate::{StateMachine, SubmitError, apply::ApplyLoop, waiters::Waiters};
+use crate::{StateMachine, SubmitError, apply::ApplyLoop, patience::Patience, waiters::Waiters};
 
 /// How often a caller checks that this server still leads: Raft does not report when it steps down.
 const LEADERSHIP_POLL: Duration = Duration::from_millis(50);
@@ -49,9 +50,10 @@ impl<M: StateMachine> Rsm<M> {
             machine.restore(&snapshot);
         }
 
+        let patience = Patience::new(&peers, me);
         let (apply, committed) = channel::unbounded();
         let raft = Raft::new(peers, me, Arc::clone(&persister), apply);
-        let waiters = Arc::new(Mutex::new(Waiters::new()));
+        let waiters = Arc::new(Mutex::new(Waiters::new(patience)));
         let (running, stopped) = channel::bounded(0);
         let apply_loop = ApplyLoop {
             machine,
@@ -69,8 +71,8 @@ impl<M: StateMachine> Rsm<M> {
 
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
-    /// Blocks until then, or until this server stops leading, or until no entry at all has
-    /// committed for half a second. That timeout grows while commits are slow.
+    /// Blocks until then, or until this server stops leading, or until no majority has answered it
+    /// for half a second. That timeout grows to at most four seconds if entries commit all the same.
     ///
     /// # Errors
     ///
@@ -87,15 +89,24 @@ impl<M: StateMachine> Rsm<M> {
         // Hold the lock until the waiter is added, since the entry may be applied immediately.
         // Raft's `start` waits for no other server.
         let mut waiters = self.waiters.lock();
+        if waiters.patience.is_backed_up(&self.raft) {
+            return Err(SubmitError::NotLeader);
+        }
         let entry = self.raft.start(command).map_err(|_| SubmitError::NotLeader)?;
         let output = waiters.add(entry);
-        waiters.deadlines.on_append(entry, bytes);
+        waiters.patience.on_append(entry.term);
         drop(waiters);
 
-        self.wait(entry, &output)
+        self.wait(entry, bytes, &output)
     }
 
-    fn wait(&self, entry: EntryId, output: &Receiver<M::Output>) -> Result<M::Output, SubmitError> {
+    fn wait(
+        &self,
+        entry: EntryId,
+        bytes: usize,
+        output: &Receiver<M::Output>,
+    ) -> Result<M::Output, SubmitError> {
+        let since = Instant::now();
         loop {
             match output.recv_timeout(LEADERSHIP_POLL) {
                 Ok(output) => return Ok(output),
@@ -107,7 +118,8 @@ impl<M: StateMachine> Rsm<M> {
                 debug!(target: "kv", "no longer leads {}", entry.term);
                 return Err(SubmitError::Unknown);
             }
-            if self.waiters.lock().deadlines.is_overdue(entry) {
+            let mut waiters = self.waiters.lock();
+            if output.is_empty() && waiters.patience.gives_up(since, bytes) {
                 debug!(target: "kv", "{entry} was not committed in time");
                 return Err(SubmitError::Unknown);
             }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use labrt::channel::{self, Receiver, Sender};
 use raft::{EntryId, LogIndex, Term};
 
-use crate::deadlines::Deadlines;
+use crate::patience::Patience;
 
 /// The callers that wait for the outputs of their entries. Each has a channel: a waiter that is
 /// removed without an output finds it disconnected.
 pub(crate) struct Waiters<T> {
     by_index: BTreeMap<LogIndex, Waiter<T>>,
-    pub(crate) deadlines: Deadlines,
+    pub(crate) patience: Patience,
 }
 
 struct Waiter<T> {
@@ -21,8 +21,8 @@ struct Waiter<T> {
 }
 
 impl<T: Send + 'static> Waiters<T> {
-    pub(crate) fn new() -> Waiters<T> {
-        Waiters { by_index: BTreeMap::new(), deadlines: Deadlines::default() }
+    pub(crate) fn new(patience: Patience) -> Waiters<T> {
+        Waiters { by_index: BTreeMap::new(), patience }
     }
 
     /// Adds a waiter for an entry that was just appended. It replaces a waiter of an earlier term
@@ -35,11 +35,14 @@ impl<T: Send + 'static> Waiters<T> {
 
     /// Passes the output of an applied entry to the caller that submitted it, if that waits here.
     pub(crate) fn complete(&mut self, entry: EntryId, output: T) {
+        self.patience.on_commit();
         let Some(waiter) = self.by_index.remove(&entry.index) else { return };
         // With another term, a new leader has put another operation at this index (§5.3).
         if waiter.term == entry.term {
             // This fails only if the caller has given up.
-            let _ = waiter.output.send(output);
+            if waiter.output.send(output).is_err() {
+                self.patience.on_late_commit();
+            }
         }
     }
 

@@ -49,6 +49,7 @@
 //!
 //! - `server.rs`: [`Rsm`], one server; [`Rsm::submit`] submits an operation and waits for its result.
 //! - `pending.rs`: which requests wait for which entries.
+//! - `isolation.rs`: when a request stops waiting.
 //! - `retries.rs`: how a retry gets its result without a new entry.
 //! - `replica.rs`: the state after the entries applied so far, owned by the apply loop.
 //! - `sessions.rs`: which operations have already been executed.
@@ -56,6 +57,7 @@
 //! - `reads.rs`: reads outside the log, which only `raftd` uses.
 
 mod compaction;
+mod isolation;
 mod pending;
 mod reads;
 mod replica;
@@ -69,6 +71,7 @@ use labgob::{DecodeError, Decoder, Encoder};
 use raft::ServerId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+pub(crate) use isolation::Isolation;
 pub use server::Rsm;
 pub use sessions::MAX_SESSIONS;
 

@@ -1,7 +1,7 @@
 //! How a retry gets its result without a new entry (§8).
 //!
-//! A request times out so that its client can look for another leader. If this server was only slow, the entry may be
-//! applied while the client is away. A new entry would time out just like the first, and so on forever.
+//! A request times out so that its client can look for another leader. If this server was cut off only briefly, the entry
+//! may be applied while the client is away. A new entry could time out just like the first, and so on forever.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

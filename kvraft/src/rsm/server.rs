@@ -15,6 +15,7 @@ use tracing::debug;
 use super::{
     ClientId, Outcome, StateMachine, SubmitError,
     compaction::Compaction,
+    isolation::Isolation,
     pending::{OpId, Pending, Ticket},
     reads::{self, Reader, Reads},
     replica::{Command, Replica},
@@ -36,6 +37,7 @@ pub struct Rsm<M: StateMachine> {
 
 struct Shared<M: StateMachine> {
     raft: Raft,
+    isolation: Isolation,
     /// The pending requests. This is the only lock, apart from the one in each ticket.
     waiting: Mutex<Waiting<M::Output>>,
 }
@@ -74,12 +76,15 @@ impl<M: StateMachine> Rsm<M> {
         machine: M,
     ) -> Rsm<M> {
         let disk = Arc::clone(&persister);
-        Rsm::with_raft(|apply| Raft::new(ends, me, disk, apply), persister, max_raft_state, machine)
+        let isolation = Isolation::by_replies(&ends, me);
+        let start_raft = |apply| Raft::new(ends, me, disk, apply);
+        Rsm::with_raft(start_raft, isolation, persister, max_raft_state, machine)
     }
 
     /// Like [`Rsm::new`], but the caller starts the Raft, which may deliver empty commands without effect.
     pub(crate) fn with_raft(
         start_raft: impl FnOnce(Sender<ApplyMsg>) -> Raft,
+        isolation: Isolation,
         persister: Arc<Persister>,
         max_raft_state: Option<usize>,
         machine: M,
@@ -95,7 +100,7 @@ impl<M: StateMachine> Rsm<M> {
         let (running, stopped) = channel::bounded(0);
         let retries = Retries::new(replica.sessions());
         let waiting = Waiting { pending: Pending::new(), retries, running: Some(running) };
-        let shared = Arc::new(Shared { raft, waiting: Mutex::new(waiting) });
+        let shared = Arc::new(Shared { raft, isolation, waiting: Mutex::new(waiting) });
         let apply_loop = ApplyLoop { shared: Arc::clone(&shared), replica, compaction };
         let (reader, reads) = reads::channel();
         let spawned = thread::Builder::new()
@@ -112,8 +117,8 @@ impl<M: StateMachine> Rsm<M> {
     /// retry has the same number, and returns the same output, except that read-only operations may be executed
     /// again. For how long clients are remembered, see [`MAX_SESSIONS`](super::MAX_SESSIONS).
     ///
-    /// Blocks until the operation is executed, leadership is lost, or half a second has passed. A retry goes on
-    /// waiting for the same entry, so a slower operation completes too.
+    /// Blocks until the operation is executed, leadership is lost, or no majority has answered for half a second. A
+    /// retry goes on waiting for the same entry.
     ///
     /// # Errors
     ///
@@ -182,11 +187,11 @@ impl<M: StateMachine> Shared<M> {
         Ok(ticket)
     }
 
-    /// Waits for the outcome of an entry, for at most [`COMMIT_TIMEOUT`].
+    /// Waits for the outcome of an entry, unless this server may have lost its majority.
     fn wait(&self, ticket: &Arc<Ticket<M::Output>>) -> Outcome<M::Output> {
         let deadline = Instant::now() + COMMIT_TIMEOUT;
         loop {
-            let next_poll = deadline.min(Instant::now() + LEADERSHIP_POLL);
+            let next_poll = Instant::now() + LEADERSHIP_POLL;
             if let Some(outcome) = ticket.wait_until(next_poll) {
                 return outcome;
             }
@@ -196,7 +201,7 @@ impl<M: StateMachine> Shared<M> {
                 lost.fail_all();
                 return Err(SubmitError::Unknown);
             }
-            if Instant::now() >= deadline {
+            if Instant::now() >= deadline && self.isolation.is_suspected(COMMIT_TIMEOUT) {
                 debug!(target: "kv", "{} was not committed in time", ticket.entry);
                 self.waiting.lock().retries.keep(Arc::clone(ticket));
                 return Err(SubmitError::Unknown);

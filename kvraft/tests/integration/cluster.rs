@@ -26,12 +26,17 @@ pub(crate) fn on_many_seeds(scenario: fn()) {
 
 /// Runs a scenario on `count` seeds, or as many as `LAB_RUNS` says.
 pub(crate) fn on_seeds(count: u64, scenario: fn()) {
+    on_seeds_within(count, Duration::from_mins(5), scenario);
+}
+
+/// Like [`on_seeds`], with another limit on the virtual time of a run.
+pub(crate) fn on_seeds_within(count: u64, limit: Duration, scenario: fn()) {
     let runs = std::env::var("LAB_RUNS").ok().filter(|runs| !runs.is_empty());
     let seeds = runs.map_or(count, |runs| {
         runs.parse::<NonZeroU64>().expect("LAB_RUNS is a number of seeds, 1 or more").get()
     });
     for seed in 0..seeds {
-        let config = Config { time_limit: Some(Duration::from_mins(5)), ..Config::with_seed(seed) };
+        let config = Config { time_limit: Some(limit), ..Config::with_seed(seed) };
         if let Err(failure) = sim::run(config, scenario).result {
             panic!("seed {seed}: {failure:?}");
         }

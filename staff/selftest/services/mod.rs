@@ -2,5 +2,6 @@
 
 #[path = "../../../kvraft/tests/integration/cluster.rs"]
 mod cluster;
+mod harsh;
 mod queue;
 mod slow;
