@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 
-use crate::budget::{Budget, Share};
+use crate::budget::Share;
 use crate::caller::{self, Left};
 use crate::command::Command;
 use crate::executor::{Executor, Op};
@@ -15,18 +15,7 @@ use crate::metrics::Metrics;
 use crate::net::Connection;
 use crate::resp::{self, MAX_COMMAND, Protocol, Reply};
 use crate::socket::Backlog;
-
-/// The size in bytes above which a command counts as large. A large command is not read from the socket until one of
-/// the `LARGE_COMMANDS` slots is free. Buffered replies are also flushed once they exceed this size.
-const SMALL: usize = 64 << 10;
-
-/// The number of slots for large commands. A server can hold only this many large commands in memory at a time. Each
-/// command keeps its slot while it executes.
-const LARGE_COMMANDS: usize = 8;
-
-/// The time allowed for receiving each `SMALL` bytes of a command that has one of the `LARGE_COMMANDS` slots, for which
-/// other clients may be waiting. A limit on the whole command would fail every attempt over a slow link.
-const ARRIVAL: Duration = Duration::from_secs(30);
+use crate::uploads::{SMALL, Uploads};
 
 const NO_TRANSACTIONS: &str =
     "transactions need the extensions of Lab 6; no command is executed until EXEC or DISCARD";
@@ -39,7 +28,7 @@ pub(crate) struct Clients {
     pub(crate) metrics: Arc<Metrics>,
     has_membership: bool,
     idle_limit: Duration,
-    large_commands: Budget,
+    uploads: Uploads,
     connections: AtomicUsize,
     /// Makes shutdown wait until the commands in progress have finished. Each command holds a read lock, and shutdown
     /// takes the write lock.
@@ -58,7 +47,7 @@ impl Clients {
             metrics,
             has_membership,
             idle_limit,
-            large_commands: Budget::new(LARGE_COMMANDS),
+            uploads: Uploads::new(),
             connections: AtomicUsize::new(0),
             open: RwLock::default(),
         }
@@ -125,7 +114,7 @@ struct Session<'a> {
     /// Set when the client has sent `WATCH`, which is always rejected. The next transaction must then fail, because a
     /// client that pipelines its commands sends the transaction before it sees the rejection.
     wants_watch: bool,
-    /// The current command's `LARGE_COMMANDS` slot, if the command is large. The slot is held until the reply is sent.
+    /// The current command's slot, if the command is large. The slot is held until the reply is sent.
     room: Option<Share<'a>>,
     /// Encoded replies that have not been sent yet.
     output: Vec<u8>,
@@ -149,17 +138,9 @@ impl Session<'_> {
 
     /// Waits for a command, and returns it together with any pipelined commands that have already arrived.
     fn read_commands(&mut self) -> io::Result<Vec<Command>> {
-        let (clients, backlog) = (self.clients, &self.backlog);
-        let mut room = None;
-        let first = resp::read_command(self.connection, MAX_COMMAND, |connection, bytes| {
-            if bytes > SMALL && room.is_none() {
-                room = Some(caller::on_behalf(backlog, || clients.large_commands.take(1))?);
-                connection.get_mut().socket().require_progress(SMALL, ARRIVAL);
-            }
-            Ok(())
-        })?;
+        let (first, room) = self.clients.uploads.read_command(self.connection, &self.backlog)?;
         if room.is_some() {
-            self.connection.get_mut().socket().set_idle_limit(Some(clients.idle_limit))?;
+            self.connection.get_mut().socket().set_idle_limit(Some(self.clients.idle_limit))?;
             self.room = room;
         }
 

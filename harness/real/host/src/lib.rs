@@ -47,7 +47,9 @@ mod role;
 mod server;
 mod socket;
 mod status;
+mod tcp;
 pub mod tls;
+mod uploads;
 pub mod wire;
 
 pub use address::Address;

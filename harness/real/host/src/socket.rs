@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::frame::invalid;
+use crate::tcp;
 
 /// How often a blocked socket wakes up to check for cancellation or to read ahead.
 const SLICE: Duration = Duration::from_millis(10);
@@ -35,6 +36,8 @@ pub struct Socket {
     /// An overall deadline for reads. A timeout alone is not enough, because it restarts with every byte received.
     deadline: Option<Instant>,
     renewal: Option<Renewal>,
+    /// Set if this socket makes calls; see [`set_patience`](Self::set_patience).
+    is_calling: bool,
     give_up: Option<GiveUp>,
     backlog: Option<Arc<Backlog>>,
 }
@@ -44,6 +47,25 @@ struct Renewal {
     bytes: usize,
     period: Duration,
     received: usize,
+}
+
+/// A blocked read or write.
+struct Wait {
+    /// When it began, or when the other side last acknowledged data.
+    since: Instant,
+    unacknowledged: Option<usize>,
+}
+
+impl Wait {
+    fn begin() -> Wait {
+        Wait { since: Instant::now(), unacknowledged: None }
+    }
+
+    fn note(&mut self, unacknowledged: Option<usize>) {
+        if unacknowledged < std::mem::replace(&mut self.unacknowledged, unacknowledged) {
+            self.since = Instant::now();
+        }
+    }
 }
 
 impl Socket {
@@ -59,6 +81,7 @@ impl Socket {
             limit,
             deadline,
             renewal: None,
+            is_calling: false,
             give_up: None,
             backlog: None,
         };
@@ -81,15 +104,16 @@ impl Socket {
         self.renewal = Some(Renewal { bytes, period, received: 0 });
     }
 
-    /// Sets how long each read or write may wait, like [`set_idle_limit`](Self::set_idle_limit). A wait also ends early
-    /// if `give_up` returns `true`.
+    /// Sets how long each read or write may wait, like [`set_idle_limit`](Self::set_idle_limit). A wait ends early
+    /// if `give_up` returns `true`, and starts over whenever the other side acknowledges data: on a slow link, a request
+    /// can stay in the send buffer for much longer than `limit`.
     pub(crate) fn set_patience(
         &mut self,
         limit: Duration,
         give_up: Option<&GiveUp>,
     ) -> io::Result<()> {
-        let is_unchanged = self.limit == Some(limit) && self.give_up.is_some() == give_up.is_some();
-        self.give_up = give_up.cloned();
+        let is_unchanged = self.limit == Some(limit) && self.is_calling;
+        (self.is_calling, self.give_up) = (true, give_up.cloned());
         if is_unchanged { Ok(()) } else { self.set_idle_limit(Some(limit)) }
     }
 
@@ -110,6 +134,11 @@ impl Socket {
         Ok(peeked.is_err_and(|error| error.kind() == ErrorKind::WouldBlock))
     }
 
+    /// Makes closing the socket discard whatever it has not sent yet.
+    pub(crate) fn discard_unsent(&self) {
+        tcp::reset_on_close(&self.tcp);
+    }
+
     /// Shuts down the write side, and briefly drains the input. Closing a socket with unread input would reset the
     /// connection, and the other side might never see the last message.
     pub(crate) fn linger(&mut self) -> io::Result<()> {
@@ -121,28 +150,32 @@ impl Socket {
 
     fn set_timeouts(&self) -> io::Result<()> {
         let timeout = |is_sliced| if is_sliced { Some(SLICE) } else { self.limit };
-        self.tcp.set_read_timeout(timeout(self.give_up.is_some()))?;
+        self.tcp.set_read_timeout(timeout(self.is_calling))?;
         self.tcp.set_write_timeout(timeout(self.is_write_sliced()))
     }
 
     fn is_write_sliced(&self) -> bool {
-        self.give_up.is_some() || self.backlog.is_some()
+        self.is_calling || self.backlog.is_some()
     }
 
-    /// Returns `true` if a read or write that started at `began` should be retried: it would block, but has neither
+    /// Returns `true` if a read or write should be retried: it would block, but has neither
     /// reached its time limit nor been cancelled.
-    fn goes_on(&self, result: &io::Result<usize>, began: Instant) -> bool {
-        let is_blocked = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-        is_blocked
-            && self.limit.is_none_or(|limit| began.elapsed() < limit)
+    fn goes_on(&self, result: &io::Result<usize>, wait: &mut Wait) -> bool {
+        if !result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+            return false;
+        }
+        if self.is_calling {
+            wait.note(tcp::unacknowledged(&self.tcp));
+        }
+        self.limit.is_none_or(|limit| wait.since.elapsed() < limit)
             && !self.give_up.as_ref().is_some_and(|give_up| give_up())
     }
 
     fn write_with(&self, write: impl Fn(&TcpStream) -> io::Result<usize>) -> io::Result<usize> {
-        let began = Instant::now();
+        let mut wait = Wait::begin();
         loop {
             let result = write(&self.tcp);
-            if !self.is_write_sliced() || !self.goes_on(&result, began) {
+            if !self.is_write_sliced() || !self.goes_on(&result, &mut wait) {
                 return result;
             }
             if let Some(backlog) = &self.backlog {
@@ -157,7 +190,7 @@ impl Read for Socket {
         if let Some(count @ 1..) = self.backlog.as_ref().map(|backlog| backlog.take(buffer)) {
             return Ok(count);
         }
-        let began = Instant::now();
+        let mut wait = Wait::begin();
         loop {
             if let Some(deadline) = self.deadline {
                 let left = deadline.saturating_duration_since(Instant::now());
@@ -174,7 +207,7 @@ impl Read for Socket {
                     self.deadline = Some(Instant::now() + renewal.period);
                 }
             }
-            if self.give_up.is_none() || !self.goes_on(&result, began) {
+            if !self.is_calling || !self.goes_on(&result, &mut wait) {
                 return result;
             }
         }

@@ -106,6 +106,16 @@ pub fn split(body: &[u8]) -> io::Result<(&str, &[u8])> {
 /// heartbeat is not in the class of a large request.
 type CallClass = (String, u32);
 
+/// How long the last call of a class waited. The next may wait twice as long; otherwise, a call that a slow disk or a slow
+/// commit always delays beyond the timeout would be retried forever.
+#[derive(Default)]
+struct LastWait {
+    length: Mutex<Duration>,
+    /// Of the calls that cannot be cancelled, only the one that holds this lock gets the extra time, so that calls to a
+    /// hung server do not pile up.
+    turn: Mutex<()>,
+}
+
 /// A pool of connections to another server.
 pub struct Peer {
     member: Member,
@@ -113,10 +123,7 @@ pub struct Peer {
     address: Address,
     identity: Option<Arc<Identity>>,
     timeout: Duration,
-    /// How long the last call of each class waited. The next may wait twice as long; otherwise, a call that a slow link
-    /// or disk always delays beyond `timeout` would be retried forever. Only the call that holds the inner lock gets the
-    /// extra time, so that calls to a hung server do not pile up.
-    last_waits: Mutex<BTreeMap<CallClass, Arc<Mutex<Duration>>>>,
+    last_waits: Mutex<BTreeMap<CallClass, Arc<LastWait>>>,
     /// The idle connections, most recently used last. Each is stored with the frame number and time of its last call.
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
@@ -196,17 +203,22 @@ impl Peer {
         let (mut connection, last) = self.take(give_up)?;
         let class = (method.to_owned(), size.ilog2());
         let last_wait = Arc::clone(self.last_waits.lock().entry(class).or_default());
-        let mut last_wait = last_wait.try_lock();
+        let turn = last_wait.turn.try_lock();
+        let is_patient = turn.is_some() || give_up.is_some();
         let usual = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
-        let timeout = last_wait.as_deref().map_or(usual, |wait| usual.max(2 * *wait));
+        let timeout = if is_patient { usual.max(2 * *last_wait.length.lock()) } else { usual };
         connection.get_mut().socket().set_patience(timeout, give_up)?;
         let (number, mut reply) = (last + 1, Vec::new());
         let began = Instant::now();
         let answered =
             frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])
                 .and_then(|()| frame::read(&mut connection, limit, &mut reply));
-        if let Some(wait) = last_wait.as_deref_mut() {
-            *wait = began.elapsed().min(timeout); // this process may have been paused
+        if is_patient {
+            *last_wait.length.lock() = began.elapsed().min(timeout); // this process may have been paused
+        }
+        if answered.is_err() {
+            // The rest of this request would compete with its retry.
+            connection.get_mut().socket().discard_unsent();
         }
         if answered? != number {
             return Err(invalid("received a reply to a different call"));

@@ -103,6 +103,26 @@ fn a_call_that_always_outlasts_the_timeout_succeeds_when_retried() {
     }));
 }
 
+/// The server reads slowly, so most of the request waits in the caller's send buffer.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_call_does_not_time_out_while_its_request_is_being_received() {
+    const SIZE: usize = 3 << 20;
+    let large = |me| Member { max_message: 2 * SIZE, ..member(me) };
+    let answer = move |connection: &mut Connection| {
+        hello::welcome(&large(0), None, connection)?;
+        for _ in 0..SIZE >> 16 {
+            thread::sleep(Duration::from_millis(50));
+            connection.read_exact(&mut vec![0; 1 << 16])?;
+        }
+        frame::send(connection.get_mut(), 1, &[b"done"])?;
+        io::copy(connection, &mut io::sink()).map(drop)
+    };
+    let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
+    let peer = Peer::new(large(1), 0, address, Duration::from_secs(1));
+    assert_eq!(peer.call("Join", &vec![0; SIZE]).as_deref(), Ok(&b"done"[..]));
+}
+
 #[test]
 fn both_sides_enforce_the_size_limit() {
     let strict = |me| Member { max_message: 9, ..member(me) };
