@@ -180,8 +180,8 @@ fn one_snapshot_is_in_flight_at_a_time() {
             sent.unwrap_or_default(),
             3, // One, and occasionally another.
             &format!("no reply arrives for {}, and a snapshot may be large", span(WITHOUT_REPLY)),
-            "how often a snapshot is resent: record when the last one was sent, and send only \
-             heartbeats until its reply arrives or 300 ms have passed",
+            "how often a snapshot is resent: record that one is in flight, and send only \
+             heartbeats until it is acknowledged or has been lost",
         );
     });
 }
