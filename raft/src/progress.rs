@@ -8,7 +8,7 @@
 //!
 //! - its call has failed;
 //! - the follower fell silent just when it was sent; or
-//! - it is so small that the next heartbeat might as well carry it.
+//! - it is overdue, and so small that a copy costs no more than a heartbeat.
 //!
 //! Even then, nothing large is sent until the follower has answered again.
 
@@ -27,6 +27,8 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(10);
 /// A request that the network reports as lost is sent again after this time.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// A small snapshot that is not acknowledged is sent again after this time.
+pub(crate) const SNAPSHOT_RESEND_AFTER: Duration = Duration::from_millis(500);
 /// If no heartbeat is answered this long after a request was sent, the link was probably down. The request's call can
 /// then take seconds to fail.
 pub(crate) const OUTAGE_AFTER: Duration = Duration::from_millis(400);
@@ -35,7 +37,7 @@ pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(1);
 /// The most bytes of commands in one request, unless a single command is larger. A follower saves them before it
 /// looks at the next heartbeat.
 pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
-/// Commands of this many bytes cost about as much as the packet headers of a heartbeat and its reply.
+/// This many bytes of data cost about as much as the packet headers of a heartbeat and its reply.
 pub(crate) const SMALL_BYTES: usize = 500;
 
 /// What a leader knows about one follower (Figure 2, "Volatile state on leaders"), and has sent to it.
@@ -60,22 +62,18 @@ pub(crate) struct InFlight {
     /// It is acknowledged once `match_index` reaches the end of this span.
     pub(crate) span: Span,
     sent_at: Time,
-    is_small: bool,
-    has_failed: bool,
+    /// When it counts as lost: once its call has failed, or after a timeout if it is small.
+    lost_at: Option<Time>,
 }
 
 impl InFlight {
-    fn new(span: Span, is_small: bool, now: Time) -> InFlight {
-        InFlight { span, sent_at: now, is_small, has_failed: false }
+    fn is_lost(&self, now: Time) -> bool {
+        self.lost_at.is_some_and(|at| at <= now)
     }
 
     /// Returns `true` if a fast network would have brought the reply by now.
     fn is_overdue(&self, now: Time) -> bool {
-        self.has_failed || now >= self.sent_at + HEARTBEAT_INTERVAL
-    }
-
-    fn is_lost(&self, now: Time) -> bool {
-        self.has_failed || self.is_small && self.is_overdue(now)
+        self.is_lost(now) || now >= self.sent_at + HEARTBEAT_INTERVAL
     }
 }
 
@@ -89,18 +87,20 @@ impl Progress {
         now >= self.last_reply + UNREACHABLE_AFTER
     }
 
-    /// Returns `true` if the entries from `next_index` on are all in the log, and add little to a heartbeat.
-    fn lacks_little(&self, log: &Log) -> bool {
+    /// Returns `true` if the snapshot or the entries that the follower needs next cost little more than a heartbeat.
+    fn lacks_little(&self, log: &Log, snapshot: &[u8]) -> bool {
+        if self.next_index <= log.last_included().index {
+            return snapshot.len() <= SMALL_BYTES;
+        }
         let add = |bytes: usize, entry: &Entry| {
             Some(bytes + entry.command.len()).filter(|&bytes| bytes <= SMALL_BYTES)
         };
-        self.next_index > log.last_included().index
-            && log.entries_from(self.next_index).iter().try_fold(0, add).is_some()
+        log.entries_from(self.next_index).iter().try_fold(0, add).is_some()
     }
 
     /// Returns `true` if the next request may carry entries or a snapshot.
-    fn can_send(&self, log: &Log, now: Time) -> bool {
-        let can_replace = |sent: &InFlight| sent.is_lost(now) && self.lacks_little(log);
+    fn can_send(&self, log: &Log, snapshot: &[u8], now: Time) -> bool {
+        let can_replace = |sent: &InFlight| sent.is_lost(now) && self.lacks_little(log, snapshot);
         !self.is_unreachable(now) && self.in_flight.as_ref().is_none_or(can_replace)
     }
 
@@ -143,7 +143,7 @@ impl State {
         let (last, commit) = (self.log.last_entry().index, self.commit_index);
         let Role::Leader { followers } = &mut self.role else { return };
         for follower in followers.values_mut().filter(|follower| !follower.is_unreachable(now)) {
-            if follower.next_index <= last && follower.can_send(&self.log, now) {
+            if follower.next_index <= last && follower.can_send(&self.log, &self.snapshot, now) {
                 follower.next_send = now;
             } else if follower.commit_sent < commit.min(follower.match_index) {
                 follower.next_send = follower.next_send.min(now + COMMIT_NOTICE_DELAY);
@@ -178,7 +178,9 @@ impl State {
         let Role::Leader { followers } = &mut self.role else { unreachable!("only leaders send") };
         let follower = followers.get_mut(&to).expect("every peer is a follower");
         follower.next_send = now + HEARTBEAT_INTERVAL;
-        if follower.can_send(&self.log, now) && follower.next_index <= included.index {
+        if follower.can_send(&self.log, &self.snapshot, now)
+            && follower.next_index <= included.index
+        {
             Request::Install(self.snapshot_request(to, now))
         } else {
             Request::Append(self.append_request(to, now))
@@ -189,7 +191,8 @@ impl State {
         let last_included = self.log.last_included();
         let data = self.snapshot.clone();
         debug!(target: "snap", "sends {last_included} to {to}");
-        let sent = InFlight::new(Span::of_snapshot(last_included), false, now);
+        let lost_at = (data.len() <= SMALL_BYTES).then_some(now + SNAPSHOT_RESEND_AFTER);
+        let sent = InFlight { span: Span::of_snapshot(last_included), sent_at: now, lost_at };
         self.follower(to).expect("only leaders send").in_flight = Some(sent);
         InstallSnapshotArgs { term: self.current_term, leader_id: self.me, last_included, data }
     }
@@ -197,7 +200,7 @@ impl State {
     fn append_request(&mut self, to: ServerId, now: Time) -> AppendEntriesArgs {
         let Role::Leader { followers } = &mut self.role else { unreachable!("only leaders send") };
         let follower = followers.get_mut(&to).expect("every peer is a follower");
-        let can_send = follower.can_send(&self.log, now);
+        let can_send = follower.can_send(&self.log, &self.snapshot, now);
         let prev = if can_send { follower.next_index.prev() } else { follower.index_to_probe(now) };
         // If a snapshot is needed but cannot be sent now, a heartbeat has its last included entry as `prev_log`.
         let included = self.log.last_included();
@@ -214,8 +217,10 @@ impl State {
         let last = args.last_index();
         if last >= first {
             debug!(target: "log", "sends {first}..={last} to {to}");
-            let is_small = follower.lacks_little(&self.log);
-            follower.in_flight = Some(InFlight::new(Span { first, last }, is_small, now));
+            let is_small = follower.lacks_little(&self.log, &self.snapshot);
+            let lost_at = is_small.then_some(now + HEARTBEAT_INTERVAL);
+            let span = Span { first, last };
+            follower.in_flight = Some(InFlight { span, sent_at: now, lost_at });
         }
         follower.commit_sent = follower.commit_sent.max(args.leader_commit.min(last));
         args
@@ -241,9 +246,12 @@ impl State {
             return;
         }
         let Some(follower) = self.follower(to) else { return };
-        if let Some(sent) = &mut follower.in_flight {
-            // The failure of an earlier copy says nothing about this one.
-            sent.has_failed |= span == Some(sent.span) && began >= sent.sent_at;
+        // The failure of an earlier copy says nothing about this one.
+        if let Some(sent) = &mut follower.in_flight
+            && span == Some(sent.span)
+            && began >= sent.sent_at
+        {
+            sent.lost_at = Some(now);
         }
         if !follower.is_unreachable(now) {
             follower.next_send = follower.next_send.min(now + RETRY_DELAY);

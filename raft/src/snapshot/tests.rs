@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     log::Log,
     message::{AppendEntriesArgs, Call, Request},
-    progress::{HEARTBEAT_INTERVAL, OUTAGE_AFTER},
+    progress::{HEARTBEAT_INTERVAL, OUTAGE_AFTER, SMALL_BYTES},
     state::Role,
     testing::{
         NOW, S1, accepted, append, append_to, elect, entries, follower, follower_with, id, install,
@@ -43,7 +43,18 @@ fn install_to_s1(calls: &[Call]) -> InstallSnapshotArgs {
 
 /// A leader whose follower S1 has just rejected a request, since it lacks all entries.
 fn leader_of_a_laggard(log: &Log) -> (State, InstallSnapshotArgs) {
-    let (mut state, calls) = elect(follower_with(3, 4, log));
+    lead_a_laggard(follower_with(3, 4, log))
+}
+
+/// Like [`leader_of_a_laggard`], with a snapshot that is too large to resend after a timeout.
+fn leader_with_a_large_snapshot() -> (State, InstallSnapshotArgs) {
+    let mut state = follower_with(3, 4, &log(id(2, 8), &[3]));
+    state.snapshot = vec![0; SMALL_BYTES + 1].into();
+    lead_a_laggard(state)
+}
+
+fn lead_a_laggard(state: State) -> (State, InstallSnapshotArgs) {
+    let (mut state, calls) = elect(state);
     let probe = append_to(&calls, S1);
     state.on_append_reply(S1, &probe, &rejected(5, Some(id(0, 0))), NOW);
     let calls = state.send_due(NOW);
@@ -195,7 +206,7 @@ fn while_a_snapshot_is_in_flight_heartbeats_ask_whether_it_arrived() {
 
 #[test]
 fn a_lost_snapshot_is_sent_again_once_the_follower_answers() {
-    let (mut state, args) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    let (mut state, args) = leader_with_a_large_snapshot();
     state.on_no_reply(S1, &Request::Install(args.clone()), NOW, NOW);
     let later = state.deadline();
     assert!(later < NOW + HEARTBEAT_INTERVAL);
@@ -213,7 +224,7 @@ fn resends_after_rejection(state: &mut State, now: Time) -> bool {
 
 #[test]
 fn a_snapshot_on_a_slow_link_is_never_sent_again() {
-    let (mut state, _) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    let (mut state, _) = leader_with_a_large_snapshot();
     // Once the follower has answered, not even an outage is evidence of a loss.
     for beat in (1..100).chain(200..10_000) {
         assert!(!resends_after_rejection(&mut state, NOW + beat * HEARTBEAT_INTERVAL));
@@ -222,7 +233,7 @@ fn a_snapshot_on_a_slow_link_is_never_sent_again() {
 
 #[test]
 fn a_snapshot_that_was_sent_into_an_outage_is_sent_again_once() {
-    let (mut state, args) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    let (mut state, args) = leader_with_a_large_snapshot();
     let healed = NOW + OUTAGE_AFTER;
     assert!(resends_after_rejection(&mut state, healed));
 

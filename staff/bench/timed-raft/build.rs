@@ -13,7 +13,7 @@ const CHANGES: [(&str, &str, &str, usize); 2] = [
         "random_range(crate::timing::election_timeout())",
         1,
     ),
-    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 2),
+    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 3),
 ];
 
 fn main() {
