@@ -22,7 +22,7 @@ pub(crate) const ALLOWED: [(&str, &str); 7] = [
     ("std", STD),
     ("labrt", "channel collections println rand select sync thread time"),
     ("labgob", "self"),
-    ("labrpc", "ClientEnd Dialer NoReply Rpc Service"),
+    ("labrpc", "ClientEnd Dialer LastReply NoReply Rpc Service"),
     ("log", "self"),
     (
         "tracing",
