@@ -163,7 +163,8 @@ fn the_stall_is_in_the_report_the_timeline_and_the_replay_file() {
     let (_, report) = run("racy", &[("LAB_SHRINK", "60")]);
     assert!(report.contains(STALL) && report.contains("tests/stalls.rs:"), "{report}");
     let replay = word_after(&report, "LAB_REPLAY=");
-    let page = std::fs::read_to_string(replay.replace(".replay", ".html")).unwrap();
+    let page = labrun::workspace().join(replay).with_extension("html");
+    let page = std::fs::read_to_string(page).unwrap();
     assert!(page.contains(STALL));
 
     let (passes, replayed) = run("racy", &[("LAB_REPLAY", replay)]);
