@@ -1,4 +1,4 @@
-//! Released replay files with disk faults still reproduce their failures. See `staff/stored`.
+//! Released replay files with disk faults or stalls still reproduce their failures. See `staff/stored`.
 
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use raftlab::fs::{self, File, OpenOptions};
 use raftlab::net::Service;
 use raftlab::test::{DiskFault, ServerId, lose_power, scenario, set_disk_fault, start};
-use raftlab::{thread, time::Duration};
+use raftlab::time::{Duration, Instant};
+use raftlab::{sync::Mutex, thread};
 
 const FAULTS: [DiskFault; 7] = [
     DiskFault::Full,
@@ -24,6 +25,8 @@ const FAULTS: [DiskFault; 7] = [
 const FAILURE: &str = "the server has noticed every fault";
 
 const TORN: &str = "a truncation left zeros in the file";
+
+const STALLED: &str = "taking a lock took time";
 
 /// Uses the disk in each way that a fault can hit. Returns `true` if all data is as it should be.
 fn check_disk() -> io::Result<bool> {
@@ -93,6 +96,26 @@ fn torn_truncation() {
             world.sleep(Duration::from_millis(100));
         }
     });
+}
+
+/// Its failure needs the fault `preempt`, which version 4 of the replay format added.
+#[test]
+#[ignore = "it fails on purpose, on some seeds"]
+fn a_stalled_task() {
+    scenario("a stalled task").run(|world| {
+        let task = world.client().begin(|| {
+            let (lock, began) = (Mutex::new(()), Instant::now());
+            (0..100).for_each(|_| drop(lock.lock()));
+            began.elapsed()
+        });
+        assert!(task.wait() < Duration::from_micros(20), "{STALLED}");
+    });
+}
+
+#[test]
+fn a_stored_replay_file_reproduces_a_stall() -> io::Result<()> {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/stalls-4.replay");
+    expect_failure("a_stalled_task", Path::new(file), STALLED)
 }
 
 #[test]
