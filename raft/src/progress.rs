@@ -3,14 +3,13 @@
 //! New entries are sent immediately, but at most one request with entries or a snapshot is in flight to each follower.
 //! Commands that arrive meanwhile are sent together once it is acknowledged.
 //!
-//! A timeout cannot tell a lost request from a slow link, where a second copy would only delay the first. So while a
-//! request is unacknowledged, heartbeats ask whether it has arrived. It counts as lost only if:
+//! A timeout cannot tell a lost request from a slow link, where a second copy would only delay the first. So:
 //!
-//! - its call has failed;
-//! - the follower fell silent just when it was sent; or
-//! - it is overdue, and so small that a copy costs no more than a heartbeat.
-//!
-//! Even then, nothing large is sent until the follower has answered again.
+//! - While a request is unacknowledged, heartbeats ask whether it has arrived.
+//! - A large request counts as lost only if its call fails.
+//! - A call into an outage can take seconds to fail, so a smaller request also has a timeout. That grows with its size,
+//!   with each copy, and with the time that the previous request took.
+//! - A lost request is sent again once the follower answers, or right away if it costs no more than a heartbeat.
 
 use std::time::Duration;
 
@@ -27,11 +26,8 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(10);
 /// A request that the network reports as lost is sent again after this time.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(20);
-/// A small snapshot that is not acknowledged is sent again after this time.
+/// The shortest timeout of a snapshot. That of entries is a heartbeat interval.
 pub(crate) const SNAPSHOT_RESEND_AFTER: Duration = Duration::from_millis(500);
-/// If no heartbeat is answered this long after a request was sent, the link was probably down. The request's call can
-/// then take seconds to fail.
-pub(crate) const OUTAGE_AFTER: Duration = Duration::from_millis(400);
 /// A follower that has not replied for this time is sent only heartbeats.
 pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(1);
 /// The most bytes of commands in one request, unless a single command is larger. A follower saves them before it
@@ -39,6 +35,8 @@ pub(crate) const UNREACHABLE_AFTER: Duration = Duration::from_secs(1);
 pub(crate) const MAX_BATCH_BYTES: usize = 1 << 20;
 /// This many bytes of data cost about as much as the packet headers of a heartbeat and its reply.
 pub(crate) const SMALL_BYTES: usize = 500;
+/// A request with more data has no timeout: one that allowed for a slow link would outlast a failing call.
+pub(crate) const MAX_TIMED_BYTES: usize = 32_000;
 
 /// What a leader knows about one follower (Figure 2, "Volatile state on leaders"), and has sent to it.
 #[derive(Debug, Default)]
@@ -55,6 +53,10 @@ pub(crate) struct Progress {
     pub(crate) last_reply: Time,
     /// The highest commit index that the follower can set from the requests sent so far (AppendEntries rule 5).
     commit_sent: LogIndex,
+    /// When the data in flight was first sent.
+    waiting_since: Option<Time>,
+    /// How long the previous data took to be acknowledged.
+    last_wait: Duration,
 }
 
 #[derive(Debug)]
@@ -62,7 +64,7 @@ pub(crate) struct InFlight {
     /// It is acknowledged once `match_index` reaches the end of this span.
     pub(crate) span: Span,
     sent_at: Time,
-    /// When it counts as lost: once its call has failed, or after a timeout if it is small.
+    /// When it counts as lost: once its call has failed, or after its timeout.
     lost_at: Option<Time>,
 }
 
@@ -115,18 +117,29 @@ impl Progress {
         }
     }
 
+    /// Records that `bytes` of data are sent, with a timeout of at least `least`.
+    fn on_send(&mut self, span: Span, bytes: usize, least: Duration, now: Time) {
+        let waited = now.saturating_sub(*self.waiting_since.get_or_insert(now));
+        // Enough for a link that carries little more than the heartbeats.
+        let transfer = HEARTBEAT_INTERVAL * u32::try_from(bytes / SMALL_BYTES).unwrap_or(u32::MAX);
+        let timeout = (least + transfer).max(2 * waited.max(self.last_wait));
+        let lost_at = (bytes <= MAX_TIMED_BYTES).then_some(now + timeout);
+        self.in_flight = Some(InFlight { span, sent_at: now, lost_at });
+    }
+
     /// Records a reply to a request that carried `span`; `None` for a heartbeat.
     pub(crate) fn on_reply(&mut self, span: Option<Span>, now: Time) {
-        let previous_reply = std::mem::replace(&mut self.last_reply, now);
-        self.in_flight.take_if(|sent| {
-            let met_outage = !sent.is_overdue(previous_reply) && now >= sent.sent_at + OUTAGE_AFTER;
-            span == Some(sent.span) || sent.is_lost(now) || met_outage
-        });
+        self.last_reply = now;
+        self.in_flight.take_if(|sent| span == Some(sent.span) || sent.is_lost(now));
     }
 
     /// "If successful: update nextIndex and matchIndex for follower" (Figure 2). A late reply
     /// may report less than the leader already knows.
     pub(crate) fn on_stored(&mut self, index: LogIndex) {
+        if let Some(since) = self.waiting_since.take_if(|_| index >= self.next_index) {
+            self.last_wait = self.last_reply.saturating_sub(since);
+        }
+
         self.match_index = self.match_index.max(index);
         self.next_index = self.next_index.max(self.match_index.next());
         if self.in_flight.as_ref().is_some_and(|sent| sent.span.last <= self.match_index) {
@@ -191,9 +204,8 @@ impl State {
         let last_included = self.log.last_included();
         let data = self.snapshot.clone();
         debug!(target: "snap", "sends {last_included} to {to}");
-        let lost_at = (data.len() <= SMALL_BYTES).then_some(now + SNAPSHOT_RESEND_AFTER);
-        let sent = InFlight { span: Span::of_snapshot(last_included), sent_at: now, lost_at };
-        self.follower(to).expect("only leaders send").in_flight = Some(sent);
+        let follower = self.follower(to).expect("only leaders send");
+        follower.on_send(Span::of_snapshot(last_included), data.len(), SNAPSHOT_RESEND_AFTER, now);
         InstallSnapshotArgs { term: self.current_term, leader_id: self.me, last_included, data }
     }
 
@@ -217,20 +229,18 @@ impl State {
         let last = args.last_index();
         if last >= first {
             debug!(target: "log", "sends {first}..={last} to {to}");
-            let is_small = follower.lacks_little(&self.log, &self.snapshot);
-            let lost_at = is_small.then_some(now + HEARTBEAT_INTERVAL);
-            let span = Span { first, last };
-            follower.in_flight = Some(InFlight { span, sent_at: now, lost_at });
+            let bytes = entries.iter().map(|entry| entry.command.len()).sum();
+            follower.on_send(Span { first, last }, bytes, HEARTBEAT_INTERVAL, now);
         }
         follower.commit_sent = follower.commit_sent.max(args.leader_commit.min(last));
         args
     }
 
-    /// Handles the failure of a call that `began` at that time. A lost RequestVote is repeated by the next election.
+    /// Handles the loss of a request or its reply. A lost RequestVote is repeated by the next election.
     // lab 6: from here
     #[expect(clippy::match_same_arms, reason = "the lines of Lab 6 stand apart")]
     // lab 6: to here
-    pub(crate) fn on_no_reply(&mut self, to: ServerId, asked: &Request, began: Time, now: Time) {
+    pub(crate) fn on_no_reply(&mut self, to: ServerId, asked: &Request, now: Time) {
         let of_snapshot = |last_included| Some(Span::of_snapshot(last_included));
         let (term, span) = match asked {
             Request::Vote(_) => return,
@@ -246,10 +256,8 @@ impl State {
             return;
         }
         let Some(follower) = self.follower(to) else { return };
-        // The failure of an earlier copy says nothing about this one.
         if let Some(sent) = &mut follower.in_flight
             && span == Some(sent.span)
-            && began >= sent.sent_at
         {
             sent.lost_at = Some(now);
         }

@@ -167,16 +167,47 @@ fn the_fate_of_an_earlier_request_does_not_resend_large_entries() {
     state.on_append_reply(S1, &heartbeat, &rejected(2, Some(id(1, 1))), later);
     assert_eq!(append_to(&state.send_due(later), S1).entries.len(), 2);
 
-    state.on_no_reply(S1, &Request::Append(small.clone()), NOW, later);
+    state.on_no_reply(S1, &Request::Append(small.clone()), later);
     state.on_append_reply(S1, &small, &accepted(2), later);
     assert_eq!(state.send_due(later), []);
+}
+
+/// Returns the heartbeats, of the first 40, that carry a command of this size to a follower that rejects all others.
+fn copies(state: &mut State, bytes: usize, start: Time) -> Vec<u32> {
+    send(state, &"x".repeat(bytes), start);
+    let carries_it = |&beat: &u32| {
+        let now = start + beat * HEARTBEAT_INTERVAL;
+        let request = append_to(&state.on_timer(now), S1);
+        if !request.entries.is_empty() {
+            return true;
+        }
+        state.on_append_reply(S1, &request, &rejected(2, Some(id(1, 1))), now);
+        state.send_due(now).iter().any(|call| call.to == S1)
+    };
+    (1..=40).filter(carries_it).collect()
+}
+
+#[test]
+fn the_timeout_grows_with_the_size_and_with_each_copy() {
+    let of = |bytes| copies(&mut settled_leader(2, &[1]), bytes, NOW);
+    assert_eq!(of(10), [1, 3, 9, 27]);
+    assert_eq!(of(4 * SMALL_BYTES), [5, 15]);
+}
+
+#[test]
+fn the_timeout_allows_for_the_time_that_the_previous_request_took() {
+    let mut state = settled_leader(2, &[1]);
+    let slow = append_to(&send(&mut state, "a", NOW), S1);
+    let later = NOW + 4 * HEARTBEAT_INTERVAL;
+    state.on_append_reply(S1, &slow, &accepted(2), later);
+    assert_eq!(copies(&mut state, 10, later), [8, 24]);
 }
 
 #[test]
 fn a_lost_request_is_sent_again_soon() {
     let mut state = settled_leader(2, &[1]);
     let first = send(&mut state, "a", NOW);
-    state.on_no_reply(S1, &first[0].request, NOW, NOW);
+    state.on_no_reply(S1, &first[0].request, NOW);
     assert_eq!(state.deadline(), NOW + RETRY_DELAY);
     assert_eq!(state.on_timer(NOW + RETRY_DELAY), first[..1]);
 }
@@ -295,7 +326,7 @@ fn a_reply_to_a_request_of_an_earlier_term_is_ignored() {
     let (mut state, _) = elect(state); // T4
     state.on_append_reply(S1, &old, &accepted(2), NOW);
     assert_eq!(progress(&state, S1), (0, 3));
-    state.on_no_reply(S1, &Request::Append(old), NOW, NOW);
+    state.on_no_reply(S1, &Request::Append(old), NOW);
     assert_eq!(state.deadline(), NOW + HEARTBEAT_INTERVAL);
 }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     log::Log,
     message::{AppendEntriesArgs, Call, Request},
-    progress::{HEARTBEAT_INTERVAL, OUTAGE_AFTER, SMALL_BYTES},
+    progress::{HEARTBEAT_INTERVAL, MAX_TIMED_BYTES},
     state::Role,
     testing::{
         NOW, S1, accepted, append, append_to, elect, entries, follower, follower_with, id, install,
@@ -49,7 +49,7 @@ fn leader_of_a_laggard(log: &Log) -> (State, InstallSnapshotArgs) {
 /// Like [`leader_of_a_laggard`], with a snapshot that is too large to resend after a timeout.
 fn leader_with_a_large_snapshot() -> (State, InstallSnapshotArgs) {
     let mut state = follower_with(3, 4, &log(id(2, 8), &[3]));
-    state.snapshot = vec![0; SMALL_BYTES + 1].into();
+    state.snapshot = vec![0; MAX_TIMED_BYTES + 1].into();
     lead_a_laggard(state)
 }
 
@@ -207,7 +207,7 @@ fn while_a_snapshot_is_in_flight_heartbeats_ask_whether_it_arrived() {
 #[test]
 fn a_lost_snapshot_is_sent_again_once_the_follower_answers() {
     let (mut state, args) = leader_with_a_large_snapshot();
-    state.on_no_reply(S1, &Request::Install(args.clone()), NOW, NOW);
+    state.on_no_reply(S1, &Request::Install(args.clone()), NOW);
     let later = state.deadline();
     assert!(later < NOW + HEARTBEAT_INTERVAL);
     let heartbeat = append_to(&state.on_timer(later), S1);
@@ -225,20 +225,10 @@ fn resends_after_rejection(state: &mut State, now: Time) -> bool {
 #[test]
 fn a_snapshot_on_a_slow_link_is_never_sent_again() {
     let (mut state, _) = leader_with_a_large_snapshot();
-    // Once the follower has answered, not even an outage is evidence of a loss.
-    for beat in (1..100).chain(200..10_000) {
+    // The snapshot itself may delay the heartbeats, so not even a silence is evidence of a loss.
+    for beat in (30..100).chain(200..10_000) {
         assert!(!resends_after_rejection(&mut state, NOW + beat * HEARTBEAT_INTERVAL));
     }
-}
-
-#[test]
-fn a_snapshot_that_was_sent_into_an_outage_is_sent_again_once() {
-    let (mut state, args) = leader_with_a_large_snapshot();
-    let healed = NOW + OUTAGE_AFTER;
-    assert!(resends_after_rejection(&mut state, healed));
-
-    state.on_no_reply(S1, &Request::Install(args), NOW, healed);
-    assert!(!resends_after_rejection(&mut state, healed + HEARTBEAT_INTERVAL));
 }
 
 #[test]

@@ -171,7 +171,7 @@ impl Model {
             Packet::VoteReply(args, reply) => state.on_vote_reply(from, args.term, &reply, now),
             Packet::AppendReply(args, reply) => state.on_append_reply(from, &args, &reply, now),
             Packet::InstallReply(args, reply) => state.on_install_reply(from, &args, &reply, now),
-            Packet::NoReply(request) => state.on_no_reply(from, &request, now, now),
+            Packet::NoReply(request) => state.on_no_reply(from, &request, now),
         }
         self.run_timer(to);
     }

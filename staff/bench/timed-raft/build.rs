@@ -6,14 +6,15 @@
 use std::{env, fs, path::Path};
 
 /// File, expression, replacement, and how often the expression occurs.
-const CHANGES: [(&str, &str, &str, usize); 2] = [
+const CHANGES: [(&str, &str, &str, usize); 3] = [
     (
         "election.rs",
         "random_range(ELECTION_TIMEOUT_MIN..=ELECTION_TIMEOUT_MAX)",
         "random_range(crate::timing::election_timeout())",
         1,
     ),
-    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 3),
+    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 2),
+    ("progress.rs", "HEARTBEAT_INTERVAL, now", "crate::timing::heartbeat_interval(), now", 1),
 ];
 
 fn main() {
