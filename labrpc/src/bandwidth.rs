@@ -13,7 +13,8 @@ use parking_lot::Mutex;
 ///
 /// Set it with [`Network::set_bandwidth`] or [`Network::set_link_bandwidth`]. All messages that are being transmitted on
 /// a link share its bandwidth equally. A small message therefore overtakes a large one, and two copies of a large one
-/// both take twice as long. Only the encoded request or reply counts, without headers.
+/// both take twice as long. Only the encoded request or reply counts, without headers. With
+/// [`keep_order`](crate::Network::keep_order), nothing overtakes, so a large request holds up the heartbeats behind it.
 ///
 /// A message is transmitted first, and then meets the link's [`Conditions`]. So a lost message uses bandwidth too, but
 /// the second copy of a duplicated one does not. A transmission continues if its link goes down or its sender crashes.

@@ -39,7 +39,7 @@ impl Dialer {
             None => State::default().route(&caller, server),
         };
         let (network, owner) = (self.network.clone(), self.owner.clone());
-        ClientEnd(Link { network, owner, route, transport: None, last_reply: Arc::default() })
+        ClientEnd(Link { network, owner, route, transport: None, contact: Arc::default() })
     }
 }
 

@@ -55,7 +55,14 @@ pub struct Link {
     pub(crate) route: Arc<Route>,
     /// The transport, such as TCP, that carries calls in place of a simulated network. `None` for a simulated network.
     pub(crate) transport: Option<Arc<dyn Transport>>,
-    pub(crate) last_reply: Arc<Mutex<Option<Instant>>>,
+    pub(crate) contact: Arc<Mutex<Contact>>,
+}
+
+/// What the clones of an end know about their server; see [`LastReply`].
+#[derive(Default)]
+pub(crate) struct Contact {
+    last_reply: Option<Instant>,
+    has_failed: bool,
 }
 
 /// Tells whether a server has been answering, without calling it.
@@ -66,11 +73,18 @@ pub trait LastReply {
     /// Returns when a call through this end or one of its clones last returned a reply, on the caller's clock. Returns
     /// `None` if none has.
     fn last_reply(&self) -> Option<Instant>;
+
+    /// Returns `true` if a call has failed since then. Otherwise a silent server may just be busy.
+    fn has_failed_since_last_reply(&self) -> bool;
 }
 
 impl LastReply for ClientEnd {
     fn last_reply(&self) -> Option<Instant> {
-        *self.0.last_reply.lock()
+        self.contact.lock().last_reply
+    }
+
+    fn has_failed_since_last_reply(&self) -> bool {
+        self.contact.lock().has_failed
     }
 }
 
@@ -151,9 +165,8 @@ impl Link {
         let refusal = match answer {
             Some(Answer::Reply(bytes)) => match labgob::from_bytes(&bytes) {
                 Ok(reply) => {
-                    if let Some(now) = labrt::time::try_now() {
-                        *self.last_reply.lock() = Some(now);
-                    }
+                    let last_reply = labrt::time::try_now();
+                    *self.contact.lock() = Contact { last_reply, has_failed: false };
                     return Ok(reply);
                 }
                 Err(error) => {
@@ -161,7 +174,10 @@ impl Link {
                 }
             },
             Some(Answer::Refused(refusal)) => refusal,
-            Some(Answer::NoReply) | None => return Err(NoReply),
+            Some(Answer::NoReply) | None => {
+                self.contact.lock().has_failed = true;
+                return Err(NoReply);
+            }
         };
         self.panic_with(R::METHOD, type_name::<R>(), &refusal)
     }

@@ -72,7 +72,8 @@ impl<M: StateMachine> Rsm<M> {
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
     /// Blocks until then, or until this server stops leading, or until no majority has answered it
-    /// for half a second. That timeout grows to at most four seconds if entries commit all the same.
+    /// for half a second. That timeout grows if entries commit all the same, but is at most four
+    /// seconds during a partition.
     ///
     /// # Errors
     ///

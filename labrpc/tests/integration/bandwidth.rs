@@ -120,8 +120,10 @@ fn the_clones_of_an_end_know_its_last_reply() {
         assert_eq!(clone.last_reply(), None);
         pair.end.call(&Name(1)).unwrap();
         let replied = Instant::now();
+        assert!(!clone.has_failed_since_last_reply());
         pair.connect(false);
         pair.end.call(&Name(2)).unwrap_err();
         assert_eq!(clone.last_reply(), Some(replied));
+        assert!(clone.has_failed_since_last_reply());
     });
 }

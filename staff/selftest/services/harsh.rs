@@ -75,7 +75,7 @@ impl World {
     fn draw() -> World {
         loop {
             let world = World {
-                kilobits: one_of(&[100, 1000, 4000, 100_000]),
+                kilobits: one_of(&[10, 32, 100, 1000, 4000, 100_000]),
                 delay_millis: one_of(&[1, 10, 80]),
                 loss: one_of(&[0.0, 0.0, 0.02]),
                 has_long_delays: one_of(&[false, true]),
@@ -106,9 +106,10 @@ impl World {
         }
     }
 
-    /// How long a majority may take to replicate this many values. A loss costs another copy.
+    /// How long a majority may take to replicate this many values. A loss costs another copy, and so does
+    /// a timeout: until the leader has learned better, it expects at least 40 kbit/s.
     fn limit(self, values: usize) -> Duration {
-        let copies = if self.loss > 0.0 { 3.5 } else { 1.5 };
+        let copies = if self.loss > 0.0 || self.kilobits < 40 { 4.0 } else { 1.5 };
         self.time_for(values).mul_f64(copies) + Duration::from_secs(3)
     }
 }
@@ -187,6 +188,23 @@ fn survives<S: Harshly>() {
 
         let wait = longest_wait_at_an_isolated_leader(&cluster, world);
         assert!((millis(400)..millis(4100)).contains(&wait), "waited {wait:?} in {world:?}");
+    });
+}
+
+/// A call into an outage takes up to 7 s to fail, and the write must not wait for that.
+#[test]
+fn a_write_survives_a_brief_outage_at_once() {
+    on_seeds_within(30, Duration::from_mins(1), || {
+        let cluster: Cluster<kvraft::KvServer> = Cluster::of(3, None);
+        cluster.network.set_conditions(Conditions::reliable().with_long_delays());
+        let mut client = Harshly::client(&cluster);
+        client("to find the leader", "x");
+        let value = "x".repeat(one_of(&[10, 1000, 2000]));
+        cluster.partition(&[cluster.expect_leader()]);
+        let writing = thread::spawn(move || client("k", &value));
+        sleep(millis(20));
+        cluster.heal();
+        within(millis(650), "a write", || writing.join().unwrap());
     });
 }
 

@@ -1,6 +1,7 @@
 //! The services make progress whenever Raft does, even if every commit takes longer than their timeouts.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use kvapi::{KvClerk, Version};
@@ -179,6 +180,32 @@ fn kvrsm_serves_many_slow_writers() {
             within(millis(60_000), "a put", || writer.join().unwrap());
         }
     });
+}
+
+/// A follower answers nothing while it saves. On other seeds it may then start an election, which no server can win
+/// with such a disk.
+#[test]
+fn kvrsm_waits_for_slow_followers_but_not_at_an_isolated_leader() {
+    let config = sim::Config { time_limit: Some(millis(60_000)), ..sim::Config::with_seed(0) };
+    let run = sim::run(config, || {
+        let cluster = Cluster::of(3, None);
+        let clerk = clerk_of(&cluster);
+        let (leader, is_slow) = (cluster.expect_leader(), Arc::new(AtomicBool::new(true)));
+        for follower in cluster.all().into_iter().filter(|&server| server != leader) {
+            let is_slow = Arc::clone(&is_slow);
+            cluster.disks[follower].on_write(move |_| {
+                if is_slow.load(Relaxed) {
+                    sleep(millis(6000));
+                }
+            });
+        }
+        within(millis(40_000), "a put", || put_and_get(&clerk, "x"));
+
+        is_slow.store(false, Relaxed);
+        cluster.partition(&[leader]);
+        within(millis(12_000), "a get", || clerk.get("k"));
+    });
+    run.result.unwrap();
 }
 
 #[test]
