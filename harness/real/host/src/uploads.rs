@@ -1,7 +1,7 @@
 //! Bounds the memory that large commands take, without letting a slow client hold up the others.
 //!
-//! A large command needs one of a few slots to be read and executed. A client that sends slowly gives up its slot, goes
-//! on uploading without one, and queues again once its command is complete.
+//! A large command needs one of a few slots to be read and executed. A client queues for one once it has
+//! shown that it sends fast. A slow client uploads without a slot, and queues once its command is complete.
 
 use std::io::{self, BufRead, ErrorKind, Read};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) const SMALL: usize = 64 << 10;
 /// The number of slots.
 const SLOTS: usize = 8;
 
-/// An upload keeps its slot as long as this many bytes arrive in each such period.
+/// An upload counts as fast as long as this many bytes arrive in each such period.
 const FAST: (usize, Duration) = (256 << 10, Duration::from_millis(50));
 
 /// An upload without a slot fails unless this many bytes arrive in each such period. A limit on the whole command would
@@ -47,27 +47,39 @@ impl Uploads {
         connection: &mut Connection,
         backlog: &Arc<Backlog>,
     ) -> io::Result<(Request, Option<Share<'_>>)> {
-        let take_slot = || caller::on_behalf(backlog, || self.slots.take(1));
-        let (slot, announced, received, charged) = Default::default();
-        let mut upload = Upload { uploads: self, connection, slot, announced, received, charged };
+        let (announced, received, charged) = Default::default();
+        let pace = Pace::Unknown;
+        let mut upload =
+            Upload { uploads: self, connection, backlog, pace, announced, received, charged };
         let request = resp::read_command(&mut upload, MAX_COMMAND, |upload, bytes| {
             if upload.announced <= SMALL && bytes > SMALL {
-                upload.slot = Some(take_slot()?);
                 upload.require(FAST);
             }
             upload.announced = bytes;
             Ok(())
         })?;
-        let slot = if upload.is_slow() { Some(take_slot()?) } else { upload.slot.take() };
+        let slot = match std::mem::replace(&mut upload.pace, Pace::Slow) {
+            _ if upload.announced <= SMALL => None,
+            Pace::Fast(slot) => Some(slot),
+            Pace::Unknown | Pace::Slow => Some(upload.take_slot()?),
+        };
         Ok((request, slot))
     }
+}
+
+enum Pace<'a> {
+    /// The command is small, or its first `SMALL` bytes are still arriving.
+    Unknown,
+    Fast(Share<'a>),
+    Slow,
 }
 
 /// A connection from which one command is being read.
 struct Upload<'a, 'c> {
     uploads: &'a Uploads,
     connection: &'c mut Connection,
-    slot: Option<Share<'a>>,
+    backlog: &'c Arc<Backlog>,
+    pace: Pace<'a>,
     /// The size of the strings that are kept, up to and including the one that is being read.
     announced: usize,
     received: usize,
@@ -75,9 +87,9 @@ struct Upload<'a, 'c> {
     charged: usize,
 }
 
-impl Upload<'_, '_> {
-    fn is_slow(&self) -> bool {
-        self.announced > SMALL && self.slot.is_none()
+impl<'a> Upload<'a, '_> {
+    fn take_slot(&self) -> io::Result<Share<'a>> {
+        Ok(caller::on_behalf(self.backlog, || self.uploads.slots.take(1))?)
     }
 
     fn require(&mut self, (bytes, period): (usize, Duration)) {
@@ -86,13 +98,20 @@ impl Upload<'_, '_> {
 
     /// Reads from the connection, and gives up the slot if that takes too long.
     fn wait<T>(&mut self, mut read: impl FnMut(&mut Connection) -> io::Result<T>) -> io::Result<T> {
-        if self.is_slow() {
-            self.charge()?;
+        let is_large = self.announced > SMALL;
+        match self.pace {
+            Pace::Unknown if is_large && self.received >= SMALL => {
+                self.pace = Pace::Fast(self.take_slot()?);
+                self.require(FAST);
+            }
+            Pace::Slow => self.charge()?,
+            Pace::Unknown | Pace::Fast(_) => {}
         }
         let result = read(self.connection);
         let is_late =
             |error: &io::Error| matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::WouldBlock);
-        if result.as_ref().is_err_and(is_late) && self.slot.take().is_some() {
+        if result.as_ref().is_err_and(is_late) && is_large && !matches!(self.pace, Pace::Slow) {
+            self.pace = Pace::Slow;
             self.require(SLOWEST);
             return self.wait(read);
         }
@@ -113,7 +132,9 @@ impl Upload<'_, '_> {
 
 impl Read for Upload<'_, '_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.wait(|connection| connection.read(buffer))?;
+        // In pieces, so that the pace is known before much has been read.
+        let piece = buffer.len().min(SMALL);
+        let count = self.wait(|connection| connection.read(&mut buffer[..piece]))?;
         self.received += count;
         Ok(count)
     }
