@@ -19,6 +19,7 @@ pub struct Stall {
     pub task: TaskInfo,
     pub length: Duration,
     pub place: StallPlace,
+    pub holds_a_lock: bool,
 }
 
 /// Where a task stalls.
@@ -60,7 +61,8 @@ pub(crate) fn offer(micros: u32, before: Option<&'static Location<'static>>) {
         let slot = kernel.current?;
         let unlock = kernel.task(slot).released.map(StallPlace::AfterUnlock);
         let place = before.map(StallPlace::Before).or(unlock)?;
-        let stall = Stall { task: kernel.task_info(slot), length, place };
+        let holds_a_lock = kernel.holds_a_lock(slot);
+        let stall = Stall { task: kernel.task_info(slot), length, place, holds_a_lock };
         Some((Arc::clone(&kernel.stalls.as_ref()?.happens), stall))
     });
     if let Some((happens, stall)) = offered

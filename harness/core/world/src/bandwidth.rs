@@ -37,7 +37,7 @@ pub struct BandwidthLimit {
 /// # Bandwidth
 impl Group {
     /// Sets the bandwidth of the link from `from` to `to`, until the returned guard is dropped. The other direction is
-    /// a separate link.
+    /// a separate link. A link has one limit at a time: a second replaces the first, and dropping either guard lifts it.
     pub fn limit_bandwidth(
         &self,
         from: ServerId,

@@ -1,22 +1,33 @@
 //! Turns the scheduler's stalls into named faults, so that shrinking can omit them and reports can show them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use labrecord::model::{Run, micros};
 use labrecord::words::STALLS;
 use labrt::place::file_line;
 use labrt::sim::{self, Stall, StallPlace};
+use labrt::time::{self, Duration};
+use parking_lot::Mutex;
 
 use crate::choices::ScenarioFault;
 use crate::recording::Recording;
 use crate::task::is_testers;
 use crate::{World, names, topic};
 
+/// For each node, when the last stall of a task that holds a lock ends.
+#[derive(Default)]
+struct LockHolders(Mutex<BTreeMap<String, Duration>>);
+
+/// Time for a resumed task, and those that have queued behind it, to leave a critical section.
+const CRITICAL_SECTION: Duration = Duration::from_micros(100);
+
 impl World {
     /// Lets the seed take tasks off their core for up to a millisecond, for the rest of the run.
     #[doc(hidden)]
     pub fn stall_tasks(&self) {
         let (choices, recording) = (Arc::clone(self.choices()), self.shared.recording.clone());
+        let holders: Arc<LockHolders> = self.singleton(Arc::default);
         sim::stall_tasks(move |stall| {
             // The tester's own tasks inject faults at exact moments.
             let happens = !is_testers(&stall.task)
@@ -27,8 +38,23 @@ impl World {
                     draw(recording, stall);
                 }
             }
+            if happens && stall.holds_a_lock {
+                let mut ends = holders.0.lock();
+                let end = ends.entry(stall.task.node.clone()).or_default();
+                *end = (*end).max(sim::elapsed() + stall.length + CRITICAL_SECTION);
+            }
             happens
         });
+    }
+
+    /// Waits until no task of a node is stalled with a lock. Pausing the node during such a stall would block a scenario
+    /// that then reads the server's state.
+    pub(crate) fn await_stalled_lock_holders(&self, node: &str) {
+        let holders: Arc<LockHolders> = self.singleton(Arc::default);
+        let end = || holders.0.lock().get(node).copied();
+        while let Some(end) = end().filter(|end| *end > sim::elapsed()) {
+            time::sleep(end.saturating_sub(sim::elapsed()));
+        }
     }
 }
 

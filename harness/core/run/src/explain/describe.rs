@@ -6,7 +6,7 @@ use labrecord::finding::{Finding, Source};
 use labrecord::model::micros;
 use labrecord::words::clip;
 use labrecord::{
-    About, Cause, Exclusion, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Verdict,
+    About, Cause, Exclusion, LOCKED_WAIT, Record, RenderOptions, RunRecord, Seed, Stall, Verdict,
 };
 use labrt::sim::Engine;
 use labrt::{blame, place};
@@ -28,6 +28,9 @@ const LONGEST_OBSERVED: usize = 50_000;
 
 /// How many times a short run is rerun to check that its failure depends only on the seed.
 const RERUNS: u64 = 6;
+
+const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, the holder may have \
+    stalled at a simulated lock or channel. Use raftlab's locks, or call `without_stalls()` on the scenario";
 
 /// Makes the record's report describe this run's failure.
 pub(super) fn add_report(record: &mut RunRecord, run: &Run, failure: &Failure, rerun: String) {
@@ -176,6 +179,7 @@ impl TestCase {
         let Run { failure, signature, report, measures, .. } = run;
         let names_lock = failure.as_ref().is_some_and(|failure| failure.title == LOCKED_WAIT);
         let lock = report.blocking_lock.clone().map(|(_, lock)| lock).filter(|_| !names_lock);
+        let may_be_stalled = self.test.has_stalls && run.stall == Some(Stall::Blocked);
         let mut record = self.blank_record(seed);
         record.base = Record {
             verdict: failure.as_ref().map(|failure| failure.verdict).unwrap_or_default(),
@@ -190,6 +194,7 @@ impl TestCase {
             trace: format!("{:016x}", report.trace_hash),
             warnings: [
                 lock.as_slice(),
+                may_be_stalled.then(|| STALLED_WITH_STD_LOCK.to_owned()).as_slice(),
                 &report.warnings,
                 measures.remarks.lock().as_slice(),
                 &measures.notes.lock(),

@@ -24,6 +24,7 @@ impl Group {
     /// Timers that expire during the pause fire as soon as the server resumes. The scenario must
     /// not call into a paused server.
     pub fn pause(&self, server: ServerId) -> Pause {
+        self.world().await_stalled_lock_holders(self.name_of(server));
         let about = || self.name_of(server).to_owned();
         let node =
             self.node_if_up(server).filter(|_| self.world().choices().fault(Verb::Pause, about));
