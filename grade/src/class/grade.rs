@@ -2,10 +2,11 @@
 
 pub(crate) mod at_home;
 mod compat;
-mod stored;
+mod notes;
+mod remarks;
 mod unrepeatable;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 
@@ -13,38 +14,48 @@ pub(crate) use labrecord::standing::rounded;
 use labrecord::{Record, RenderOptions, RunRecord, Verdict};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::compat::remarks::Remark;
+pub use self::compat::Grade;
+use self::notes::Notes;
+use self::remarks::Fallback;
+pub(crate) use self::remarks::{Remark, Review};
 use crate::labs::test_names;
 use crate::policy::{Detail, Terms};
 use crate::sandbox::Confinement;
 use crate::submission::scan::Finding;
 use crate::testing::binomial::upper_bound;
 
+/// A submission's grade, as the grader works with it. Files and the released API use [`Grade`] instead.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Grade {
-    pub submission: String,
+#[serde(from = "Grade", into = "Grade")]
+pub(crate) struct Assessment {
+    pub(crate) submission: String,
     /// A hash of the submission and of every other input that affects its grade.
-    pub key: String,
-    pub complete: bool,
+    pub(crate) key: String,
+    pub(crate) complete: bool,
     /// `true` if the grading run was stopped before all replays were written.
-    #[serde(default)]
-    pub lacks_replays: bool,
-    pub problem: Option<Problem>,
-    pub findings: Vec<Finding>,
+    pub(crate) lacks_replays: bool,
+    /// A problem that affects the whole submission.
+    pub(crate) problem: Option<Problem>,
+    /// The problems that affect only one lab, keyed by the index of each test that was skipped as a result.
+    pub(crate) lab_problems: BTreeMap<usize, Problem>,
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) review: Option<Review>,
     /// Maps each ignored file to the reason it was ignored.
-    ///
-    /// The `notes` and `remarks` modules also store unrelated entries in this map. For example, a remark can say that a
-    /// lab part does not compile with the staff's crates.
-    #[serde(flatten, with = "stored")]
-    pub ignored: BTreeMap<String, String>,
+    pub(crate) ignored: BTreeMap<String, String>,
     /// The submission's other workspaces and archives. They hold other versions of the work, and were not graded.
-    #[serde(default)]
-    pub passed_over: Vec<String>,
-    pub confinement: Confinement,
+    pub(crate) passed_over: Vec<String>,
+    /// The crates that were submitted unchanged from the handout.
+    pub(crate) skeletons: BTreeSet<String>,
+    /// The labs that were graded on the student's crates instead of the staff's, keyed by their list of parts.
+    pub(crate) fallbacks: BTreeMap<String, Fallback>,
+    /// Why some replays are missing from the feedback, with one line per test.
+    pub(crate) missing_replays: Vec<String>,
+    pub(crate) notes: Notes,
+    pub(crate) confinement: Confinement,
     /// The wall time spent on grading, in seconds.
-    pub seconds: f64,
-    pub leaderboard: bool,
-    pub tests: Vec<TestGrade>,
+    pub(crate) seconds: f64,
+    pub(crate) leaderboard: bool,
+    pub(crate) tests: Vec<TestGrade>,
 }
 
 /// Why a submission was not tested.
@@ -82,13 +93,26 @@ impl Problem {
         }
     }
 
+    /// Returns the title to use when the problem affects only one lab.
+    pub(crate) fn title_for_a_lab(&self) -> &'static str {
+        if self.is_unreadable() { "cannot be read" } else { self.title() }
+    }
+
+    pub(crate) fn is_unreadable(&self) -> bool {
+        matches!(self, Problem::Unreadable(_))
+    }
+
     /// Appends a paragraph to the problem's text.
     pub(crate) fn add(&mut self, paragraph: &str) {
+        self.text_mut().extend(["\n\n", paragraph]);
+    }
+
+    fn text_mut(&mut self) -> &mut String {
         let (Problem::Unreadable(text)
         | Problem::Rejected(text)
         | Problem::Uncompiled(text)
         | Problem::Grader(text)) = self;
-        text.extend(["\n\n", paragraph]);
+        text
     }
 
     pub fn text(&self) -> &str {
@@ -104,6 +128,7 @@ impl Problem {
 pub struct TestGrade {
     pub terms: Terms,
     pub graded: bool,
+    /// Why the test was not run, in words for the student.
     pub skipped: Option<String>,
     pub records: Vec<Record>,
     /// A description of the forged message, if there was one. A message from the test process is forged if the real
@@ -119,24 +144,23 @@ pub struct TestGrade {
     pub analysis: Option<String>,
 }
 
-impl Grade {
-    pub fn score(&self) -> f64 {
+impl Assessment {
+    pub(crate) fn score(&self) -> f64 {
         self.tests.iter().map(TestGrade::score).sum()
     }
 
-    pub fn max_score(&self) -> f64 {
+    pub(crate) fn max_score(&self) -> f64 {
         self.tests.iter().map(|test| test.terms.points).sum()
     }
 
     /// Returns `true` if any part of the submission is unreadable, or if the grader or the tester itself failed.
-    pub fn needs_staff(&self) -> bool {
+    pub(crate) fn needs_staff(&self) -> bool {
         self.is_void() || self.is_unreadable()
     }
 
     /// Returns `true` if the submission, or one of its labs, cannot be read.
     pub(crate) fn is_unreadable(&self) -> bool {
-        matches!(self.problem, Some(Problem::Unreadable(_)))
-            || self.tests.iter().any(TestGrade::is_unreadable)
+        self.problem.iter().chain(self.lab_problems.values()).any(Problem::is_unreadable)
     }
 
     /// Returns `true` if an autograder must not record the score. One unreadable lab is no reason for that, because the
@@ -167,15 +191,16 @@ impl Grade {
         if self.needs_staff() {
             (self.complete, self.problem) = (false, None);
         }
-        for test in
-            self.tests.iter_mut().filter(|test| test.trouble().is_some() || test.is_unreadable())
-        {
+        for (n, _) in self.lab_problems.extract_if(.., |_, problem| problem.is_unreadable()) {
+            self.tests[n] = self.tests[n].reopened();
+        }
+        for test in self.tests.iter_mut().filter(|test| test.trouble().is_some()) {
             *test = test.reopened();
         }
     }
 
     /// Returns the notices for the student that concern the whole submission, or an empty string if there are none.
-    pub fn notice(&self) -> String {
+    pub(crate) fn notice(&self) -> String {
         let mut notes = Vec::new();
         if !self.passed_over.is_empty() {
             let others = self.passed_over.join(", ");
@@ -184,14 +209,16 @@ impl Grade {
             ));
         }
         notes.extend(
-            self.remarks_on_crates().map(|Remark { title, text }| format!("{title}\n\n{text}")),
+            self.remarks_on_crates()
+                .into_iter()
+                .map(|Remark { title, text }| format!("{title}\n\n{text}")),
         );
         // If the submission was rejected, `state` lists the scan's findings below, so do not list them here too.
         if !matches!(self.problem, Some(Problem::Rejected(_))) {
             notes.extend(self.request_for_review());
         }
         notes.extend(Some(self.state()).filter(|state| !state.is_empty()));
-        notes.extend(self.notes());
+        notes.extend(self.notes.paragraphs());
         notes.join("\n\n").trim_end().to_owned()
     }
 
@@ -214,10 +241,14 @@ impl Grade {
         }
     }
 
-    pub fn parts(&self) -> impl Iterator<Item = (&str, &[TestGrade])> {
-        let parts = self.tests.chunk_by(|a, b| a.terms.about.part == b.terms.about.part);
-        parts.map(|tests| (&*tests[0].terms.about.part, tests))
+    pub(crate) fn parts(&self) -> impl Iterator<Item = (&str, &[TestGrade])> {
+        parts(&self.tests)
     }
+}
+
+fn parts(tests: &[TestGrade]) -> impl Iterator<Item = (&str, &[TestGrade])> {
+    let parts = tests.chunk_by(|a, b| a.terms.about.part == b.terms.about.part);
+    parts.map(|tests| (&*tests[0].terms.about.part, tests))
 }
 
 impl TestGrade {

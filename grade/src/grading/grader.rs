@@ -27,7 +27,7 @@ use super::examiner::{Examiner, depends_on_the_machine};
 use super::progress::Progress;
 use super::reviews::Reviews;
 use crate::class::Entry;
-use crate::class::grade::{Grade, Problem, TestGrade};
+use crate::class::grade::{Assessment, Problem, Review, TestGrade};
 use crate::files::{Files, hash};
 use crate::labs::Choice;
 use crate::outputs::Formats;
@@ -88,7 +88,7 @@ struct Built<'a> {
 
 /// A submission whose tests are running.
 struct Underway {
-    grade: Grade,
+    grade: Assessment,
     /// The number of tests that have not finished.
     left: usize,
     /// When `grade.seconds` was last updated.
@@ -163,7 +163,7 @@ impl Grader<'_> {
             let tested: BTreeSet<&str> = self.terms.iter().map(|terms| &*terms.about.lab).collect();
             for name in tested {
                 if self.builder.is_skeleton(&submission.files, name) {
-                    grade.note_skeleton(name);
+                    grade.skeletons.insert(name.to_owned());
                 }
             }
         }
@@ -191,21 +191,19 @@ impl Grader<'_> {
     ///
     /// Grades from release 36622d98 also list routine files, such as `.DS_Store`. A finished grade keeps such a list if
     /// the list is accurate. Staff may have annotated the grade's reports, and a new list would make them out of date.
-    fn update_ignored(&self, grade: &mut Grade, entry: &Entry, submission: &Submission) {
-        let is_listed = |submission: &Submission| {
-            grade.ignored_files().into_iter().eq(&self.ignored_in(submission))
-        };
+    fn update_ignored(&self, grade: &mut Assessment, entry: &Entry, submission: &Submission) {
+        let is_listed = |submission: &Submission| grade.ignored == self.ignored_in(submission);
         let unfiltered = || Submission::read_for(&entry.path, &self.builder.labs);
         let is_accurate = is_listed(submission)
             || grade.complete && unfiltered().is_ok_and(|all| is_listed(&all));
         if !is_accurate {
-            grade.ignore(self.ignored_in(submission));
+            grade.ignored = self.ignored_in(submission);
         }
     }
 
     /// Returns the grade stored by an earlier grading run, or an empty grade if there is nothing to resume. If a test's
     /// result needs manual review, the result is discarded so that the test runs again.
-    fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
+    fn resume(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Assessment> {
         let mut grade = self.empty_grade(entry, submission)?;
         if let Some(mut stored) = self.stored(&grade) {
             if stored.reviewed_sources() == grade.reviewed_sources() {
@@ -220,11 +218,11 @@ impl Grader<'_> {
     }
 
     /// Returns the stored grade for this submission, if it was made from the same sources and settings as `grade`.
-    fn stored(&self, grade: &Grade) -> Option<Grade> {
+    fn stored(&self, grade: &Assessment) -> Option<Assessment> {
         self.results.stored(&grade.submission).filter(|stored| stored.key == grade.key)
     }
 
-    fn empty_grade(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Grade> {
+    fn empty_grade(&self, entry: &Entry, submission: Option<&Submission>) -> Result<Assessment> {
         let policy = &self.grading.policy;
         let mut terms = self.terms.clone();
         if policy.detailed_submissions.is_some_and(|first| entry.earlier >= first) {
@@ -235,20 +233,18 @@ impl Grader<'_> {
         let files = submission.map(|submission| hash::of_files(&submission.files));
         let key = hash::of_parts([&*serde_json::to_vec(&(self.grading, &terms, &files))?]);
         let reviewed = files.filter(|hash| self.reviews.cover(entry, hash));
-        let mut grade = Grade {
+        let mut grade = Assessment {
             submission: entry.name.clone(),
             key,
+            review: reviewed.map(Review::of),
             confinement: self.confinement,
             leaderboard: policy.leaderboard,
             tests: terms.into_iter().map(TestGrade::new).collect(),
-            ..Grade::default()
+            ..Assessment::default()
         };
-        grade.note_release(self.release.as_deref());
+        grade.notes.release.clone_from(&self.release);
         if policy.graded == Graded::Mit {
             grade.note_mit_only(&self.builder.labs);
-        }
-        if let Some(sources) = reviewed {
-            grade.mark_reviewed(&sources);
         }
         Ok(grade)
     }
@@ -277,7 +273,7 @@ impl Grader<'_> {
         if *left == 0 { self.finish(grade, binaries) } else { Ok(()) }
     }
 
-    fn finish(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
+    fn finish(&self, grade: &mut Assessment, binaries: &Binaries) -> Result<()> {
         if !binaries.is_empty() {
             self.analyse(grade, binaries)?;
             grade.lacks_replays = self.is_stopped();
@@ -290,7 +286,7 @@ impl Grader<'_> {
     }
 
     /// Writes replays and timelines for the first few distinct failures that the student may see.
-    fn analyse(&self, grade: &mut Grade, binaries: &Binaries) -> Result<()> {
+    fn analyse(&self, grade: &mut Assessment, binaries: &Binaries) -> Result<()> {
         let mut seen = BTreeSet::new();
         let mut missing = Vec::new();
         for (n, compiled) in binaries {
@@ -320,7 +316,7 @@ impl Grader<'_> {
                 }
             }
         }
-        grade.note_missing_replays(&missing);
+        grade.missing_replays = missing;
         grade.flag_unrepeatable();
         Ok(())
     }
@@ -347,7 +343,7 @@ impl Grader<'_> {
         self.examiner.analyse(built.ok()?, failed).ok()?
     }
 
-    fn save(&self, grade: &Grade) -> Result<()> {
+    fn save(&self, grade: &Assessment) -> Result<()> {
         self.results.save(grade, &self.formats)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{FEEDBACK, stem};
-use crate::class::grade::{Grade, Remark, TestGrade};
+use crate::class::grade::{Assessment, Remark, TestGrade};
 use crate::files::has_extension;
 
 /// The details of each graded submission, keyed by the submission's name.
@@ -43,14 +43,14 @@ pub(crate) struct Failure {
 
 impl Details {
     /// Returns the details of a grade whose results are in `folder`.
-    pub(crate) fn of(grade: &Grade, folder: &Path) -> Details {
+    pub(crate) fn of(grade: &Assessment, folder: &Path) -> Details {
         let trouble =
             |test: &TestGrade| Some(format!("{}: {}", test.terms.about.test, test.trouble()?));
         let problem = grade.problem.iter().map(|problem| problem.text().to_owned());
         let timed_out = grade.tests.iter().filter(|test| test.timed_out);
         let failure = |(n, test)| Some((n, Failure::of(test, folder)?));
         let (code, others): (Vec<_>, Vec<_>) =
-            grade.ignored_files().into_iter().partition(|(path, _)| has_extension(path, "rs"));
+            grade.ignored.iter().partition(|(path, _)| has_extension(path, "rs"));
         let with_reason = |(path, why)| format!("{path}: {why}");
         Details {
             ignored_code: lines(code.into_iter().map(with_reason)),
@@ -61,8 +61,8 @@ impl Details {
             passed_over: grade.passed_over.join("\n"),
             timed_out: lines(timed_out.map(|test| test.terms.about.test.clone())),
             remarks: grade.remarks(),
-            mit_only: grade.mit_only().map(str::to_owned),
-            release: grade.release().map(str::to_owned),
+            mit_only: grade.notes.mit_only.clone(),
+            release: grade.notes.release.clone(),
             failures: grade.tests.iter().enumerate().filter_map(failure).collect(),
         }
     }

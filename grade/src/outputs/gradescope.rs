@@ -5,11 +5,15 @@ use serde_json::{Value, json};
 
 use super::points::{self, Points};
 use super::{Shown, shown};
-use crate::class::grade::{Grade, TestGrade, rounded};
+use crate::class::grade::{Assessment, Grade, TestGrade, rounded};
 
 /// Formats a grade as Gradescope's `results.json`. Hidden tests keep their real names, because Gradescope itself hides
 /// those tests and the total score from students.
 pub fn results(grade: &Grade) -> Result<String> {
+    render(&grade.clone().into())
+}
+
+pub(super) fn render(grade: &Assessment) -> Result<String> {
     let test = |(Shown { number, test, .. }, Points { score, most })| {
         let TestGrade { terms, .. } = test;
         json!({
@@ -35,7 +39,7 @@ pub fn results(grade: &Grade) -> Result<String> {
         "extra_data": {
             "findings": grade.findings.iter().map(ToString::to_string).collect::<Vec<_>>(),
             "needs_staff": grade.needs_attention(),
-            "ignored": grade.ignored_files(),
+            "ignored": grade.ignored,
             "confinement": grade.confinement,
         },
     });

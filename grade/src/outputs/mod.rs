@@ -27,7 +27,7 @@ use anyhow::{Context as _, Result, ensure};
 use labrecord::Record;
 use serde_json::Value;
 
-use crate::class::grade::{Grade, TestGrade};
+use crate::class::grade::{Assessment, TestGrade};
 #[doc(hidden)]
 pub use crate::files::{read_json as read, replace_text as write};
 
@@ -85,16 +85,16 @@ impl Formats {
     }
 
     /// Renders a grade in every format. `preface` goes into the student's report.
-    fn of(&self, grade: &Grade, preface: &str) -> Result<Vec<Output<'_>>> {
+    fn of(&self, grade: &Assessment, preface: &str) -> Result<Vec<Output<'_>>> {
         let output = |name, also, text| Output { name, also, text };
         let mut outputs = vec![
-            output("results.json", self.gradescope.as_ref(), gradescope::results(grade)?),
-            output("prairielearn.json", self.prairielearn.as_ref(), prairielearn::results(grade)?),
-            output("junit.xml", self.junit.as_ref(), junit::report(grade)?),
+            output("results.json", self.gradescope.as_ref(), gradescope::render(grade)?),
+            output("prairielearn.json", self.prairielearn.as_ref(), prairielearn::render(grade)?),
+            output("junit.xml", self.junit.as_ref(), junit::render(grade)?),
             output("feedback/report.txt", None, report::with_preface(grade, preface)?),
         ];
         if let Some(identity) = &self.identity {
-            let text = classroom50::results(grade, identity)?;
+            let text = classroom50::render(grade, identity)?;
             outputs.push(output("result.json", self.classroom50.as_ref(), text));
         }
         Ok(outputs)
@@ -132,7 +132,7 @@ pub(crate) struct Shown<'a> {
     pub(crate) test: &'a TestGrade,
 }
 
-pub(crate) fn shown(grade: &Grade) -> impl Iterator<Item = (&str, Vec<Shown<'_>>)> {
+pub(crate) fn shown(grade: &Assessment) -> impl Iterator<Item = (&str, Vec<Shown<'_>>)> {
     grade.parts().map(|(part, tests)| {
         let shown = tests.iter().zip(1..).map(|(test, n)| {
             let number = format!("{part}.{n}");

@@ -1,4 +1,213 @@
-//! Encodes newer facts in the strings of the released [`Grade`](super::Grade), which cannot gain fields.
+//! The released [`Grade`], which is also the format of `grade.json`, and its conversions from and to [`Assessment`].
+//!
+//! `Grade` cannot gain fields, so it encodes the other facts in the strings of `ignored` and `TestGrade::skipped`. The
+//! constants below are therefore part of the file format, and must not be reworded.
 
-pub(super) mod notes;
-pub(super) mod remarks;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::notes::Notes;
+use super::remarks::{Fallback, Review};
+use super::{Assessment, Problem, TestGrade, parts};
+use crate::sandbox::Confinement;
+use crate::submission::scan::Finding;
+
+type Entries = BTreeMap<String, String>;
+type Variant = fn(String) -> Problem;
+
+/// The keys in `ignored` that hold notes.
+const MIT_ONLY: &str = "/graded tests";
+const HASH_ORDER: &str = "/hash order";
+const RELEASE: &str = "/release";
+
+/// The value for a crate that the student has not worked on.
+const SKELETON: &str = "nothing was added to the skeleton";
+
+/// The texts before and after the crates of a [`Fallback`]. Its errors follow.
+const FALLBACK: [&str; 2] = ["does not compile with the staff's ", ", graded on the student's\n\n"];
+
+/// The key and the start of the value for missing replays. One line per test follows.
+const NO_REPLAY: [&str; 2] =
+    ["feedback", "a replay is missing, which does not affect the score\n\n"];
+
+/// The key and the start of the value for a [`Review`]. Its hash and findings follow, separated by `FINDING`.
+const REVIEW: [&str; 2] =
+    ["scan findings", "reviewed by staff\n\nAccepted in the sources with hash "];
+const FINDING: &str = "\n  ";
+
+/// The first paragraph of `TestGrade::skipped` for each problem that can affect a single lab.
+const NOT_RUN: [(&str, Variant); 3] = [
+    ("not run: cannot be read", Problem::Unreadable),
+    ("not run: rejected", Problem::Rejected),
+    ("not run: does not compile", Problem::Uncompiled),
+];
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Grade {
+    pub submission: String,
+    /// A hash of the submission and of every other input that affects its grade.
+    pub key: String,
+    pub complete: bool,
+    /// `true` if the grading run was stopped before all replays were written.
+    #[serde(default)]
+    pub lacks_replays: bool,
+    pub problem: Option<Problem>,
+    pub findings: Vec<Finding>,
+    /// Maps each ignored file to the reason it was ignored. It also holds the grader's remarks.
+    #[serde(flatten, serialize_with = "serialize", deserialize_with = "deserialize")]
+    pub ignored: BTreeMap<String, String>,
+    /// The submission's other workspaces and archives. They hold other versions of the work, and were not graded.
+    #[serde(default)]
+    pub passed_over: Vec<String>,
+    pub confinement: Confinement,
+    /// The wall time spent on grading, in seconds.
+    pub seconds: f64,
+    pub leaderboard: bool,
+    pub tests: Vec<TestGrade>,
+}
+
+impl Grade {
+    pub fn score(&self) -> f64 {
+        self.tests.iter().map(TestGrade::score).sum()
+    }
+
+    pub fn max_score(&self) -> f64 {
+        self.tests.iter().map(|test| test.terms.points).sum()
+    }
+
+    /// Returns `true` if any part of the submission is unreadable, or if the grader or the tester itself failed.
+    pub fn needs_staff(&self) -> bool {
+        Assessment::from(self.clone()).needs_staff()
+    }
+
+    /// Returns the notices for the student that concern the whole submission, or an empty string if there are none.
+    pub fn notice(&self) -> String {
+        Assessment::from(self.clone()).notice()
+    }
+
+    pub fn parts(&self) -> impl Iterator<Item = (&str, &[TestGrade])> {
+        parts(&self.tests)
+    }
+}
+
+impl From<Grade> for Assessment {
+    fn from(grade: Grade) -> Assessment {
+        let problem = |(n, test): (usize, &TestGrade)| {
+            let why = test.skipped.as_ref()?;
+            let (title, text) = why.split_once("\n\n").unwrap_or((why, ""));
+            let (_, problem) = NOT_RUN.iter().find(|(known, _)| *known == title)?;
+            Some((n, problem(text.to_owned())))
+        };
+        Assessment {
+            submission: grade.submission,
+            key: grade.key,
+            complete: grade.complete,
+            lacks_replays: grade.lacks_replays,
+            problem: grade.problem,
+            lab_problems: grade.tests.iter().enumerate().filter_map(problem).collect(),
+            findings: grade.findings,
+            passed_over: grade.passed_over,
+            confinement: grade.confinement,
+            seconds: grade.seconds,
+            leaderboard: grade.leaderboard,
+            tests: grade.tests,
+            ..decode(grade.ignored)
+        }
+    }
+}
+
+impl From<Assessment> for Grade {
+    fn from(grade: Assessment) -> Grade {
+        Grade {
+            ignored: encode(&grade),
+            submission: grade.submission,
+            key: grade.key,
+            complete: grade.complete,
+            lacks_replays: grade.lacks_replays,
+            problem: grade.problem,
+            findings: grade.findings,
+            passed_over: grade.passed_over,
+            confinement: grade.confinement,
+            seconds: grade.seconds,
+            leaderboard: grade.leaderboard,
+            tests: grade.tests,
+        }
+    }
+}
+
+/// Returns an assessment that has only the facts in `Grade::ignored`.
+fn decode(mut entries: Entries) -> Assessment {
+    let [mit_only, hash_order, release] =
+        [MIT_ONLY, HASH_ORDER, RELEASE].map(|key| entries.remove(key));
+    let notes = Notes { mit_only, hash_order, release };
+    let mut grade = Assessment { notes, ..Assessment::default() };
+    for (key, value) in entries {
+        let fallback =
+            value.strip_prefix(FALLBACK[0]).and_then(|rest| rest.split_once(FALLBACK[1]));
+        let after = |[own, start]: [&str; 2]| value.strip_prefix(start).filter(|_| key == own);
+        if value == SKELETON {
+            grade.skeletons.insert(key);
+        } else if let Some((crates, errors)) = fallback {
+            grade.fallbacks.insert(key, Fallback { crates: crates.into(), errors: errors.into() });
+        } else if let Some(lines) = after(NO_REPLAY) {
+            grade.missing_replays = lines.split('\n').map(str::to_owned).collect();
+        } else if let Some(lines) = after(REVIEW) {
+            let mut lines = lines.split(FINDING).map(str::to_owned);
+            grade.review =
+                lines.next().map(|sources| Review { sources, accepted: lines.collect() });
+        } else {
+            grade.ignored.insert(key, value);
+        }
+    }
+    grade
+}
+
+/// Returns the contents of `Grade::ignored`. A file whose path equals a remark's key is left out.
+fn encode(grade: &Assessment) -> Entries {
+    let mut entries = grade.ignored.clone();
+    let Notes { mit_only, hash_order, release } = &grade.notes;
+    for (key, note) in [(MIT_ONLY, mit_only), (HASH_ORDER, hash_order), (RELEASE, release)] {
+        // Otherwise a student could forge a note by choosing the paths in their archive.
+        entries.remove(key);
+        entries.extend(note.clone().map(|note| (key.to_owned(), note)));
+    }
+    let mut add = |key: &str, value: &[&str]| entries.insert(key.to_owned(), value.concat());
+    for name in &grade.skeletons {
+        add(name, &[SKELETON]);
+    }
+    for (parts, Fallback { crates, errors }) in &grade.fallbacks {
+        add(parts, &[FALLBACK[0], crates, FALLBACK[1], errors]);
+    }
+    if !grade.missing_replays.is_empty() {
+        add(NO_REPLAY[0], &[NO_REPLAY[1], &grade.missing_replays.join("\n")]);
+    }
+    if let Some(Review { sources, accepted }) = &grade.review {
+        let findings: String = accepted.iter().flat_map(|finding| [FINDING, finding]).collect();
+        add(REVIEW[0], &[REVIEW[1], sources, &findings]);
+    }
+    entries
+}
+
+/// The keys of `grade.json` that come from `Grade::ignored`. Version 1 adds `version`, `release` and `ignored_files`.
+/// Scripts and earlier releases expect remarks in `ignored`, so they stay there.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Stored {
+    version: u32,
+    release: Option<String>,
+    ignored: Entries,
+    ignored_files: Entries,
+}
+
+fn serialize<S: Serializer>(ignored: &Entries, serializer: S) -> Result<S::Ok, S::Error> {
+    let (ignored_files, mut ignored) = (decode(ignored.clone()).ignored, ignored.clone());
+    let release = ignored.remove(RELEASE);
+    Stored { version: 1, release, ignored, ignored_files }.serialize(serializer)
+}
+
+fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Entries, D::Error> {
+    let Stored { release, mut ignored, .. } = Stored::deserialize(deserializer)?;
+    ignored.extend(release.map(|name| (RELEASE.to_owned(), name)));
+    Ok(ignored)
+}

@@ -3,7 +3,7 @@
 
 use labrecord::{DoesNotRepeat, Record, RunRecord};
 
-use super::{Finding, Grade, TestGrade};
+use super::{Assessment, Finding, TestGrade};
 use crate::submission::scan::Kind;
 
 const ADVICE: &str = "the same seed produced a different run, so `rerun` may pass. The likely cause is a static that \
@@ -31,10 +31,10 @@ pub(super) fn warning(record: &Record) -> Option<DoesNotRepeat> {
     RunRecord::from(record.clone()).does_not_repeat
 }
 
-impl Grade {
+impl Assessment {
     /// Keeps the unreproducible failures from an earlier grade of the same work, since rerunning those tests could
     /// erase them.
-    pub(crate) fn keep_unrepeatable(&mut self, earlier: Grade) {
+    pub(crate) fn keep_unrepeatable(&mut self, earlier: Assessment) {
         for (test, earlier) in self.tests.iter_mut().zip(earlier.tests) {
             if earlier.has_unrepeatable_failure() {
                 *test = earlier;
@@ -47,8 +47,8 @@ impl Grade {
     pub(crate) fn flag_unrepeatable(&mut self) {
         let tests = self.tests.iter().filter(|test| test.has_unrepeatable_failure());
         let findings: Vec<Finding> = tests.map(finding).collect();
-        if self.reviewed_sources().is_some() {
-            return self.note_accepted(findings.iter());
+        if let Some(review) = &mut self.review {
+            return review.accept(findings.iter());
         }
         self.findings.extend(findings);
         self.findings.sort();

@@ -7,7 +7,7 @@ use anyhow::Result;
 use labscan::dependencies::correct_advice;
 
 use super::{Binaries, Grader};
-use crate::class::grade::{Grade, Problem};
+use crate::class::grade::{Assessment, Problem};
 use crate::files::text::clip;
 use crate::files::{Files, workspace};
 use crate::grading::binary::Binary;
@@ -42,7 +42,7 @@ impl Compiled<'_> {
 struct Builds<'a, 's> {
     grader: &'a Grader<'a>,
     submission: &'s Submission,
-    grade: &'s mut Grade,
+    grade: &'s mut Assessment,
     done: Vec<Arc<Compiled<'a>>>,
     hash_order: HashOrder,
 }
@@ -52,7 +52,11 @@ impl Grader<'_> {
     ///
     /// If a lab has a problem, such as a compile error, that lab's tests are marked as skipped. If no lab can be built,
     /// the problems are recorded in `grade.problem` instead, and apply to the whole submission.
-    pub(super) fn build(&self, submission: &Submission, grade: &mut Grade) -> Result<Binaries<'_>> {
+    pub(super) fn build(
+        &self,
+        submission: &Submission,
+        grade: &mut Assessment,
+    ) -> Result<Binaries<'_>> {
         for test in &mut grade.tests {
             let name = &test.terms.about.lab;
             if !submission.has(name) && submission.why_left_out(name).is_none() {
@@ -84,9 +88,7 @@ impl Grader<'_> {
         if binaries.is_empty() {
             grade.problem = combined(grade, failed.clone());
             // The combined problem has only one kind, which must not hide that a lab needs manual review.
-            failed.retain(|(_, problem)| {
-                matches!(problem, Problem::Unreadable(_)) && !grade.is_unreadable()
-            });
+            failed.retain(|(_, problem)| problem.is_unreadable() && !grade.is_unreadable());
         }
         for (tests, problem) in &failed {
             grade.skip(tests, problem);
@@ -160,7 +162,7 @@ impl<'a> Builds<'a, '_> {
         let files = workspace::sources(&self.submission.files, &recipe.students);
         let report = scan::report(&files, &builder.labs);
         self.hash_order.merge(report.hash_order);
-        self.grade.note_hash_order(&self.hash_order);
+        self.grade.notes.hash_order = self.hash_order.note();
         // Code that the scan cannot parse needs a review only if it compiles.
         let is_unparsed = |objection: &Objection| {
             objection.finding.kind == Kind::Unreadable && !objection.is_sure()
@@ -194,8 +196,8 @@ impl<'a> Builds<'a, '_> {
     /// Adds the scan's findings to the grade. Returns an error if the grading policy rejects a finding. The policy can
     /// reject only findings that the scan is certain about.
     fn accept(&mut self, objections: Vec<Objection>) -> Result<(), Problem> {
-        if self.grade.reviewed_sources().is_some() {
-            self.grade.note_accepted(objections.iter().map(|objection| &objection.finding));
+        if let Some(review) = &mut self.grade.review {
+            review.accept(objections.iter().map(|objection| &objection.finding));
             return Ok(());
         }
         let rubric = self.grader.grading.policy.rubric();
@@ -227,7 +229,7 @@ fn abridged(errors: &str) -> String {
 /// are omitted.
 ///
 /// `failed` starts with the latest lab. Each item holds the indices of the affected tests, and the problem.
-fn combined(grade: &Grade, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
+fn combined(grade: &Assessment, mut failed: Vec<(Vec<usize>, Problem)>) -> Option<Problem> {
     let (_, mut first) = failed.pop()?;
     for (tests, other) in failed.iter().rev() {
         if !first.text().contains(other.text()) {
