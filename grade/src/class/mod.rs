@@ -27,6 +27,7 @@ mod item;
 mod matching;
 pub(crate) mod metadata;
 mod names;
+pub(crate) mod note;
 mod numbers;
 mod options;
 mod paths;

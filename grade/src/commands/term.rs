@@ -10,6 +10,7 @@
 //! penalty cannot be applied twice.
 
 mod account;
+mod compat;
 mod entry;
 mod exceptions;
 mod gradings;

@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 
-use crate::class::gradebook::{Gradebook, Standing};
+use crate::class::deadlines::Deadlines;
+use crate::class::gradebook::{Gradebook, StudentScore};
 use crate::class::sheet::Sheet;
 use crate::class::spreadsheet::{harmless, number, text, writer};
 
@@ -36,10 +37,10 @@ pub fn submissions(book: &Gradebook) -> Result<String> {
 
 /// Formats `students.csv`, which has a line for each student.
 pub fn students(book: &Gradebook) -> Result<String> {
-    students_of(book, &book.standings())
+    students_of(book, &book.standings_by(&Deadlines::default()))
 }
 
-pub(crate) fn students_of(book: &Gradebook, standings: &[Standing]) -> Result<String> {
+pub(crate) fn students_of(book: &Gradebook, standings: &[StudentScore]) -> Result<String> {
     let mut writer = writer();
     writer.write_record([
         "student",
@@ -50,7 +51,7 @@ pub(crate) fn students_of(book: &Gradebook, standings: &[Standing]) -> Result<St
         "days_late",
         "notes",
     ])?;
-    for Standing { student, row, days_late, score, notes } in standings {
+    for StudentScore { student, row, days_late, score, notes } in standings {
         writer.write_record([
             harmless(student),
             number(*score),
@@ -58,7 +59,7 @@ pub(crate) fn students_of(book: &Gradebook, standings: &[Standing]) -> Result<St
             harmless(row.map_or("", |row| &row.submission)),
             number(row.and_then(|row| book.score(row))),
             days_late.to_string(),
-            notes.join("; "),
+            notes.iter().map(|note| note.text()).collect::<Vec<_>>().join("; "),
         ])?;
     }
     text(writer)
@@ -66,10 +67,14 @@ pub(crate) fn students_of(book: &Gradebook, standings: &[Standing]) -> Result<St
 
 /// Formats the score export for a platform.
 pub fn sheet(book: &Gradebook, sheet: &Sheet) -> Result<String> {
-    sheet_of(book, sheet, &book.standings())
+    sheet_of(book, sheet, &book.standings_by(&Deadlines::default()))
 }
 
-pub(crate) fn sheet_of(book: &Gradebook, sheet: &Sheet, standings: &[Standing]) -> Result<String> {
+pub(crate) fn sheet_of(
+    book: &Gradebook,
+    sheet: &Sheet,
+    standings: &[StudentScore],
+) -> Result<String> {
     let scores = standings.iter().filter_map(|one| Some((one.student, one.score_in(sheet)?)));
     sheet.text(book.max_score(), &scores.collect::<Vec<_>>())
 }

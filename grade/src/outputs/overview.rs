@@ -4,87 +4,80 @@ use std::collections::BTreeMap;
 
 use super::details::{AllDetails, Details};
 use crate::class::circumstances::Circumstances;
-use crate::class::grade::{Problem, rounded};
-use crate::class::gradebook::{
-    DISPUTED, EXTENDED, FINDINGS, Gradebook, MARKED_LATE, Marks, NEEDS_TIME, NO_SCORE, Row,
-    Standing,
-};
+use crate::class::grade::rounded;
+use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
+use crate::class::note::Note;
 use crate::class::unused::{Fact, Kind, Unused};
 
 /// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
 const MANY: usize = 5;
 
-const UNREADABLE: &str = "needs staff, cannot be read";
-const GRADER_FAILED: &str = "needs staff, the grader failed";
-const PASSED_OVER: &str = "has other versions that were not graded";
-const IGNORED_CODE: &str = "has Rust files that were ignored";
-const IGNORED: &str = "has files or folders that were ignored";
-const TIMED_OUT: &str = "timed out";
-const UNFINISHED: &str = "unfinished";
-
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
-const URGENT: [(&str, &str); 15] = [
-    (UNREADABLE, "Repack the submission and rerun the grader."),
-    (GRADER_FAILED, "Rerun the grader. If it fails again, enter a score on your platform."),
-    (UNFINISHED, "Rerun the grader to finish the remaining tests."),
-    (NEEDS_TIME, "Add the submission time to --times and rerun the grader."),
+const URGENT: [(Note, &str); 15] = [
+    (Note::Unreadable, "Repack the submission and rerun the grader."),
+    (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
+    (Note::Unfinished, "Rerun the grader to finish the remaining tests."),
+    (Note::NeedsTime, "Add the submission time to --times and rerun the grader."),
     (
-        DISPUTED,
+        Note::Disputed,
         "Check `due` and --time-zone. Give an extension as `extra_days` or `due` in the roster, or pass --trust-policy.",
     ),
     (
-        Kind::LaterCode.title(),
+        Note::Unused(Kind::LaterCode),
         "The latest upload is incomplete. Add the missing sources, or remove it.",
     ),
     (
-        Kind::Draft.title(),
+        Note::Unused(Kind::Draft),
         "To accept the draft, clear its status cell. To give a zero, remove the submission.",
     ),
-    (Kind::Unmatched.title(), "Add the missing submission, or correct the row."),
+    (Note::Unused(Kind::Unmatched), "Add the missing submission, or correct the row."),
     (
-        Kind::UnknownGrade.title(),
+        Note::Unused(Kind::UnknownGrade),
         "Empty that cell to grade the student, or write EX to excuse them.",
     ),
     (
-        NO_SCORE,
+        Note::NoScore,
         "See each student's other notes. If there are none, their shard is missing or unfinished.",
     ),
-    (FINDINGS, "Review what was flagged: source lines, or failures that do not repeat."),
-    (Kind::Deadline.title(), "Correct the cell and rerun the grader."),
+    (Note::Findings, "Review what was flagged: source lines, or failures that do not repeat."),
+    (Note::Unused(Kind::Deadline), "Correct the cell and rerun the grader."),
     (
-        "not on the roster",
+        Note::NotOnRoster,
         "Add the student to the roster, or add this name to their row as an alias.",
     ),
-    ("may be one of those not on the roster", "Match the submissions that are not on the roster."),
-    ("the last by name is not the best", "Use --times to specify which submission is the latest."),
+    (Note::MayBeUnmatched, "Match the submissions that are not on the roster."),
+    (Note::Unordered, "Use --times to specify which submission is the latest."),
 ];
 
 /// The least urgent concerns, each with advice. They are listed last. A concern that is in neither `URGENT` nor
 /// `MINOR`, such as a lab that does not compile, is listed between the two groups.
-const MINOR: [(&str, &str); 13] = [
-    (TIMED_OUT, "If the machine was overloaded, delete these results and rerun the grader."),
-    (PASSED_OVER, "Check that the right version was graded."),
-    (IGNORED_CODE, "Check that the work does not depend on them."),
-    (Kind::Excused.title(), "They need no score, and are omitted from the platform import file."),
-    (Kind::Grade.title(), "Importing a new score replaces it."),
-    (Kind::Upload.title(), "Check that it is not part of the work."),
-    (Kind::Cell.title(), "Check that it does not affect the grade."),
-    ("time unknown", "Add the time to --times. Until then, this run applies no late penalty."),
-    (EXTENDED, "Their late days count from their own deadline."),
-    (MARKED_LATE, "No penalty applies unless you set a deadline in grade.toml."),
-    ("before late days, see the term's table", "`grade term` applies the late penalties."),
+const MINOR: [(Note, &str); 13] = [
+    (Note::TimedOut, "If the machine was overloaded, delete these results and rerun the grader."),
+    (Note::PassedOver, "Check that the right version was graded."),
+    (Note::IgnoredCode, "Check that the work does not depend on them."),
     (
-        "nothing handed in",
+        Note::Unused(Kind::Excused),
+        "They need no score, and are omitted from the platform import file.",
+    ),
+    (Note::Unused(Kind::Grade), "Importing a new score replaces it."),
+    (Note::Unused(Kind::Upload), "Check that it is not part of the work."),
+    (Note::Unused(Kind::Cell), "Check that it does not affect the grade."),
+    (Note::TimeUnknown, "Add the time to --times. Until then, this run applies no late penalty."),
+    (Note::Extended, "Their late days count from their own deadline."),
+    (Note::MarkedLate, "No penalty applies unless you set a deadline in grade.toml."),
+    (Note::Deferred, "`grade term` applies the late penalties."),
+    (
+        Note::Nothing,
         "They get 0 points unless their score is withheld. They are omitted from the platform import file.",
     ),
-    (IGNORED, "Only the sources of the labs are graded."),
+    (Note::Ignored, "Only the sources of the labs are graded."),
 ];
 
 pub(crate) struct Overview<'a> {
     pub(crate) book: &'a Gradebook,
     pub(crate) circumstances: &'a Circumstances,
     details: &'a AllDetails,
-    pub(crate) standings: Vec<Standing<'a>>,
+    pub(crate) standings: Vec<StudentScore<'a>>,
     /// The tests that at least one submission fails, lowest pass rate first.
     pub(crate) rates: Vec<Rate>,
     /// The issues that staff should review, most urgent first.
@@ -102,6 +95,8 @@ pub(crate) struct Rate {
 
 /// An issue that staff should review, with the submissions or students that it affects.
 pub(crate) struct Concern<'a> {
+    /// `None` if the title was composed for these cases, as for a lab that does not compile.
+    pub(crate) note: Option<Note>,
     pub(crate) title: &'a str,
     pub(crate) cases: Vec<Case<'a>>,
 }
@@ -126,11 +121,8 @@ impl Rate {
 
 impl Concern<'_> {
     pub(crate) fn advice(&self) -> Option<&'static str> {
-        URGENT
-            .iter()
-            .chain(&MINOR)
-            .find(|(title, _)| *title == self.title)
-            .map(|(_, advice)| *advice)
+        let mut all = URGENT.iter().chain(&MINOR);
+        all.find(|(note, _)| Some(*note) == self.note).map(|(_, advice)| *advice)
     }
 
     pub(crate) fn is_urgent(&self) -> bool {
@@ -139,15 +131,8 @@ impl Concern<'_> {
 
     fn rank(&self) -> (usize, Option<usize>) {
         let position =
-            |list: &[(&str, &str)]| list.iter().position(|(title, _)| *title == self.title);
+            |list: &[(Note, &str)]| list.iter().position(|(note, _)| Some(*note) == self.note);
         (position(&URGENT).unwrap_or(URGENT.len()), position(&MINOR))
-    }
-
-    /// Returns `true` if this concern causes the score to be withheld.
-    pub(crate) fn withholds_score(&self) -> bool {
-        [UNREADABLE, GRADER_FAILED, UNFINISHED, NEEDS_TIME, DISPUTED, NO_SCORE]
-            .contains(&self.title)
-            || Kind::DOUBTS.map(Kind::title).contains(&self.title)
     }
 }
 
@@ -177,9 +162,9 @@ impl<'a> Overview<'a> {
     }
 
     /// Returns the score export's file name and the students missing from it, if there are any.
-    pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&Standing<'a>>)> {
+    pub(crate) fn left_out(&self) -> Option<(&'a str, Vec<&StudentScore<'a>>)> {
         let sheet = self.book.sheet.as_ref()?;
-        let lacks = |standing: &&Standing| standing.score_in(sheet).is_none();
+        let lacks = |standing: &&StudentScore| standing.score_in(sheet).is_none();
         let left_out: Vec<_> = self.standings.iter().filter(lacks).collect();
         (!left_out.is_empty()).then_some((&sheet.file, left_out))
     }
@@ -190,7 +175,7 @@ impl<'a> Overview<'a> {
         let rows = self.book.rows_by_student();
         self.standings.iter().any(|standing| {
             let is_here = rows[standing.student].iter().all(|row| row.marks.is_some());
-            is_here && standing.notes.contains(&NO_SCORE)
+            is_here && standing.notes.contains(&Note::NoScore)
         })
     }
 
@@ -235,54 +220,61 @@ fn rates(book: &Gradebook) -> Vec<Rate> {
 fn concerns<'a>(
     book: &'a Gradebook,
     details: &'a AllDetails,
-    standings: &[Standing<'a>],
+    standings: &[StudentScore<'a>],
     unused: &Unused,
 ) -> Vec<Concern<'a>> {
-    let mut cases: BTreeMap<&str, Vec<Case>> = BTreeMap::new();
+    let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
     for row in &book.rows {
         let Some(marks) = &row.marks else { continue };
-        for (title, text) in reasons(marks, details.get(&row.submission)) {
-            cases.entry(title).or_default().push(Case {
+        for (topic, text) in reasons(marks, details.get(&row.submission)) {
+            cases.entry(topic).or_default().push(Case {
                 name: &row.submission,
                 row: Some(row),
                 text: text.to_owned(),
             });
         }
     }
-    for Standing { student, row, notes, .. } in standings {
+    for StudentScore { student, row, notes, .. } in standings {
         // The loop above has already listed the scan findings, along with their source lines.
-        for note in notes.iter().filter(|note| **note != FINDINGS) {
-            let facts = unused.of(student).filter(|fact| fact.kind.title() == *note);
+        for &note in notes.iter().filter(|note| **note != Note::Findings) {
+            let facts = unused.of(student).filter(|fact| Note::Unused(fact.kind) == note);
             let text = facts.map(Fact::for_staff).collect::<Vec<_>>().join("\n");
-            cases.entry(note).or_default().push(Case { name: student, row: *row, text });
+            cases.entry(topic(note)).or_default().push(Case { name: student, row: *row, text });
         }
     }
     let mut concerns: Vec<Concern> =
-        cases.into_iter().map(|(title, cases)| Concern { title, cases }).collect();
+        cases.into_iter().map(|((title, note), cases)| Concern { note, title, cases }).collect();
     concerns.sort_by_key(Concern::rank);
     concerns
 }
 
-/// Returns the title and details of each concern that applies to a submission.
-fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(&'a str, &'a str)> {
+/// The title and the note of a [`Concern`].
+type Topic<'a> = (&'a str, Option<Note>);
+
+fn topic(note: Note) -> Topic<'static> {
+    (note.text(), Some(note))
+}
+
+/// Returns the topic and details of each concern that applies to a submission.
+fn reasons<'a>(marks: &'a Marks, details: Option<&'a Details>) -> Vec<(Topic<'a>, &'a str)> {
     let text = |field: fn(&Details) -> &str| details.map_or("", field);
     let problem = text(|details| &details.problem);
-    let is_unreadable = marks.problem.as_deref()
-        == Some(Problem::Unreadable(String::new()).title())
+    let is_unreadable = marks.is_unreadable()
         || marks.needs_staff && details.is_some_and(|details| details.is_unreadable);
-    let listed = |title, list: &'a str| (!list.is_empty()).then_some((title, list));
-    let reasons = [
-        listed(IGNORED_CODE, text(|details| &details.ignored_code)),
-        listed(IGNORED, text(|details| &details.ignored)),
-        is_unreadable.then_some((UNREADABLE, problem)),
-        (marks.needs_staff && !is_unreadable).then_some((GRADER_FAILED, problem)),
-        (marks.passed_over > 0).then_some((PASSED_OVER, text(|details| &details.passed_over))),
-        (marks.findings > 0).then_some((FINDINGS, text(|details| &details.findings))),
-        marks.timed_out.then_some((TIMED_OUT, text(|details| &details.timed_out))),
-        (!marks.complete).then_some((UNFINISHED, "")),
-        marks.problem.as_deref().filter(|_| !marks.needs_staff).map(|title| (title, problem)),
+    let listed = |note, list: &'a str| (!list.is_empty()).then_some((note, list));
+    let notes = [
+        listed(Note::IgnoredCode, text(|details| &details.ignored_code)),
+        listed(Note::Ignored, text(|details| &details.ignored)),
+        is_unreadable.then_some((Note::Unreadable, problem)),
+        (marks.needs_staff && !is_unreadable).then_some((Note::GraderFailed, problem)),
+        (marks.passed_over > 0).then_some((Note::PassedOver, text(|details| &details.passed_over))),
+        (marks.findings > 0).then_some((Note::Findings, text(|details| &details.findings))),
+        marks.timed_out.then_some((Note::TimedOut, text(|details| &details.timed_out))),
+        (!marks.complete).then_some((Note::Unfinished, "")),
     ];
+    let notes = notes.into_iter().flatten().map(|(note, text)| (topic(note), text));
+    let own = marks.problem.as_deref().filter(|_| !marks.needs_staff).map(|title| (title, problem));
     let remarks = details.into_iter().flat_map(|details| &details.remarks);
-    let remarks = remarks.map(|remark| (&*remark.title, &*remark.text));
-    reasons.into_iter().flatten().chain(remarks).collect()
+    let others = own.into_iter().chain(remarks.map(|remark| (&*remark.title, &*remark.text)));
+    notes.chain(others.map(|(title, text)| ((title, None), text))).collect()
 }

@@ -9,7 +9,8 @@ use super::FEEDBACK;
 use super::html::{address, escaped, head};
 use super::overview::{Case, Concern, Overview, Rate, averages, step};
 use crate::class::grade::rounded;
-use crate::class::gradebook::{Row, Standing};
+use crate::class::gradebook::{Row, StudentScore};
+use crate::class::note::Note;
 use crate::files::text::clip;
 
 /// The page initially shows at most this many failed tests. The remaining tests are in a collapsed section.
@@ -71,7 +72,7 @@ impl<'a> Page<'a> {
     }
 
     /// Returns the students who have handed something in and have a score, with their scores.
-    fn scored(&self) -> impl Iterator<Item = (&'a Standing<'a>, f64)> + use<'a> {
+    fn scored(&self) -> impl Iterator<Item = (&'a StudentScore<'a>, f64)> + use<'a> {
         self.overview.standings.iter().filter_map(|one| Some((one, one.row.and(one.score)?)))
     }
 
@@ -110,10 +111,13 @@ impl<'a> Page<'a> {
             self.concern(concern)?;
         }
         if let Some((file, standings)) = overview.left_out() {
-            let case =
-                |one: &&Standing<'a>| Case { name: one.student, row: one.row, text: String::new() };
+            let case = |one: &&StudentScore<'a>| Case {
+                name: one.student,
+                row: one.row,
+                text: String::new(),
+            };
             let cases = standings.iter().map(case).collect();
-            self.concern(&Concern { title: &format!("not in {file}"), cases })?;
+            self.concern(&Concern { note: None, title: &format!("not in {file}"), cases })?;
         }
         if self.html.len() == empty {
             self.html.push_str("<p class=dim>Nothing.</p>\n");
@@ -122,8 +126,8 @@ impl<'a> Page<'a> {
     }
 
     fn concern(&mut self, concern: &Concern) -> fmt::Result {
-        let Concern { title, cases } = concern;
-        let class = match (concern.withholds_score(), concern.is_urgent()) {
+        let Concern { note, title, cases } = concern;
+        let class = match (note.is_some_and(Note::withholds_score), concern.is_urgent()) {
             (true, _) => "bad",
             (_, true) => "warn",
             _ => "",
@@ -157,7 +161,7 @@ impl<'a> Page<'a> {
             "<p class=dim>Scores from students.csv, for students with a submission.</p>\n",
         );
         let most = self.overview.book.max_score();
-        let mut bins: [Vec<(&Standing, f64)>; 11] = Default::default();
+        let mut bins: [Vec<(&StudentScore, f64)>; 11] = Default::default();
         for (standing, score) in self.scored() {
             bins[step(score, most, 10)].push((standing, score));
         }
@@ -171,7 +175,7 @@ impl<'a> Page<'a> {
             write!(self.html, "<details><summary><span class=label>{label}</span>")?;
             write!(self.html, "<span class=count>{count}</span>{bar}</summary>")?;
             bin.sort_by(|(_, a), (_, b)| b.total_cmp(a));
-            let name = |(one, score): (&Standing, f64)| {
+            let name = |(one, score): (&StudentScore, f64)| {
                 format!("{}&nbsp;{}", link(one.student, one.row), rounded(score))
             };
             let names: Vec<String> = bin.into_iter().map(name).collect();

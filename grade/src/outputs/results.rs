@@ -15,7 +15,7 @@ use super::overview::Overview;
 use super::{FEEDBACK, Formats, Output, csv, page, report};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::{Assessment, Problem};
-use crate::class::gradebook::{Gradebook, Marks, Standing};
+use crate::class::gradebook::{Gradebook, Marks, StudentScore};
 use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
 use crate::class::spreadsheet;
@@ -209,7 +209,7 @@ impl Results {
         write_class(&self.ledger, &overview, &fingerprints)?;
         print(&overview.in_brief(&shortened(self.ledger.folder().join(PAGE))));
         self.ledger.close()?;
-        let has_open_deadline = overview.standings.iter().any(Standing::has_open_deadline);
+        let has_open_deadline = overview.standings.iter().any(StudentScore::has_open_deadline);
         if has_open_deadline {
             eprintln!(
                 "some students have no score because their lateness is unknown: add the \

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use labscan::work::{LEFT_OUT, NOT_A_SOURCE, Sources, UNUSED, Work};
+use labscan::work::{NOT_A_SOURCE, Sources, UNUSED, Work};
 
 use super::originals::{Checksums, Comparison};
 use super::{Submission, Wanted};
@@ -97,7 +97,7 @@ impl Found {
         work.passed_over.extend(passed_over);
         work.passed_over.truncate(MAX_VERSIONS);
         self.omit_routine(&mut work, &path, wanted);
-        list_ignored(&mut work, &path, &self.others);
+        list_ignored(&mut work, &path, &wanted.crates, &self.others);
         Ok(work)
     }
 
@@ -150,7 +150,12 @@ pub(super) fn submission(work: Work, wanted: &Wanted) -> Result<Submission> {
 
 /// Adds the paths in `others` to `work.ignored`, the list of files that were not graded. If a folder contains no graded
 /// file, the folder is listed instead of its contents. `root` is the path of the graded workspace within the upload.
-fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'static str>) {
+fn list_ignored(
+    work: &mut Submission,
+    root: &str,
+    crates: &[&str],
+    others: &BTreeMap<String, &'static str>,
+) {
     for (path, why) in others {
         let within = path.strip_prefix(root).filter(|_| !root.ends_with(|c| c != '/'));
         let is_needed = |folder: &str| match within {
@@ -163,8 +168,10 @@ fn list_ignored(work: &mut Submission, root: &str, others: &BTreeMap<String, &'s
         work.ignored.entry(shown.to_owned()).or_insert_with(|| (*why).to_owned());
     }
     if let Some(first_left_out) = work.ignored.keys().nth(MAX_IGNORED).cloned() {
+        let crates: Vec<String> = crates.iter().map(|name| format!("{name}/src/")).collect();
         let mut rest = work.ignored.split_off(&first_left_out);
-        work.ignored.extend(rest.extract_if(.., |_, why| why.starts_with(LEFT_OUT)));
+        // The entry for a whole crate says why its labs cannot be graded.
+        work.ignored.extend(rest.extract_if(.., |path, _| crates.contains(path)));
         let count = rest.len();
         work.ignored.insert(format!("~ and {count} more"), "too many to list".to_owned());
     }

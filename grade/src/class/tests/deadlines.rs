@@ -21,9 +21,11 @@ fn scores(files: &[&str], roster: &str, times: &str, options: Tables) -> String 
         row.marks = Some(Marks { complete: true, passed: vec![Some(1)], ..Marks::default() });
     }
     let circumstances = class.circumstances(Clock::parse(POLICY).unwrap(), trusts_policy);
-    let line = |one: gradebook::Standing| {
+    let line = |one: gradebook::StudentScore| {
         let score = one.score.map_or("?".to_owned(), |score| format!("{score:.0}"));
-        format!("{} {score} {}", one.student, one.notes.last().unwrap_or(&"")).trim().to_owned()
+        format!("{} {score} {}", one.student, one.notes.last().map_or("", |note| note.text()))
+            .trim()
+            .to_owned()
     };
     book.standings_by(&circumstances.deadlines).into_iter().map(line).collect::<Vec<_>>().join("; ")
 }

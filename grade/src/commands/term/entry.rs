@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::class::gradebook::{DISPUTED, EXTENDED, FINDINGS};
+use crate::class::note::Note as OfRun;
 use crate::class::unused::Kind;
 
 /// A student's result on one assignment. A field is `None` if its value is unknown or does not apply.
@@ -103,18 +103,18 @@ impl Note {
             Note::InDoubt(kind) => kind.title(),
             Note::ExcuseStays => "stays excused on the platform",
             Note::TimeUnknown => "time unknown",
-            Note::Disputed => DISPUTED,
+            Note::Disputed => OfRun::Disputed.text(),
             Note::OrderUnknown => "unknown which submission is the last",
             Note::Absent => "not in the grading",
             Note::MayBeUnmatched => "may be one of those not on the roster",
             Note::BalanceUnknown => "depends on the slip days of an earlier assignment",
-            Note::Findings => FINDINGS,
+            Note::Findings => OfRun::Findings.text(),
             Note::NotOnRoster => "not on the roster",
             Note::NotInSheet => "has no id for the platform's file",
             Note::Differs => "has another score in the grading's own files",
             Note::NotAccepted => "a submission came too late",
             Note::NothingHandedIn => "nothing handed in",
-            Note::Extended => EXTENDED,
+            Note::Extended => OfRun::Extended.text(),
             Note::ByHand => "score by hand",
             Note::Excused => "excused",
         }

@@ -9,7 +9,7 @@ use labrecord::About;
 
 use super::{Page, feedback, link};
 use crate::class::grade::rounded;
-use crate::class::gradebook::{Row, Standing};
+use crate::class::gradebook::{Row, StudentScore};
 use crate::class::spreadsheet::number;
 use crate::files::text;
 use crate::outputs::html::escaped;
@@ -58,11 +58,11 @@ impl Page<'_> {
         }
         let rows = book.rows_by_student();
         for standing in standings {
-            let Standing { student, row: counted, score, .. } = standing;
+            let StudentScore { student, row: counted, score, .. } = standing;
             write!(self.html, "<tr><th>{}<td><b>{}</b>", link(student, *counted), number(*score))?;
             self.points(*counted, &columns)?;
-            let own =
-                counted.and_then(|row| notes.get(&*row.submission)).unwrap_or(&standing.notes);
+            let general = standing.notes.iter().map(|note| note.text()).collect();
+            let own = counted.and_then(|row| notes.get(&*row.submission)).unwrap_or(&general);
             self.notes(*counted, standing.days_late, own)?;
 
             let others = rows.get(student).into_iter().flatten().copied();

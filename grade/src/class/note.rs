@@ -1,0 +1,69 @@
+//! The notes that explain a score to staff, in `students.csv`, the summary and the overview page.
+
+use super::unused::Kind;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Note {
+    // About a student.
+    Nothing,
+    NoScore,
+    /// The score stands, but the scan flagged some code.
+    Findings,
+    NotOnRoster,
+    MayBeUnmatched,
+    TimeUnknown,
+    NeedsTime,
+    Disputed,
+    Extended,
+    MarkedLate,
+    Deferred,
+    Unordered,
+    Unused(Kind),
+
+    // About a submission. `students.csv` does not have these.
+    Unreadable,
+    GraderFailed,
+    Unfinished,
+    TimedOut,
+    PassedOver,
+    IgnoredCode,
+    Ignored,
+}
+
+impl Note {
+    /// Scripts match these texts in `students.csv`, so do not reword them.
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Note::Nothing => "nothing handed in",
+            Note::NoScore => "no score yet",
+            Note::Findings => "needs staff, findings of the scan",
+            Note::NotOnRoster => "not on the roster",
+            Note::MayBeUnmatched => "may be one of those not on the roster",
+            Note::TimeUnknown => "time unknown",
+            Note::NeedsTime => "marked late, time unknown",
+            Note::Disputed => "the platform has another deadline",
+            Note::Extended => "extended on the platform",
+            Note::MarkedLate => "marked late, but no deadline applies",
+            Note::Deferred => "before late days, see the term's table",
+            Note::Unordered => "the last by name is not the best",
+            Note::Unused(kind) => kind.title(),
+            Note::Unreadable => "needs staff, cannot be read",
+            Note::GraderFailed => "needs staff, the grader failed",
+            Note::Unfinished => "unfinished",
+            Note::TimedOut => "timed out",
+            Note::PassedOver => "has other versions that were not graded",
+            Note::IgnoredCode => "has Rust files that were ignored",
+            Note::Ignored => "has files or folders that were ignored",
+        }
+    }
+
+    pub(crate) fn withholds_score(self) -> bool {
+        use Note::{Disputed, GraderFailed, NeedsTime, NoScore, Unfinished, Unreadable};
+        match self {
+            Note::Unused(kind) => Kind::DOUBTS.contains(&kind),
+            _ => {
+                [Unreadable, GraderFailed, Unfinished, NeedsTime, Disputed, NoScore].contains(&self)
+            }
+        }
+    }
+}
