@@ -90,7 +90,7 @@ impl<'a> Claims<'a> {
         if claim.due.is_none() {
             claim.due = self.options.instants(&dates(table, row))?.into_iter().max();
         }
-        let mut marks = vec![moodle::lateness(table.cell(row, "Status"))];
+        let mut marks = vec![moodle::lateness(table.cell(row, Column::Status))];
         for column in [Column::Lateness, Column::Late, Column::Credit] {
             for cell in table.values(row, column) {
                 let place = table.place_in(row, column);
@@ -115,7 +115,7 @@ impl<'a> Claims<'a> {
 
 /// Returns the deadlines in a row, as pairs of location (for error messages) and text.
 pub(super) fn dates(table: &Table, row: &Row) -> Vec<(String, String)> {
-    let granted = moodle::extension(table.cell(row, "Status"));
+    let granted = moodle::extension(table.cell(row, Column::Status));
     let granted = granted.map(|date| (format!("{}, column `Status`", table.place(row)), date));
     let own = table.values(row, Column::Due).map(|date| (table.place_in(row, Column::Due), date));
     own.chain(granted).map(|(place, date)| (place, date.to_owned())).collect()

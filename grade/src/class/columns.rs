@@ -1,5 +1,12 @@
 //! The kinds of column in a roster or a table of submission times. Each kind has several accepted headers, because
 //! people and platforms name columns differently.
+//!
+//! To accept another header, add it to [`Column::spellings`] and to the table in `CLASS.md`. To add a column:
+//!
+//! 1. Add a variant with its spellings.
+//! 2. If staff write the column, list it in `roster::read` or `times::read`, and read it with `Table::value`. The parser
+//!    then checks for duplicate headers and damaged cells. Read a column that platforms fill in with `Table::cell`.
+//! 3. If a misspelt header could silently change a grade, add it to [`Column::usual`].
 
 use crate::files::text;
 
@@ -15,7 +22,7 @@ pub(super) enum Column {
     Email,
     /// The student number assigned by the school.
     Number,
-    /// A name that only helps with matching; see [`is_recent`].
+    /// A name that only helps with matching; see [`Column::is_recent`].
     Likeness,
     Alias,
     CanvasId,
@@ -36,6 +43,26 @@ pub(super) enum Column {
     Late,
     /// The percentage of credit that PrairieLearn gives the submission. It is below 100 after the student's deadline.
     Credit,
+
+    // `Table::cell` and `statements` read the rest.
+    /// Whether the person is a student or a member of staff.
+    Role,
+    Section,
+    /// The submission's status, which on Moodle includes its lateness and any extension.
+    Status,
+    SubmissionStatus,
+    /// The status of either the submission or the student's enrolment.
+    AnyStatus,
+    Excused,
+    /// Whether the platform lets the student receive a grade.
+    Eligibility,
+    /// A grade that importing scores does not change.
+    ReadOnlyGrade,
+    /// A grade that staff have added.
+    OwnGrade,
+    MaximumGrade,
+    /// The repository on GitHub Classroom.
+    Repository,
 }
 
 impl Column {
@@ -78,6 +105,17 @@ impl Column {
             Column::Lateness => "latenesshms lateness",
             Column::Late => "late islate 迟交",
             Column::Credit => "credit",
+            Column::Role => "role",
+            Column::Section => "section",
+            Column::Status => "status",
+            Column::SubmissionStatus => "submissionstatus",
+            Column::AnyStatus => "状态 提交状态",
+            Column::Excused => "excused exempt",
+            Column::Eligibility => "availability gradecanbechanged",
+            Column::ReadOnlyGrade => "totalscore pointsawarded",
+            Column::OwnGrade => "grade score 分数 成绩",
+            Column::MaximumGrade => "maximumgrade",
+            Column::Repository => "studentrepositoryname",
         }
     }
 
@@ -94,6 +132,17 @@ impl Column {
     /// match.
     pub(super) fn rank(self, key: &str) -> Option<usize> {
         self.spellings().split_whitespace().position(|spelling| spelling == key)
+    }
+
+    /// Returns `true` for a header that could identify a student, but that releases up to ffd3818b ignored. In a table
+    /// that worked then, it must not change the names and ids under which scores are exported.
+    pub(super) fn is_recent(self, key: &str) -> bool {
+        /// Never add to this list.
+        const ORIGINAL: &str = "student students studentname fullname rosteridentifier name identifier 学生 姓名 \
+            firstname givenname lastname surname familyname username login sisloginid loginid netid user \
+            githubusername github uid emailaddress email mail 邮箱 studentid studentnumber sid sisuserid idnumber \
+            orgdefinedid uin 学号 alias aliases 别名 canvasuserid canvasid id userid";
+        self.identifies() && ORIGINAL.split_whitespace().all(|header| header != key)
     }
 
     /// Returns the canonical header for this kind of column, or `None` if it has none. A kind has a canonical header
@@ -116,13 +165,6 @@ impl Column {
         let distance = || strsim::damerau_levenshtein(key, &text::key(usual));
         (key.len() <= 2 * usual.len() && distance() <= mistakes).then_some(usual)
     }
-}
-
-/// Returns `true` for a header that releases up to ffd3818b ignored. In a table that worked then, it must not change the
-/// names and ids under which scores are exported.
-pub(super) fn is_recent(key: &str) -> bool {
-    const HEADERS: &str = "学生姓名 真实姓名 用户名 电子邮箱 电子邮件 studentno 学号工号 工号学号 学工号 学生学号 學號";
-    HEADERS.split(' ').any(|header| header == key)
 }
 
 /// Returns `true` if a header may be a synonym for `extra_days`.

@@ -62,7 +62,7 @@ impl Roster {
         const ROLES: &str =
             "instructor teacher noneditingteacher ta teachingassistant reader grader staff";
         let is_staff = |row: &Row| {
-            let role = text::key(self.table.cell(row, "Role"));
+            let role = text::key(self.table.cell(row, Column::Role));
             ROLES.split(' ').any(|known| known == role)
         };
         self.rows().filter(move |(_, row)| is_staff(row)).map(|(person, _)| &person.name)

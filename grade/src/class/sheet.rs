@@ -105,8 +105,9 @@ impl Sheet {
     /// of the columns to copy.
     pub(super) fn copying(file: &str, roster: &Students, copied: &[&str], score: &str) -> Sheet {
         let mut sheet = Sheet::with_header(file, &[copied, &[score]].concat());
+        let positions: Vec<_> = copied.iter().map(|header| roster.table.position(header)).collect();
         for (student, row) in roster.rows() {
-            let cells = copied.iter().map(|header| roster.table.cell(row, header).to_owned());
+            let cells = positions.iter().map(|n| n.map_or("", |n| &row.cells[n]).to_owned());
             sheet.rows.insert(student.to_owned(), cells.collect());
         }
         sheet

@@ -1,6 +1,7 @@
 //! Interprets the table cells other than names, times and deadlines, such as statuses, existing grades and staff notes.
 
 use super::claims::says_nothing;
+use super::columns::Column;
 use super::platforms::{self, canvas, moodle};
 use super::routine::{is_description, is_routine};
 use super::sheet::{self, Sheet};
@@ -84,30 +85,32 @@ impl<'a> Statements<'a> {
             2 * table.rows.iter().filter(|row| is_such(&row.cells[n])).count() > table.rows.len()
         };
         let profile = moodle::profile_fields(table);
-        let topic = |n: usize| match &*key(&headers[n]) {
+        let is = |n: usize, column: Column| column.rank(&key(&headers[n])).is_some();
+        let topic = |n: usize| match n {
             _ if Some(n) == grade => Some(Topic::Grade),
-            "status" | "submissionstatus" => Some(Topic::Status),
-            // In a plain roster, this column is about enrolment.
-            "状态" | "提交状态" if table.rows.iter().any(|row| is_status(&row.cells[n])) => {
+            _ if is(n, Column::Status) || is(n, Column::SubmissionStatus) => Some(Topic::Status),
+            _ if is(n, Column::AnyStatus)
+                && table.rows.iter().any(|row| is_status(&row.cells[n])) =>
+            {
                 table.mark_as_used(n);
                 Some(Topic::Status)
             }
-            "excused" | "exempt" => {
+            _ if is(n, Column::Excused) => {
                 table.mark_as_used(n);
                 Some(Topic::Excuse)
             }
-            "availability" | "gradecanbechanged" => Some(Topic::Eligibility),
+            _ if is(n, Column::Eligibility) => Some(Topic::Eligibility),
             _ if !ignored.contains(&n) => None,
             _ if table.is_about_scores(n) => match platforms::symbol_title(&headers[n]) {
                 Some(title) if title_of(n).is_none() => of_symbols(title),
                 _ => grade.is_none().then(|| of_scores(n)),
             },
-            "totalscore" | "pointsawarded" => Some(Topic::ReadOnlyGrade),
+            _ if is(n, Column::ReadOnlyGrade) => Some(Topic::ReadOnlyGrade),
             _ if is_description(&headers[n]) => Some(Topic::Profile),
             _ if is_routine(headers, &headers[n]) => None,
             // A column that is the same in every row describes the assignment, not a student.
             _ if table.rows.iter().all(|row| row.cells[n] == table.rows[0].cells[n]) => None,
-            "grade" | "score" | "分数" | "成绩" => Some(Topic::OwnGrade),
+            _ if is(n, Column::OwnGrade) => Some(Topic::OwnGrade),
             _ if is_mostly(n, is_negative) => Some(Topic::Exception),
             _ if profile.contains(&n) && is_mostly(n, |cell| !is_blank(cell)) => {
                 Some(Topic::Profile)

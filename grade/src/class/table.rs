@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 pub(super) use super::cells::Row;
 use super::cells::{self, MAX_CELL, MAX_CELLS};
-use super::columns::{Column, is_recent, suggests_extension};
+use super::columns::{Column, suggests_extension};
 use crate::files::text::{self, excerpt};
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
@@ -174,14 +174,18 @@ impl Table {
             self.columns.retain(|(_, n)| !["identifier", "name"].contains(&&*self.keys[*n]));
             self.columns.push((Column::Student, n));
         }
-        if self.columns.iter().any(|(column, n)| column.identifies() && !is_recent(&self.keys[*n]))
+        if self
+            .columns
+            .iter()
+            .any(|(column, n)| column.identifies() && !column.is_recent(&self.keys[*n]))
         {
             // Beside a name, a number renames nobody.
             let has_name = self.columns.iter().any(|(column, n)| {
-                matches!(column, Column::Student | Column::LastName) && !is_recent(&self.keys[*n])
+                matches!(column, Column::Student | Column::LastName)
+                    && !column.is_recent(&self.keys[*n])
             });
             for (column, n) in &mut self.columns {
-                if is_recent(&self.keys[*n]) && !(has_name && *column == Column::Number) {
+                if column.is_recent(&self.keys[*n]) && !(has_name && *column == Column::Number) {
                     *column = Column::Likeness;
                 }
             }
@@ -300,15 +304,17 @@ impl Table {
         self.value(row, column).map(id)
     }
 
-    /// Returns the index of a platform-specific column, and marks the column as used.
+    /// Returns the index of the column with exactly this header, and marks it as used. This is for recognizing a
+    /// platform's export, and for copying its columns.
     pub(super) fn position(&self, header: &str) -> Option<usize> {
         let key = text::key(header);
         self.keys.iter().position(|other| *other == key).inspect(|n| self.mark_as_used(*n))
     }
 
-    /// Returns a row's cell in a platform-specific column, or an empty string if the column is missing.
-    pub(super) fn cell<'a>(&self, row: &'a Row, header: &str) -> &'a str {
-        self.position(header).map_or("", |n| &row.cells[n])
+    /// Returns a row's cell in a column that the parser need not know, or an empty string if the column is missing.
+    pub(super) fn cell<'a>(&self, row: &'a Row, column: Column) -> &'a str {
+        let found = self.keys.iter().position(|key| column.rank(key).is_some());
+        found.inspect(|n| self.mark_as_used(*n)).map_or("", |n| &row.cells[n])
     }
 
     pub(super) fn place(&self, row: &Row) -> String {

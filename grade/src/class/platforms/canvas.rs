@@ -261,7 +261,7 @@ pub(super) fn sheet(
     let Some(roster @ Students { table, .. }) = export else { return Ok(sheet) };
     for (student, row) in roster.rows() {
         if let Some(id) = id(table, row) {
-            add(student, &id, table.cell(row, "Section"));
+            add(student, &id, table.cell(row, Column::Section));
         }
     }
     if let Some(n) = sheet.choose_column(table, named, assignment)? {

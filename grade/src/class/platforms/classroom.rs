@@ -91,7 +91,7 @@ impl Adapter for Classroom {
 pub(in crate::class) fn assign(uploads: &mut [Upload], grades: &Table) -> bool {
     let mut owners = BTreeMap::new();
     for row in &grades.rows {
-        let repository = grades.cell(row, "student_repository_name").to_lowercase();
+        let repository = grades.cell(row, Column::Repository).to_lowercase();
         let owner = grades.value(row, Column::Group).or(grades.value(row, Column::Github));
         owners.extend(owner.map(|owner| (repository, owner)));
     }

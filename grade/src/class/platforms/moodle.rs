@@ -135,7 +135,7 @@ pub(super) fn worksheet(roster: &Students) -> Option<Sheet> {
     let mut sheet = Sheet::copying(MOODLE, roster, &copied, "Grade");
     let table = roster.table;
     sheet.maximum =
-        table.rows.first().and_then(|row| table::number(table.cell(row, "Maximum grade")));
+        table.rows.first().and_then(|row| table::number(table.cell(row, Column::MaximumGrade)));
     Some(sheet)
 }
 
