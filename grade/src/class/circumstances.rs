@@ -8,13 +8,15 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::deadlines::Deadlines;
+use super::guesses::Guesses;
 use super::reserved::GRADEBOOK;
 use super::unused::Unused;
 use crate::files::read_json;
 
 /// The format version of `gradebook.json`. A file with no version is version 0. Version 1 adds `deadlines`, version 2
-/// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`.
-pub(super) const VERSION: u32 = 3;
+/// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`. Version 4 adds `guesses`,
+/// `recipients` and the kind `contested`, and is written only if the file has any of them.
+const VERSION: u32 = 4;
 
 /// A class's deadlines and groups, plus any unused uploads and unused table cells. These facts come from the downloaded
 /// submissions and from tables such as the roster.
@@ -25,9 +27,22 @@ pub(crate) struct Circumstances {
     pub(crate) unused: Unused,
     /// Maps each student to their group, if the roster lists one.
     pub(crate) groups: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Guesses::is_empty")]
+    pub(crate) guesses: Guesses,
 }
 
 impl Circumstances {
+    /// Returns only the facts that scores and the students' reports depend on. The others must not make a file that
+    /// staff have edited out of date, since an earlier release graded the same class without recording them.
+    pub(crate) fn for_scores(&self) -> Circumstances {
+        let (deadlines, unused) = (self.deadlines.clone(), self.unused.clone());
+        Circumstances { deadlines, unused, groups: self.groups.clone(), ..Circumstances::default() }
+    }
+
+    pub(super) fn version(&self) -> u32 {
+        if self.guesses.is_empty() { 3 } else { VERSION }
+    }
+
     /// Reads these fields from the `gradebook.json` in a grading run's output folder.
     pub(crate) fn read(folder: &Path) -> Result<Circumstances> {
         #[derive(Deserialize)]

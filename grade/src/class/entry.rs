@@ -1,5 +1,6 @@
 //! A student's submission, with the metadata that came with its download.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::deadlines::Claim;
@@ -12,6 +13,10 @@ pub(crate) struct Entry {
     /// The submission's name, which is also the name of its results folder.
     pub(crate) name: String,
     pub(crate) student: String,
+    /// The student's or group's name in the download, before the roster is applied.
+    pub(super) author: String,
+    /// How `student` was inferred. `None` if a platform's record, an alias or an exact name identifies the student.
+    pub(super) inference: Option<Inference>,
     pub(super) account: Option<Account>,
     pub(super) attempt: Option<Attempt>,
     pub(crate) path: PathBuf,
@@ -23,6 +28,15 @@ pub(crate) struct Entry {
     pub(super) skipped: Vec<Fact>,
     /// The number of earlier submissions by this student.
     pub(crate) earlier: usize,
+}
+
+/// The evidence for an inferred match.
+#[derive(Debug, Clone)]
+pub(super) struct Inference {
+    /// The parts of the submission's name that point at the student.
+    pub(super) clues: Vec<String>,
+    /// The name's other words, if no name or login confirms the student's number.
+    pub(super) unconfirmed: Option<BTreeSet<String>>,
 }
 
 /// A student's or group's account on the platform that the download came from.
@@ -47,6 +61,11 @@ pub(super) enum Attempt {
 }
 
 impl Entry {
+    /// Returns `true` if the submission is named `AUTHOR@LABEL`, because its author has several.
+    pub(super) fn is_labelled(&self) -> bool {
+        self.name.strip_prefix(&self.author).is_some_and(|rest| rest.starts_with('@'))
+    }
+
     /// Returns the unparsed timestamp from the upload's file name. Returns `None` if there is no such timestamp, or if
     /// `self.time` is already set.
     pub(super) fn missing_time(&self) -> Option<&str> {

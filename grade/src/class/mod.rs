@@ -3,7 +3,7 @@
 //! ```text
 //!   paths ──platforms──▶ uploads ──names──▶ entries ──grader──▶ gradebook ──┬───────▶ grades.csv, summary
 //!                                              ▲                            └─deadlines──▶ students.csv ──sheet──▶ canvas.csv, ...
-//!   roster, times ──cells──table──people──matching, claims
+//!   roster, times ──cells──table──people──matching, inference, claims
 //! ```
 //!
 //! Input that these steps do not use, such as an extra upload or a note in the roster (see
@@ -22,13 +22,14 @@ pub(crate) mod deadlines;
 mod entry;
 pub mod grade;
 pub mod gradebook;
+pub(crate) mod guesses;
 pub(crate) mod identity;
+mod inference;
 mod item;
 mod matching;
 pub(crate) mod metadata;
 mod names;
 pub(crate) mod note;
-mod numbers;
 mod options;
 mod paths;
 mod people;
@@ -45,7 +46,7 @@ mod tests;
 mod times;
 pub(crate) mod unused;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use anyhow::{Result, anyhow, bail, ensure};
@@ -54,6 +55,7 @@ use self::circumstances::Circumstances;
 use self::deadlines::{Claim, Deadlines};
 pub(crate) use self::entry::Entry;
 use self::gradebook::{Gradebook, Row};
+use self::guesses::Guesses;
 use self::identity::Identity;
 pub(crate) use self::options::{Layout, Tables};
 pub(crate) use self::platforms::Platform;
@@ -85,6 +87,7 @@ pub(crate) struct Class {
     pub(crate) sheet: Option<Sheet>,
     platform: Platform,
     unused: Unused,
+    guesses: Guesses,
     /// Notes about the students' profile fields in a Moodle gradebook. `continue_from` adds these notes to `unused`
     /// only if an earlier grading run reported them.
     profiles: Unused,
@@ -126,14 +129,16 @@ impl Class {
         let mut entries = names::entries(platform, uploads, layout, labs)?;
         ensure!(!entries.is_empty(), "no submissions found in the given paths");
 
-        let mut unused = Unused::default();
+        let (mut unused, mut guesses) = (Unused::default(), Guesses::default());
+        let mut contests = Vec::new();
         let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
         if let Some(roster) = &roster {
             entries = roster
-                .rename(platform, &entries, &mut unused)
+                .rename(platform, &entries, &mut unused, &mut guesses)
                 .map_err(|error| with_advice(error, platform))?;
             entries = names::without_attachments(entries, labs);
             names::check_unique(&entries)?;
+            contests = guesses.settle(&mut entries);
         }
         let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
         if let Some(table) = &times {
@@ -175,6 +180,7 @@ impl Class {
             sheet,
             platform,
             unused,
+            guesses,
             profiles: Unused::default(),
             symbols: Vec::new(),
         };
@@ -182,6 +188,10 @@ impl Class {
         for name in roster.iter().flat_map(Roster::staff) {
             class.leave_out_staff(name);
         }
+        let present: BTreeSet<&String> = class.entries.iter().map(|entry| &entry.student).collect();
+        let is_missing = |name: &&String| !present.contains(name) && !class.unused.is_excused(name);
+        let missing: Vec<&String> = class.roster.keys().filter(is_missing).collect();
+        guesses::withhold(contests, &missing, &mut class.unused);
         Ok(class)
     }
 
@@ -288,6 +298,7 @@ impl Class {
             deadlines: Deadlines { clock, trusts_policy, claims },
             unused: self.unused.clone(),
             groups: self.groups.clone(),
+            guesses: self.guesses.clone(),
         }
     }
 

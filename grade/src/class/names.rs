@@ -91,6 +91,8 @@ pub(super) fn entries(
         let entry = |path| Entry {
             name: student.clone(),
             student: student.clone(),
+            author: student.clone(),
+            inference: None,
             account: account.clone(),
             attempt: attempt.clone(),
             path,
@@ -115,11 +117,12 @@ pub(super) fn entries(
 
 /// Drops uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
 pub(super) fn without_attachments(mut entries: Vec<Entry>, labs: &Labs) -> Vec<Entry> {
-    entries.sort_by(|a, b| a.student.cmp(&b.student));
+    // A dropped upload is noted on the first entry, which must not be an inference that is undone later.
+    entries.sort_by_cached_key(|entry| (entry.student.clone(), entry.inference.is_some()));
     let select = |own: &[Entry]| {
         let mut own = own.to_vec();
-        // Labelled submissions have already been checked.
-        if own.len() > 1 && own.iter().any(|entry| !entry.name.contains('@')) {
+        // Uploads with the same name have already been checked.
+        if own.iter().any(|entry| entry.author != own[0].author) {
             skip_what_is_not_work(&mut own, labs);
         }
         own

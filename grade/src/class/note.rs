@@ -18,6 +18,9 @@ pub(crate) enum Note {
     MarkedLate,
     Deferred,
     Unordered,
+    Inferred,
+    /// The score stands, but an unmatched file points at the student.
+    UnmatchedFile,
     Unused(Kind),
 
     // About a submission. `students.csv` does not have these.
@@ -46,6 +49,8 @@ impl Note {
             Note::MarkedLate => "marked late, but no deadline applies",
             Note::Deferred => "before late days, see the term's table",
             Note::Unordered => "the last by name is not the best",
+            Note::Inferred => "match inferred from the file name",
+            Note::UnmatchedFile => "needs staff, an unmatched file may be theirs",
             Note::Unused(kind) => kind.title(),
             Note::Unreadable => "needs staff, cannot be read",
             Note::GraderFailed => "needs staff, the grader failed",

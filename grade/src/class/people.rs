@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 
 use super::columns::Column;
 use super::entry::Entry;
-use super::platforms::Platform;
+use super::platforms::{Platform, canvas};
 use super::table::{self, Row, Table};
 
 /// The columns that can identify a student.
@@ -56,6 +56,8 @@ pub(super) struct Person {
     pub(super) full_names: Vec<String>,
     /// The values that are unique to this student, such as logins, email addresses and student numbers.
     pub(super) handles: Vec<String>,
+    /// The handles that a student may put in a file name. Students do not know a platform's internal ids.
+    pub(super) own_ids: Vec<String>,
     /// Variants of the student's name, for approximate matching against submissions. They include the name with its
     /// parts reordered, and each email address without its domain.
     pub(super) likenesses: Vec<String>,
@@ -80,8 +82,14 @@ impl Person {
             }
             (first, last) => full_names.extend(first.or(last).map(str::to_owned)),
         }
-        let handles = HANDLES.into_iter().flat_map(|column| table.values(row, column));
-        let handles: Vec<String> = handles.map(table::id).collect();
+        let ids = |column| table.values(row, column).map(table::id);
+        let handles: Vec<String> = HANDLES.into_iter().flat_map(ids).collect();
+        // In a table that staff wrote, `id` is usually the student number.
+        let is_internal = |column: &Column| match column {
+            Column::CanvasId => canvas::is_export(table) || table.position("canvas_id").is_some(),
+            other => *other == Column::Participant,
+        };
+        let own_ids = HANDLES.into_iter().filter(|one| !is_internal(one)).flat_map(ids).collect();
         likenesses.extend(handles.iter().filter_map(|one| Some(one.split_once('@')?.0.to_owned())));
         likenesses.extend(table.values(row, Column::Likeness).map(str::to_owned));
 
@@ -106,6 +114,7 @@ impl Person {
             group: value(Column::Group).map(str::to_owned),
             full_names,
             handles,
+            own_ids,
             likenesses,
         })
     }

@@ -5,7 +5,7 @@ pub(crate) const GRADEBOOK: &str = "gradebook.json";
 pub(crate) const PAGE: &str = "index.html";
 pub(crate) const SUMMARY: &str = "summary.txt";
 
-/// The files that every grading run writes, in the order in which `outputs::results` generates them.
+/// The files that every grading run writes, with the tables in the order in which `outputs::results` generates them.
 pub(crate) const FILES: [&str; 7] = [
     GRADEBOOK,
     "grades-excel.csv",

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use super::claims::{self, Claims};
 use super::columns::Column;
 use super::entry::{Account, Entry};
+use super::guesses::Guesses;
 use super::matching::{Authors, Doubt, Evidence, Match, Matches};
 use super::options::Tables;
 use super::people::{self, Person};
@@ -94,10 +95,11 @@ impl Roster {
         platform: Platform,
         entries: &[Entry],
         unused: &mut Unused,
+        guesses: &mut Guesses,
     ) -> Result<Vec<Entry>> {
         let authors = Authors::new(platform, entries, &[]);
         let (mut matches, doubts) = authors.matches(&self.people)?;
-        authors.match_numbers(&self.people, &mut matches);
+        let inferences = authors.infer(&self.people, &mut matches, guesses);
         for Doubt { person, why } in doubts {
             unused.add(&person.name, [Fact::new(Kind::Unmatched, "the roster", &why.to_string())]);
         }
@@ -138,6 +140,7 @@ impl Roster {
                 renamed.push(Entry {
                     name: name(n),
                     student: person.name.clone(),
+                    inference: inferences.get(&*entry.student).cloned(),
                     account,
                     ..entry.clone()
                 });

@@ -1,4 +1,5 @@
 mod deadlines;
+mod inference;
 mod platforms;
 mod tables;
 mod unused;

@@ -33,6 +33,8 @@ pub(crate) enum Kind {
     Unmatched,
     /// A grade cell that is neither empty, a number, nor a known status.
     UnknownGrade,
+    /// A file that may be from either of two students.
+    Contested,
     Excused,
     /// A deadline or late status that cannot be parsed.
     Deadline,
@@ -47,8 +49,8 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// The kinds of unused input that cause a student's score to be withheld until staff have reviewed it.
-    pub(crate) const DOUBTS: [Kind; 4] =
-        [Kind::LaterCode, Kind::Draft, Kind::Unmatched, Kind::UnknownGrade];
+    pub(crate) const DOUBTS: [Kind; 5] =
+        [Kind::LaterCode, Kind::Draft, Kind::Unmatched, Kind::UnknownGrade, Kind::Contested];
 
     pub(crate) const fn title(self) -> &'static str {
         match self {
@@ -56,6 +58,7 @@ impl Kind {
             Kind::Draft => "a draft that was not submitted",
             Kind::Unmatched => "a row has no clear submission",
             Kind::UnknownGrade => "a grade cell needs manual review",
+            Kind::Contested => "unclear whose work a file is",
             Kind::Excused => "excused",
             Kind::Deadline => "a deadline could not be read",
             Kind::Grade => "already has a grade on the platform",

@@ -7,13 +7,16 @@ use crate::class::circumstances::Circumstances;
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Marks, Row, StudentScore};
 use crate::class::note::Note;
-use crate::class::unused::{Fact, Kind, Unused};
+use crate::class::unused::{Fact, Kind};
 
 /// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
 const MANY: usize = 5;
 
+const RENAME: &str = "Find out who wrote each file, and correct its name or add an `alias`. \
+    Move several files of one student into a folder named after them.";
+
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
-const URGENT: [(Note, &str); 15] = [
+const URGENT: [(Note, &str); 17] = [
     (Note::Unreadable, "Repack the submission and rerun the grader."),
     (Note::GraderFailed, "Rerun the grader. If it fails again, enter a score on your platform."),
     (Note::Unfinished, "Rerun the grader to finish the remaining tests."),
@@ -35,11 +38,13 @@ const URGENT: [(Note, &str); 15] = [
         Note::Unused(Kind::UnknownGrade),
         "Empty that cell to grade the student, or write EX to excuse them.",
     ),
+    (Note::Unused(Kind::Contested), RENAME),
     (
         Note::NoScore,
         "See each student's other notes. If there are none, their shard is missing or unfinished.",
     ),
     (Note::Findings, "Review what was flagged: source lines, or failures that do not repeat."),
+    (Note::UnmatchedFile, RENAME),
     (Note::Unused(Kind::Deadline), "Correct the cell and rerun the grader."),
     (
         Note::NotOnRoster,
@@ -51,7 +56,7 @@ const URGENT: [(Note, &str); 15] = [
 
 /// The least urgent concerns, each with advice. They are listed last. A concern that is in neither `URGENT` nor
 /// `MINOR`, such as a lab that does not compile, is listed between the two groups.
-const MINOR: [(Note, &str); 13] = [
+const MINOR: [(Note, &str); 14] = [
     (Note::TimedOut, "If the machine was overloaded, delete these results and rerun the grader."),
     (Note::PassedOver, "Check that the right version was graded."),
     (Note::IgnoredCode, "Check that the work does not depend on them."),
@@ -69,6 +74,10 @@ const MINOR: [(Note, &str); 13] = [
     (
         Note::Nothing,
         "They get 0 points unless their score is withheld. They are omitted from the platform import file.",
+    ),
+    (
+        Note::Inferred,
+        "Everything in the name points at this student. To correct a match, add an `alias`.",
     ),
     (Note::Ignored, "Only the sources of the labs are graded."),
 ];
@@ -143,7 +152,7 @@ impl<'a> Overview<'a> {
         details: &'a AllDetails,
     ) -> Overview<'a> {
         let standings = book.standings_in(circumstances);
-        let concerns = concerns(book, details, &standings, &circumstances.unused);
+        let concerns = concerns(book, details, &standings, circumstances);
         Overview { book, circumstances, details, standings, rates: rates(book), concerns }
     }
 
@@ -221,7 +230,7 @@ fn concerns<'a>(
     book: &'a Gradebook,
     details: &'a AllDetails,
     standings: &[StudentScore<'a>],
-    unused: &Unused,
+    circumstances: &Circumstances,
 ) -> Vec<Concern<'a>> {
     let mut cases: BTreeMap<Topic, Vec<Case>> = BTreeMap::new();
     for row in &book.rows {
@@ -237,8 +246,7 @@ fn concerns<'a>(
     for StudentScore { student, row, notes, .. } in standings {
         // The loop above has already listed the scan findings, along with their source lines.
         for &note in notes.iter().filter(|note| **note != Note::Findings) {
-            let facts = unused.of(student).filter(|fact| Note::Unused(fact.kind) == note);
-            let text = facts.map(Fact::for_staff).collect::<Vec<_>>().join("\n");
+            let text = explanation(note, student, *row, circumstances).join("\n");
             cases.entry(topic(note)).or_default().push(Case { name: student, row: *row, text });
         }
     }
@@ -246,6 +254,20 @@ fn concerns<'a>(
         cases.into_iter().map(|((title, note), cases)| Concern { note, title, cases }).collect();
     concerns.sort_by_key(Concern::rank);
     concerns
+}
+
+/// Returns the lines that explain a note about a student. `row` is the submission that counts.
+fn explanation(note: Note, student: &str, row: Option<&Row>, all: &Circumstances) -> Vec<String> {
+    match (note, row) {
+        (Note::Unused(kind), _) => {
+            all.unused.of(student).filter(|fact| fact.kind == kind).map(Fact::for_staff).collect()
+        }
+        (Note::Inferred, Some(Row { submission, .. })) => {
+            vec![format!("{submission}, by {}", all.guesses.inferred[submission].join(", "))]
+        }
+        (Note::UnmatchedFile, _) => all.guesses.unmatched[student].iter().cloned().collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// The title and the note of a [`Concern`].

@@ -75,7 +75,7 @@ impl Results {
     }
 
     fn empty(folder: &Path, book: Gradebook, circumstances: Circumstances) -> Result<Results> {
-        let course = checksum(book.json(&circumstances)?.as_bytes());
+        let course = checksum(book.json(&circumstances.for_scores())?.as_bytes());
         let rows = book.rows.iter().map(|row| row.submission.clone()).zip(0..).collect();
         let state = State {
             book,
@@ -202,7 +202,7 @@ impl Results {
     /// Writes the class-wide files and prints the summary. A file that a user has edited is not overwritten. If such a
     /// file is out of date, this method fails.
     ///
-    /// Returns the gradebook, and `true` if no student is waiting for a score.
+    /// Returns the gradebook, and `true` if no student is waiting for a score or for a file to be matched.
     pub(crate) fn close(self) -> Result<(Gradebook, bool)> {
         let State { book, details, fingerprints, .. } = self.state.into_inner();
         let overview = Overview::new(&book, &self.circumstances, &details);
@@ -217,7 +217,8 @@ impl Results {
                  pass --trust-policy"
             );
         }
-        let is_settled = !has_open_deadline && !overview.lacks_a_score();
+        let has_unmatched = !self.circumstances.guesses.unmatched.is_empty();
+        let is_settled = !has_open_deadline && !has_unmatched && !overview.lacks_a_score();
         Ok((book, is_settled))
     }
 
@@ -231,46 +232,56 @@ impl Results {
 struct ClassFile<'a> {
     name: &'a str,
     text: String,
+    /// For a table, the text without the facts that no score depends on.
+    plain: Option<String>,
     /// Empty unless the file is a report.
     fingerprint: Vec<String>,
 }
 
-/// Renders the class-wide files. `fingerprints` holds the fingerprint of each saved grade.
-fn class_files<'a>(
-    overview: &Overview<'a>,
-    fingerprints: &BTreeMap<String, Fingerprint>,
-) -> Result<Vec<ClassFile<'a>>> {
-    let (book, standings) = (overview.book, &overview.standings);
-    let (grades, students) = (csv::submissions(book)?, csv::students_of(book, standings)?);
-    let contents: [String; FILES.len()] = [
-        book.json(overview.circumstances)?,
+/// Renders the class-wide files that programs read.
+fn tables<'a>(
+    book: &'a Gradebook,
+    circumstances: &Circumstances,
+) -> Result<Vec<(&'a str, String)>> {
+    let standings = book.standings_in(circumstances);
+    let (grades, students) = (csv::submissions(book)?, csv::students_of(book, &standings)?);
+    let contents = [
+        book.json(circumstances)?,
         spreadsheet::with_mark(&grades),
         grades,
         spreadsheet::with_mark(&students),
         students,
-        overview.in_full(),
-        page::page(overview)?,
     ];
     let mut files: Vec<_> = FILES.into_iter().zip(contents).collect();
     if let Some(sheet) = &book.sheet {
-        files.push((&sheet.file, csv::sheet_of(book, sheet, standings)?));
+        files.push((&sheet.file, csv::sheet_of(book, sheet, &standings)?));
     }
+    Ok(files)
+}
 
-    // A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are read
-    // by people, so new wording alone does not make them outdated. They are outdated only if the fingerprint of the
-    // results changes. The other files are read by programs, so any change makes those files outdated.
-    let is_report = |name: &str| [SUMMARY, PAGE].contains(&name);
-    let tables = files.iter().filter(|(name, _)| !is_report(name)).map(|(_, text)| text);
+/// Renders the class-wide files. `fingerprints` holds the fingerprint of each saved grade.
+///
+/// A file that a user has edited is never overwritten, so it can become outdated. The summary and the page are read by
+/// people, so new wording alone does not make them outdated. They are outdated only if the fingerprint of the results
+/// changes.
+fn class_files<'a>(
+    overview: &Overview<'a>,
+    fingerprints: &BTreeMap<String, Fingerprint>,
+) -> Result<Vec<ClassFile<'a>>> {
+    let Overview { book, circumstances, .. } = overview;
+    let plain = tables(book, &circumstances.for_scores())?;
     let fingerprint: Fingerprint = std::array::from_fn(|n| {
-        let results = tables.clone().chain(fingerprints.values().map(|grade| &grade[n]));
-        checksum(results.map(String::as_str).collect::<String>().as_bytes())
+        let grades = fingerprints.values().map(|grade| &*grade[n]);
+        checksum(plain.iter().map(|(_, text)| &**text).chain(grades).collect::<String>().as_bytes())
     });
-    let file = |(name, text)| ClassFile {
-        name,
-        text,
-        fingerprint: if is_report(name) { fingerprint.to_vec() } else { Vec::new() },
-    };
-    Ok(files.into_iter().map(file).collect())
+    let tables =
+        tables(book, circumstances)?.into_iter().zip(plain).map(|((name, text), (_, plain))| {
+            ClassFile { name, text, plain: Some(plain), fingerprint: Vec::new() }
+        });
+    let reports = [(SUMMARY, overview.in_full()), (PAGE, page::page(overview)?)];
+    let report =
+        |(name, text)| ClassFile { name, text, plain: None, fingerprint: fingerprint.to_vec() };
+    Ok(tables.chain(reports.map(report)).collect())
 }
 
 fn write_class(
@@ -279,8 +290,14 @@ fn write_class(
     grades: &BTreeMap<String, Fingerprint>,
 ) -> Result<()> {
     let files = class_files(overview, grades)?;
-    for ClassFile { name, text, fingerprint } in &files {
-        ledger.write_report(Path::new(name), text.as_bytes(), fingerprint)?;
+    for ClassFile { name, text, plain, fingerprint } in &files {
+        let name = Path::new(name);
+        // A table that staff edited under an earlier release still has the right scores.
+        let text = match plain {
+            Some(plain) if plain != text && ledger.is_edit_of(name, plain.as_bytes())? => plain,
+            _ => text,
+        };
+        ledger.write_report(name, text.as_bytes(), fingerprint)?;
     }
     // An earlier run with a different roster may have left a stale score export.
     let is_stale = |sheet: &&str| files.iter().all(|file| file.name != *sheet);

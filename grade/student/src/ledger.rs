@@ -135,6 +135,12 @@ impl Ledger {
         Ok(self.is_theirs(name)? && !self.is_unknown(name) && !self.is_unverified(name))
     }
 
+    /// Returns `true` if the file held `contents` before the user edited it.
+    #[doc(hidden)]
+    pub fn is_edit_of(&self, name: &Path, contents: &[u8]) -> Result<bool> {
+        Ok(self.is_theirs(name)? && is_latest(&self.stamped(name), contents))
+    }
+
     /// Returns `true` if the user has edited the file, or if `grade` did not write it.
     pub fn is_theirs(&self, name: impl AsRef<Path>) -> Result<bool> {
         Ok(matches!(self.find(name.as_ref())?, Found::Theirs(_)))
@@ -180,11 +186,8 @@ impl Ledger {
 
     /// Leaves a file in place instead of writing `contents`, and notes what [`close`](Self::close) must do about it.
     fn keep(&self, name: &Path, contents: &[u8], results: &[String]) -> Result<()> {
-        let new = checksum(contents);
         let mut lines = self.stamped(name);
-        let is_current = lines.last() == Some(&new)
-            || lines.contains(&format!("{EQUIVALENT} {new}"))
-            || shows(&lines, results);
+        let is_current = is_latest(&lines, contents) || shows(&lines, results);
         if is_current && !results.is_empty() {
             // Keep the checksums, which identify the version of the report that the user edited.
             lines.retain(|line| !line.starts_with(RESULTS));
@@ -329,6 +332,12 @@ pub fn beside(file: &Path) -> Result<(Ledger, &Path)> {
 
 fn results_lines(results: &[String]) -> impl Iterator<Item = String> {
     results.iter().map(|fingerprint| format!("{RESULTS} {fingerprint}"))
+}
+
+/// Returns `true` if `contents` is what `grade` last wrote to a file with this stamp, or is equivalent to that.
+fn is_latest(stamp: &[String], contents: &[u8]) -> bool {
+    let sum = checksum(contents);
+    stamp.last() == Some(&sum) || stamp.contains(&format!("{EQUIVALENT} {sum}"))
 }
 
 fn shows(stamp: &[String], results: &[String]) -> bool {

@@ -150,7 +150,7 @@ fn github_classroom_grades_identify_repository_owners() {
         let read = |files: &[&str]| scores(files, roster, grades, Tables::default());
         assert_eq!(read(&["lab-al-1", "lab-bo"]), "Al 90; Bo 100");
         assert_eq!(
-            read(&["lab-al", "lab-al-1", "lab-bo"]),
+            read(&["lab-al.zip", "lab-al-1", "lab-bo"]),
             "Al 90; Bo 100; lab-al 100 time unknown"
         );
     }

@@ -363,45 +363,6 @@ fn blackboard_in_another_language_is_read_or_refused() {
 }
 
 #[test]
-fn a_file_belongs_to_the_only_student_whose_number_it_contains() {
-    let roster = "学号,姓名\n2 026 001,甲\nPB26002,乙\n3,丙";
-    for (name, owner) in [
-        ("1班-2026001-甲-实验3", Some("甲")),
-        ("lab3pb26002final", Some("乙")),
-        ("2026001_3_lab", Some("甲")),
-        ("20260011", None),
-        ("2026-001-lab3", None),
-        ("2026001+PB26002", None),
-        ("2026001乙", None),
-    ] {
-        let expected = format!("{}={name}", owner.unwrap_or(name));
-        assert_eq!(students(&[&format!("{name}.zip")], roster), expected);
-    }
-    let several = ["2026001.zip", "2026001-v2.zip", "2026001-report.pdf"];
-    assert_eq!(students(&several, roster), "甲=2026001; 甲=2026001-v2");
-}
-
-#[test]
-fn a_number_does_not_decide_if_the_name_suggests_another_author() {
-    let roster =
-        "sid,name,login,group\n7001,王伟,ww,\n7002,王伟东,wd,T1\n20261125,\"Ray, Bob\",bray,T1";
-    for name in [
-        "7001_Bob_Ray",
-        "bray-7001",
-        "7001-王伟东",
-        "7001-王伟-bray",
-        "T1-7002",
-        "7002-王伟东-王伟",
-    ] {
-        assert_eq!(students(&[&format!("{name}.zip")], roster), format!("{name}={name}"));
-    }
-    assert_eq!(students(&["2025-2026-11-25.zip"], "sid\n2025\n2026"), "2025=2025-2026-11-25");
-    assert_eq!(students(&["7002-王伟东.zip"], roster), "王伟东=7002-王伟东");
-    assert_eq!(students(&["x-20261125.zip"], roster), "Ray, Bob=x-20261125");
-    assert!(students(&["bray.zip", "x-20261125.zip"], roster).contains("x-20261125=x-20261125"));
-}
-
-#[test]
 fn a_newly_accepted_header_does_not_rename_students() {
     for header in ["用户名", "学生姓名"] {
         assert_eq!(students(&["lin.zip"], &format!("学号,{header}\n7001,lin")), "7001=lin");

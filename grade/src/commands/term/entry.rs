@@ -35,12 +35,14 @@ pub(super) enum Note {
     MayBeUnmatched,
     BalanceUnknown,
     Findings,
+    UnmatchedFile,
     NotOnRoster,
     NotInSheet,
     Differs,
     NotAccepted,
     NothingHandedIn,
     Extended,
+    Inferred,
     ByHand,
     Excused,
     /// The platform lists the student as excused. The export leaves that status alone, even though `--exceptions` gives
@@ -115,6 +117,8 @@ impl Note {
             Note::NotAccepted => "a submission came too late",
             Note::NothingHandedIn => "nothing handed in",
             Note::Extended => OfRun::Extended.text(),
+            Note::Inferred => OfRun::Inferred.text(),
+            Note::UnmatchedFile => OfRun::UnmatchedFile.text(),
             Note::ByHand => "score by hand",
             Note::Excused => "excused",
         }

@@ -222,6 +222,13 @@ impl<'a> Scorer<'a> {
         if self.grading.lacks_on_roster(member) && !is_named {
             entry.notes.insert(Note::NotOnRoster);
         }
+        let guesses = &self.grading.circumstances.guesses;
+        if entry.submission.as_ref().is_some_and(|name| guesses.inferred.contains_key(name)) {
+            entry.notes.insert(Note::Inferred);
+        }
+        if guesses.unmatched.contains_key(member) {
+            entry.notes.insert(Note::UnmatchedFile);
+        }
         if self.is_excused(student) {
             entry.member = None;
             entry.notes.insert(Note::ExcuseStays);

@@ -59,7 +59,9 @@ impl Results {
         }
         let state = self.state.lock();
         let overview = Overview::new(stored, &self.circumstances, &state.details);
-        for ClassFile { name, text, fingerprint } in class_files(&overview, &state.fingerprints)? {
+        for ClassFile { name, text, fingerprint, .. } in
+            class_files(&overview, &state.fingerprints)?
+        {
             // Any file that `adopt_class` has not claimed is the user's.
             if !self.ledger.is_unknown(name) {
                 self.ledger.inherit(Path::new(name), text.as_bytes(), &fingerprint)?;
