@@ -8,6 +8,7 @@ use anyhow::Result;
 use super::columns::Column;
 use super::entry::{Account, Attempt};
 use super::item::Item;
+use super::recipient::Recipient;
 use super::table::{Row, Table};
 use crate::files::text;
 
@@ -31,6 +32,11 @@ pub(super) trait Adapter {
     /// platform's downloads.
     fn has_written(&self, _table: &Table) -> bool {
         false
+    }
+
+    /// Returns the address for feedback on an upload, if the platform accepts feedback in bulk.
+    fn recipient(&self, _upload: &Upload) -> Option<Recipient> {
+        None
     }
 
     /// Returns advice on which files to export from this platform for `--roster` and `--times`.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::deadlines::Deadlines;
 use super::guesses::Guesses;
+use super::recipient::Recipient;
 use super::reserved::GRADEBOOK;
 use super::unused::Unused;
 use crate::files::read_json;
@@ -29,6 +30,9 @@ pub(crate) struct Circumstances {
     pub(crate) groups: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Guesses::is_empty")]
     pub(crate) guesses: Guesses,
+    /// Maps each submission to the address of its feedback, if the platform accepts a bulk upload.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) recipients: BTreeMap<String, Recipient>,
 }
 
 impl Circumstances {
@@ -40,7 +44,7 @@ impl Circumstances {
     }
 
     pub(super) fn version(&self) -> u32 {
-        if self.guesses.is_empty() { 3 } else { VERSION }
+        if self.guesses.is_empty() && self.recipients.is_empty() { 3 } else { VERSION }
     }
 
     /// Reads these fields from the `gradebook.json` in a grading run's output folder.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::deadlines::Claim;
+use super::recipient::Recipient;
 use super::unused::Fact;
 use crate::policy::time::Time;
 
@@ -19,6 +20,7 @@ pub(crate) struct Entry {
     pub(super) inference: Option<Inference>,
     pub(super) account: Option<Account>,
     pub(super) attempt: Option<Attempt>,
+    pub(super) recipient: Option<Recipient>,
     pub(crate) path: PathBuf,
     pub(crate) time: Option<Time>,
     pub(crate) claim: Claim,

@@ -34,6 +34,7 @@ mod options;
 mod paths;
 mod people;
 mod platforms;
+pub(crate) mod recipient;
 pub(crate) mod reserved;
 mod roster;
 mod routine;
@@ -294,7 +295,9 @@ impl Class {
     pub(crate) fn circumstances(&self, clock: Clock, trusts_policy: bool) -> Circumstances {
         let claimed = self.entries.iter().filter(|entry| entry.claim != Claim::default());
         let claims = claimed.map(|entry| (entry.name.clone(), entry.claim)).collect();
+        let recipient = |entry: &Entry| Some((entry.name.clone(), entry.recipient.clone()?));
         Circumstances {
+            recipients: self.entries.iter().filter_map(recipient).collect(),
             deadlines: Deadlines { clock, trusts_policy, claims },
             unused: self.unused.clone(),
             groups: self.groups.clone(),

@@ -78,7 +78,9 @@ pub(super) fn entries(
     let has_marks =
         platform == Platform::Canvas && uploads.iter().any(|one| canvas::is_late(&one.item.name));
     let mut by_student: BTreeMap<String, Vec<Entry>> = BTreeMap::new();
-    for Upload { item, student, account, attempt } in uploads {
+    for upload in uploads {
+        let recipient = platform.adapter().recipient(&upload);
+        let Upload { item, student, account, attempt } = upload;
         let is_reserved = RESERVED.iter().any(|names| names.contains(&&*student));
         let is_allowed = !student.starts_with('.') && !student.is_empty() && !is_reserved;
         ensure!(is_allowed, "{}: a student cannot be named `{student}`", item.show());
@@ -95,6 +97,7 @@ pub(super) fn entries(
             inference: None,
             account: account.clone(),
             attempt: attempt.clone(),
+            recipient: recipient.clone(),
             path,
             time: None,
             claim,

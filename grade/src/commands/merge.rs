@@ -44,7 +44,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
         let part = Gradebook::read(shard)?;
         whole.merge(&part).with_context(|| name.to_string())?;
         ensure!(
-            Circumstances::read(shard)? == circumstances,
+            Circumstances::read(shard)?.for_scores() == circumstances.for_scores(),
             "{name} was graded with different deadlines, tables or uploads"
         );
         graded.extend(

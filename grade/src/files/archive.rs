@@ -17,6 +17,24 @@ use self::frames::{Frames, GZIP};
 use self::stream::{Budget, Member};
 use super::Files;
 
+/// Packs files into a zip. The same files always give the same bytes.
+#[cfg(feature = "formats")]
+pub(crate) fn zip(files: &Files) -> Result<Vec<u8>> {
+    use std::io::{Cursor, Write as _};
+
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (path, contents) in files {
+        zip.start_file(path, zip::write::SimpleFileOptions::DEFAULT)?;
+        zip.write_all(contents)?;
+    }
+    Ok(zip.finish()?.into_inner())
+}
+
+#[cfg(not(feature = "formats"))]
+pub(crate) fn zip(_: &Files) -> Result<Vec<u8>> {
+    anyhow::bail!("to write a zip, build grade with `--features formats`")
+}
+
 /// Verifies a `.tar.gz`, and unpacks its regular files into memory, up to 64 MiB in total.
 pub fn unpack(mut packed: &[u8]) -> Result<Files> {
     let mut files = Files::new();

@@ -19,6 +19,7 @@ pub mod prairielearn;
 pub mod report;
 pub(crate) mod results;
 mod summary;
+mod upload;
 
 use std::fs::{self};
 use std::path::PathBuf;
@@ -33,6 +34,9 @@ pub use crate::files::{read_json as read, replace_text as write};
 
 /// The subfolder of a submission's results that holds everything the student may see.
 pub(crate) const FEEDBACK: &str = "feedback";
+
+/// The report's name within [`FEEDBACK`].
+const REPORT: &str = "report.txt";
 
 /// Additional output files for the results of a single submission.
 #[derive(Debug, Clone, Default, clap::Args)]

@@ -5,9 +5,9 @@ mod students;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
-use super::FEEDBACK;
 use super::html::{address, escaped, head};
 use super::overview::{Case, Concern, Overview, Rate, averages, step};
+use super::{FEEDBACK, REPORT};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, StudentScore};
 use crate::class::note::Note;
@@ -264,7 +264,7 @@ impl<'a> Page<'a> {
 /// Renders a name, linked to the submission's report if there is one.
 fn link(name: &str, row: Option<&Row>) -> String {
     match row.filter(|row| row.marks.is_some()) {
-        Some(row) => feedback(name, row, "report.txt"),
+        Some(row) => feedback(name, row, REPORT),
         None => format!("<bdi>{}</bdi>", escaped(name)),
     }
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::details::{AllDetails, Details};
 use super::overview::Overview;
-use super::{FEEDBACK, Formats, Output, csv, page, report};
+use super::{FEEDBACK, Formats, Output, csv, page, report, upload};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::{Assessment, Problem};
 use crate::class::gradebook::{Gradebook, Marks, StudentScore};
@@ -207,6 +207,7 @@ impl Results {
         let State { book, details, fingerprints, .. } = self.state.into_inner();
         let overview = Overview::new(&book, &self.circumstances, &details);
         write_class(&self.ledger, &overview, &fingerprints)?;
+        upload::write(&self.ledger, &overview)?;
         print(&overview.in_brief(&shortened(self.ledger.folder().join(PAGE))));
         self.ledger.close()?;
         let has_open_deadline = overview.standings.iter().any(StudentScore::has_open_deadline);

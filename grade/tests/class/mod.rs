@@ -25,6 +25,7 @@ mod packaging;
 mod reviews;
 mod shards;
 mod unused;
+mod upload;
 
 use std::fs;
 use std::path::PathBuf;

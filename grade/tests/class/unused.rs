@@ -9,7 +9,7 @@ use super::{Course, ended};
 use crate::common::command;
 
 impl Course {
-    fn write(&self, path: &str, text: &str) {
+    pub(crate) fn write(&self, path: &str, text: &str) {
         let file = self.0.join(path);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, text).unwrap();

@@ -11,6 +11,7 @@ use crate::class::adapter::{Adapter, Hints, OTHERWISE, Upload, is_number, number
 use crate::class::columns::Column;
 use crate::class::entry::{Account, Attempt, Entry};
 use crate::class::item::Item;
+use crate::class::recipient::Recipient;
 use crate::class::sheet::{Assignment, CANVAS, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
@@ -119,6 +120,18 @@ impl Adapter for Canvas {
 
     fn has_written(&self, table: &Table) -> bool {
         is_export(table)
+    }
+
+    fn recipient(&self, Upload { item, account, attempt, .. }: &Upload) -> Option<Recipient> {
+        let (Some(Account { name, id }), Some(Attempt::File(file))) = (account, attempt) else {
+            return None;
+        };
+        Some(Recipient::Canvas {
+            user: id.clone(),
+            is_anonymous: name == ANONYMOUS,
+            file: file.clone(),
+            is_zip: item.path.extension().is_none_or(|ending| ending.eq_ignore_ascii_case("zip")),
+        })
     }
 
     fn exports(&self) -> Option<&'static str> {

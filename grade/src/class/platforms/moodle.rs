@@ -14,6 +14,7 @@ use crate::class::columns::Column;
 use crate::class::deadlines::Mark;
 use crate::class::entry::Account;
 use crate::class::item::Item;
+use crate::class::recipient::Recipient;
 use crate::class::sheet::{Assignment, MOODLE, Sheet, Students, UNNAMED};
 use crate::class::table::{self, Row, Table};
 
@@ -54,6 +55,16 @@ impl Adapter for Moodle {
 
     fn has_written(&self, table: &Table) -> bool {
         table.rows.iter().any(|row| participant(table, row).is_some())
+    }
+
+    /// Moodle would deliver a group's feedback to the participant who happens to have the group's number. So a name that
+    /// may be a group's gets no address until the roster identifies the students.
+    fn recipient(&self, upload: &Upload) -> Option<Recipient> {
+        let Account { name, id } = upload.account.as_ref()?;
+        let lower = name.to_lowercase();
+        let may_be_group = name.contains(|c: char| c.is_numeric() || "&+,组".contains(c))
+            || lower.split([' ', '-', '_']).any(|word| ["group", "team", "and"].contains(&word));
+        (is_number(id) && !may_be_group).then(|| Recipient::Moodle { participant: id.clone() })
     }
 
     fn exports(&self) -> Option<&'static str> {

@@ -1,0 +1,51 @@
+//! Addresses a student's feedback for the bulk upload of Canvas or Moodle.
+
+use deunicode::deunicode;
+use serde::{Deserialize, Serialize};
+
+use crate::files::text::key;
+
+pub(crate) const CANVAS: &str = "canvas-feedback.zip";
+pub(crate) const MOODLE: &str = "moodle-feedback.zip";
+
+/// The ids by which a platform delivers an uploaded file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Recipient {
+    /// Canvas accepts a file only in reply to one that the student submitted, and shows it under that file's name. It
+    /// sends the reply to the student's whole group.
+    Canvas {
+        user: String,
+        is_anonymous: bool,
+        file: String,
+        is_zip: bool,
+    },
+    Moodle {
+        participant: String,
+    },
+}
+
+impl Recipient {
+    /// Returns the name of the zip to upload.
+    pub(crate) fn upload(&self) -> &'static str {
+        match self {
+            Recipient::Canvas { .. } => CANVAS,
+            Recipient::Moodle { .. } => MOODLE,
+        }
+    }
+
+    /// Returns the path in the zip under which `file` reaches this recipient. Both platforms split the path at
+    /// underscores, and ignore the student's name.
+    pub(crate) fn path(&self, student: &str, file: &str) -> String {
+        // Canvas takes the first field that is a number for the user id.
+        let name = format!("for-{:.40}", key(&deunicode(student)));
+        match self {
+            Recipient::Canvas { user, is_anonymous, file: id, .. } => {
+                format!("{}_{user}_{id}_{file}", if *is_anonymous { "anon" } else { &name })
+            }
+            Recipient::Moodle { participant } => {
+                format!("{name}_{participant}_assignsubmission_file_{file}")
+            }
+        }
+    }
+}

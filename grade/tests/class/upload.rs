@@ -1,0 +1,88 @@
+//! Tests the zip that returns a class's feedback to Canvas or Moodle.
+
+use std::fs;
+use std::io::{Cursor, Read as _};
+
+use grade::archive;
+use grade::workspace::{self, Files};
+
+use super::Course;
+use crate::common::{graded, text};
+
+fn unzip(bytes: &[u8]) -> Files {
+    let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).unwrap();
+    let count = zip.len();
+    let read = |n| {
+        let (mut file, mut contents) = (zip.by_index(n).unwrap(), Vec::new());
+        file.read_to_end(&mut contents).unwrap();
+        (text(file.name_raw()), contents)
+    };
+    (0..count).map(read).collect()
+}
+
+impl Course {
+    fn upload(&self, path: &str) -> Files {
+        unzip(&fs::read(self.0.join(path)).unwrap())
+    }
+
+    fn feedback(&self, submission: &str) -> Files {
+        workspace::read(&self.0.join("out").join(submission).join("feedback")).unwrap()
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn canvas_gets_one_reply_to_each_graded_file() {
+    let course = Course::new("class-upload-canvas", "seeds = 1", 0);
+    course.hand_in("müllerzoë_LATE_11_901_lab", r#""safety""#);
+    course.hand_in("team_1_12_902_lab", r#""pass""#);
+    let class = course.0.join("class");
+    fs::rename(class.join("team_1_12_902_lab.tar.gz"), class.join("team_1_12_902_lab.zip"))
+        .unwrap();
+    course.write("class/müllerzoë_LATE_11_903_notes.pdf", "");
+    let roster = "Student,ID,SIS Login ID,group,excused\nZoë Müller,11,z,,\nAl,12,a,team 1,yes\nBo,13,b,team 1,";
+    course.write("roster.csv", roster);
+    course.run("--out=out --roster=roster.csv", 0);
+    course.write("out/müllerzoë_11/feedback/comments.txt", "See me.");
+    let expected = course.feedback("müllerzoë_11");
+    course.write("out/müllerzoë_11/feedback/report.txt.old", "outdated");
+    course.run("--out=out --roster=roster.csv", 0);
+
+    let upload = course.upload("out/canvas-feedback.zip");
+    let names = ["for-al_12_902_feedback.zip", "for-zoemuller_11_901_feedback.tar.gz"];
+    assert!(upload.keys().eq(names), "{:?}", upload.keys());
+    assert_eq!(archive::unpack(&upload[names[1]]).unwrap(), expected);
+    // Bo receives the same file as Al.
+    course.expect_in("out/team_1_12/feedback/report.txt", "excused");
+    let shared = text(&unzip(&upload[names[0]])["report.txt"]);
+    assert!(shared.contains("35 of 35") && !shared.contains("excused"), "{shared}");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn moodle_gets_each_students_files_under_their_participant_number() {
+    let course = Course::new("class-upload-moodle", "seeds = 1", 0);
+    // The group's number is also Cy's.
+    course.hand_in("Al_Wu_71_assignsubmission_file/lab", r#""pass""#);
+    course.hand_in("Team 1_73_assignsubmission_file/lab", r#""pass""#);
+    course.run("--out=out", 0);
+    let names = ["for-alwu71_71_assignsubmission_file_report.txt"];
+    assert!(course.upload("out/moodle-feedback.zip").keys().eq(names));
+
+    let worksheet = "Identifier,Full name,Group\nParticipant 71,Al_Wu,\nParticipant 72,Bo,Team 1\nParticipant 73,Cy,";
+    course.write("roster.csv", worksheet);
+    course.run("--out=out --roster=roster.csv", 0);
+    let expected =
+        [("for-alwu_71", "Al_Wu_71"), ("for-bo_72", "Team 1_73")].map(|(start, folder)| {
+            (
+                format!("{start}_assignsubmission_file_report.txt"),
+                course.feedback(folder)["report.txt"].clone(),
+            )
+        });
+    assert_eq!(course.upload("out/moodle-feedback.zip"), expected.into());
+    graded(&course.0, &["merge", "out", "--out=merged"]);
+    assert_eq!(
+        course.upload("merged/moodle-feedback.zip"),
+        course.upload("out/moodle-feedback.zip")
+    );
+}
