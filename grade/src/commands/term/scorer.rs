@@ -8,7 +8,7 @@ use super::entry::{Entry, Note, Outcome, common};
 use super::exceptions::header;
 use super::gradings::Graded;
 use super::students::Student;
-use crate::class::deadlines::{Deadlines, Lateness};
+use crate::class::deadlines::{Deadlines, Lateness, Mark};
 use crate::class::grade::rounded;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::sheet::Sheet;
@@ -135,9 +135,12 @@ impl<'a> Scorer<'a> {
 
     fn lateness(&self, row: &Row, extra_days: u64) -> Lateness {
         let due = self.assignment.due;
-        due.map_or(Lateness::Days(0), |due| {
-            self.deadlines.lateness(&row.submission, row.time, due, extra_days)
-        })
+        let is_on_time = self.deadlines.claim(&row.submission).mark == Some(Mark::NotLate);
+        match due.map(|due| self.deadlines.lateness(&row.submission, row.time, due, extra_days)) {
+            None => Lateness::Days(0),
+            Some(Lateness::Unknown) if is_on_time => Lateness::Days(0),
+            Some(lateness) => lateness,
+        }
     }
 
     /// Returns the outcome for a student with at least one submission.

@@ -10,6 +10,7 @@ use super::gradings::Graded;
 use super::{TABLE, Term};
 use crate::class::grade::rounded;
 use crate::files::text::counted;
+use crate::policy::time::Time;
 
 /// The maximum number of students that the summary names in one list. The rest can be found in `term.csv`.
 const NAMED: usize = 3;
@@ -109,7 +110,10 @@ impl Term {
             }
         }
         for (assignment, grading) in self.course.assignments.iter().zip(&self.gradings) {
-            if let Some(warning) = grading.as_ref().and_then(other_maximum) {
+            let Some(grading) = grading else { continue };
+            for warning in
+                other_maximum(grading).into_iter().chain(other_deadline(grading, assignment.due))
+            {
                 writeln!(text, "{}: {warning}", assignment.name)?;
             }
         }
@@ -124,6 +128,16 @@ fn other_maximum(grading: &Graded) -> Option<String> {
     Some(format!(
         "the platform's maximum is {maximum} points, not {most}; rerun `grade run` with --scale"
     ))
+}
+
+/// Returns a note if the students' reports counted late days from another deadline than `due`.
+fn other_deadline(grading: &Graded, due: Option<Time>) -> Option<String> {
+    let used = grading.book.late.as_ref().map(|late| late.due);
+    let shown = |due: Option<Time>| due.map_or("none".to_owned(), String::from);
+    (used != due && (used.is_some() || !grading.stands_alone)).then(|| {
+        let (due, used) = (shown(due), shown(used));
+        format!("the policy's deadline ({due}) differs from the grading run's\n  that run used {used}; these scores follow the policy")
+    })
 }
 
 fn first_names(names: &[impl Borrow<str>]) -> String {

@@ -11,10 +11,12 @@ use serde_json::json;
 
 use super::*;
 use crate::class::circumstances::Circumstances;
+use crate::class::deadlines::{Claim, Mark};
 use crate::class::gradebook::{Gradebook, Marks, Row};
 use crate::class::identity::Identity;
 use crate::commands::run::settings::Settings;
 use crate::fixtures::about;
+use crate::policy::late::Late;
 use crate::policy::time::Time;
 
 /// A policy with three assignments. Their names deliberately sort in a different order from their deadlines.
@@ -41,7 +43,7 @@ due = 2026-12-01T12:00:00Z
 fn grading(words: &str, due: Option<Time>) -> Option<Graded> {
     let policy = Policy::parse("seeds = 100\ncurve.slope = {}").unwrap();
     let tests = policy.terms(&[about("raft_3A::a", 100)]).unwrap();
-    let mut book = Gradebook { tests, ..Gradebook::default() };
+    let mut book = Gradebook { tests, late: due.map(Late::deferred), ..Gradebook::default() };
     let (mut identities, mut staff) = (BTreeMap::new(), Vec::new());
     for student in words.split(", ").filter(|student| *student != "-") {
         let mut words = student.split(' ');
@@ -143,6 +145,31 @@ fn the_summary_of_a_large_class_fits_on_a_screen() {
     assert!(summary.contains("120 of 200 students have a total"), "{summary}");
     assert!(summary.contains("time unknown (120): "), "{summary}");
     assert!(summary.lines().count() < 20 && summary.lines().all(|line| line.len() <= 100));
+}
+
+#[test]
+fn a_platforms_mark_replaces_a_missing_time_only_for_work_that_is_not_late() {
+    let course = Course::parse(COURSE, &Labs::default()).unwrap();
+    let mut graded = grading("ada 50@?, bob 50@?, cyd 50@?", course.assignments[0].due).unwrap();
+    let marks = [("ada@0", Mark::NotLate), ("bob@0", Mark::Late { least: 0, most: None })];
+    graded.circumstances.deadlines.claims =
+        marks.map(|(name, mark)| (name.to_owned(), Claim { due: None, mark: Some(mark) })).into();
+    let exceptions = Exceptions::parse("", &course).unwrap();
+    let term = Term::new(course, vec![Some(graded), None, None], exceptions, Counts::Last).unwrap();
+    assert!(rows(&term).iter().map(|row| &row["one_score"]).eq(["50", "", ""]));
+}
+
+#[test]
+fn a_deadline_that_differs_from_the_grading_runs_is_noted() {
+    let mut term = try_term(COURSE, ["ada 50@0", "-", "-"], "").unwrap();
+    assert!(!term.summary().unwrap().contains("deadline"));
+    term.course.assignments[0].due = term.course.assignments[1].due;
+    let summary = term.summary().unwrap();
+    assert!(
+        summary.contains("one: the policy's deadline (2026-11-01T12:00:00Z) differs"),
+        "{summary}"
+    );
+    assert!(summary.contains("that run used 2026-10-01T12:00:00Z"), "{summary}");
 }
 
 #[test]
