@@ -65,6 +65,8 @@ pub(crate) struct Written {
     /// The time of day in 24-hour format, such as `23:59:00`. The seconds may have a fractional part.
     clock: String,
     zone: Option<Zone>,
+    /// An abbreviation such as `EST`, which can stand for several time zones.
+    abbreviation: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,7 +123,7 @@ impl Written {
     }
 
     pub(crate) fn lacks_zone(&self) -> bool {
-        self.zone.is_none()
+        self.zone.is_none() && self.abbreviation.is_none()
     }
 
     fn days(&self, orders: &[Order]) -> BTreeSet<Date> {
@@ -146,9 +148,14 @@ impl Written {
         let local = self.local(orders)?;
         let as_if_utc = humantime::parse_rfc3339(&format!("{local}Z"));
         let as_if_utc = as_if_utc.map_err(|_| anyhow!("there is no such day or time"))?;
-        let minutes = match self.zone.as_ref().or(zone).context("the time zone is unknown")? {
-            Zone::Offset(minutes) => *minutes,
-            Zone::Named(name) => offset_in(name, &local)?,
+        let minutes = match (self.zone.as_ref().or(zone), self.abbreviation.as_deref()) {
+            (Some(Zone::Named(name)), short) => offset_in(name, &local, short)?,
+            (_, Some(short)) => bail!(
+                "the time zone `{short}` is ambiguous: replace it with an offset or a name, such as \
+                 America/New_York; for a table, you can pass the name as --time-zone instead"
+            ),
+            (Some(Zone::Offset(minutes)), None) => *minutes,
+            (None, None) => bail!("the time zone is unknown"),
         };
         let offset = Duration::from_mins(minutes.unsigned_abs());
         Ok(Time(if minutes > 0 { as_if_utc - offset } else { as_if_utc + offset }))
@@ -175,13 +182,21 @@ fn split(text: &str) -> Option<Written> {
     let minutes = &after[..after.len() - rest.len()];
     let seconds = if minutes.contains(':') { "" } else { ":00" };
 
-    let (mut date, mut zone) = (date.to_owned(), None);
+    let is_abbreviation = |word: &str| {
+        (2..=5).contains(&word.len())
+            && word.bytes().all(|byte| byte.is_ascii_uppercase())
+            && Parts::read(&word.to_lowercase()).is_none()
+    };
+    let (mut date, mut zone, mut abbreviation) = (date.to_owned(), None, None);
     for word in rest.split([' ', '[', ']']) {
         match word.parse() {
             Ok(found) if zone.is_none() => zone = Some(found),
             // In `-05:00[America/New_York]`, keep the offset, because it is more precise than the name.
             Ok(Zone::Named(_)) => {}
             Ok(Zone::Offset(_)) => return None,
+            Err(_) if abbreviation.is_none() && is_abbreviation(word) => {
+                abbreviation = Some(word.to_owned());
+            }
             Err(_) => date = format!("{date} {word}"),
         }
     }
@@ -193,7 +208,7 @@ fn split(text: &str) -> Option<Written> {
         None => hour,
     };
     let clock = format!("{hour:02}:{minutes}{seconds}");
-    Some(Written { readings: date.readings()?, clock, zone })
+    Some(Written { readings: date.readings()?, clock, zone, abbreviation })
 }
 
 /// The components of a date as written, before it is decided which number is the day, the month or the year.
@@ -209,8 +224,7 @@ struct Parts {
 }
 
 impl Parts {
-    /// Parses a date. Returns `None` if it contains an unrecognized word. That includes abbreviations such as `EST`,
-    /// which can stand for several time zones.
+    /// Parses a date. Returns `None` if it contains an unrecognized word.
     fn read(text: &str) -> Option<Parts> {
         let has_dots = text.contains('.') && !text.contains('/');
         let mut date = Parts { has_dots, is_chinese: text.contains('年'), ..Parts::default() };
@@ -322,14 +336,26 @@ pub(super) fn offset_at(_zone: &str, _time: Time) -> Option<i64> {
     None
 }
 
-/// Returns a zone's UTC offset at a local time, in minutes.
+/// Returns a zone's UTC offset at a local time, in minutes. An `abbreviation` must be the zone's own at that time.
 #[cfg(feature = "formats")]
-fn offset_in(zone: &str, local: &str) -> Result<i64> {
+fn offset_in(zone: &str, local: &str, abbreviation: Option<&str>) -> Result<i64> {
     use jiff::tz::{AmbiguousOffset, TimeZone};
 
     let rules = TimeZone::get(zone).with_context(|| format!("unknown time zone {zone}"))?;
-    match rules.to_ambiguous_timestamp(local.parse()?).offset() {
-        AmbiguousOffset::Unambiguous { offset } => Ok(i64::from(offset.seconds() / 60)),
+    let time = rules.to_ambiguous_timestamp(local.parse()?);
+    match (time.offset(), abbreviation) {
+        (AmbiguousOffset::Unambiguous { .. } | AmbiguousOffset::Fold { .. }, Some(short)) => {
+            let readings = [time.earlier()?, time.later()?].map(|one| rules.to_offset_info(one));
+            let own = readings.iter().find(|one| one.abbreviation() == short);
+            let own = own.with_context(|| {
+                format!(
+                    "the time zone of {zone} is then {}, not {short}",
+                    readings[0].abbreviation()
+                )
+            })?;
+            Ok(i64::from(own.offset().seconds() / 60))
+        }
+        (AmbiguousOffset::Unambiguous { offset }, None) => Ok(i64::from(offset.seconds() / 60)),
         _ => bail!(
             "this time is skipped or repeated when the clocks change in {zone}: add an offset, \
              such as -05:00"
@@ -338,7 +364,7 @@ fn offset_in(zone: &str, local: &str) -> Result<i64> {
 }
 
 #[cfg(not(feature = "formats"))]
-fn offset_in(zone: &str, _local: &str) -> Result<i64> {
+fn offset_in(zone: &str, _local: &str, _abbreviation: Option<&str>) -> Result<i64> {
     bail!("to use the time zone {zone}, build grade with `--features formats`")
 }
 
@@ -379,7 +405,7 @@ mod tests {
     fn ambiguous_and_invalid_times_are_rejected() {
         for (text, why) in [
             ("2026-11-10T00:00:00", "needs a time zone"),
-            ("2026-11-10 00:00 CST", "is not a date with a time"),
+            ("2026-11-10 00:00 CST", "the time zone `CST` is ambiguous"),
             ("2026-11-10", "is not a date with a time"),
             ("46351.83", "is not a date with a time"),
             ("Nov 27 9:00 UTC", "is not a date with a time"),
@@ -405,5 +431,24 @@ mod tests {
         assert_eq!(read("2026-11-02 12:00 America/New_York").unwrap(), "2026-11-02T17:00:00Z");
         let twice = read("2026-11-01 1:30 America/New_York").unwrap_err();
         assert!(format!("{twice:#}").contains("the clocks change"));
+    }
+
+    #[test]
+    #[cfg(feature = "formats")]
+    fn an_abbreviation_must_agree_with_the_given_zone() {
+        let read = |text: &str, zone: &str| {
+            let time = Written::parse(text).unwrap().time(&ORDERS, Some(&zone.parse().unwrap()));
+            time.map_or_else(|error| error.to_string(), String::from)
+        };
+        for (text, zone, expected) in [
+            ("2026/11/25 6:31:58 PM EST", "America/New_York", "2026-11-25T23:31:58Z"),
+            ("2026-11-01 1:30 EDT", "America/New_York", "2026-11-01T05:30:00Z"),
+            ("2026-11-01 1:30 EST", "America/New_York", "2026-11-01T06:30:00Z"),
+            ("2026-11-25 8:00 CST", "Asia/Shanghai", "2026-11-25T00:00:00Z"),
+            ("2026-11-25 8:00 PST", "America/New_York", "is then EST, not PST"),
+            ("2026-11-25 8:00 EST", "-05:00", "`EST` is ambiguous"),
+        ] {
+            assert!(read(text, zone).contains(expected), "{text}: {}", read(text, zone));
+        }
     }
 }
