@@ -92,10 +92,15 @@ impl Table {
             eprintln!("{}: ignoring the last row, which contains totals", table.name);
             table.rows.pop();
         }
+        table.find_columns(known)?;
+        let mut rows = std::mem::take(&mut table.rows);
+        for row in rows.extract_if(.., |row| table.describes_columns(row)) {
+            eprintln!("{}: ignored, because it describes the assignments", table.place(&row));
+        }
+        table.rows = rows;
         if table.rows.is_empty() {
             eprintln!("{} has no rows below its header", table.name);
         }
-        table.find_columns(known)?;
         table.check_other_columns(known)?;
         table.check_values()?;
         Ok(table)
@@ -145,6 +150,20 @@ impl Table {
             self.rows.push(row);
         }
         Ok(())
+    }
+
+    /// Returns `true` for a gradebook's row of dates, points or averages. It has a label in place of a student.
+    fn describes_columns(&self, row: &Row) -> bool {
+        const LABELS: &str = "date due duedate points maxpoints maximumpoints totalpoints pointspossible \
+            possiblepoints maxscore outof weight average classaverage mean median 日期 满分 平均分";
+        let is_known = |n: usize| self.columns.iter().any(|(_, known)| *known == n);
+        let mut filled =
+            row.cells.iter().enumerate().filter(|(_, cell)| !["", "-"].contains(&&***cell));
+        let Some(label) = filled.next().map(|(_, cell)| text::key(cell)) else { return false };
+        // Date is also a family name, but a student has another name or an id, or else no numbers at all.
+        LABELS.split_whitespace().any(|known| known == label)
+            && filled.clone().all(|(n, _)| !is_known(n))
+            && filled.any(|(_, cell)| cell.contains(|c: char| c.is_ascii_digit()))
     }
 
     fn find_columns(&mut self, known: &[Column]) -> Result<()> {

@@ -290,3 +290,13 @@ fn staff_are_listed_only_if_they_submit() {
     let class = class(&["bo.zip"], roster, "", Tables::default()).unwrap();
     assert!(class.roster.keys().eq(["al", "bo", "ed"]));
 }
+
+#[test]
+fn a_gradebooks_rows_of_dates_and_points_are_no_students() {
+    let roster = "Last Name,First Name,Email Address,Lab 2,Lab 3\nDate,,,9-Oct-26,25-Nov-26\nPoints,,,100,35\n\
+        ,,Class average,90,\nDate,Ken,k@example.edu,90,";
+    for (roster, students) in [(roster, "Ken Date"), ("student,extra_days\nDate,2", "Date")] {
+        let class = class(&["x.zip"], roster, "", Tables::default()).unwrap();
+        assert!(class.roster.keys().eq([students]), "{:?}", class.roster);
+    }
+}
