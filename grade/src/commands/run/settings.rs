@@ -195,7 +195,10 @@ pub(super) fn commit(root: &Path) -> Option<String> {
             .then(|| String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
     };
     let commit = git("rev-parse --short=8 HEAD")?;
-    let status = git("status --porcelain --ignored=matching").unwrap_or_default();
+    // The user's configuration may hide untracked files.
+    let Some(status) = git("status --porcelain --untracked-files=normal --ignored=matching") else {
+        return Some(format!("{commit}, possibly with uncommitted files"));
+    };
     let paths = status.lines().filter_map(|line| line.get(3..));
     let mut changed: Vec<_> = paths.filter(|path| !path.starts_with("target/")).take(4).collect();
     if let Some(more) = changed.get_mut(3) {
@@ -241,6 +244,7 @@ mod tests {
         assert_eq!(commit(&folder.0).unwrap(), hash);
         assert_eq!(commit(&folder.0.join("target")), None);
 
+        folder.ok("git config status.showUntrackedFiles no");
         folder.ok("echo >> lab.rs && touch new.rs hidden.rs");
         let expected = format!("{hash} with uncommitted files (lab.rs, new.rs, hidden.rs)");
         assert_eq!(commit(&folder.0).unwrap(), expected);
