@@ -64,7 +64,7 @@ pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String
         let (file, anchor) = target.split_at(target.find('#').unwrap_or(target.len()));
         let is_local = !file.is_empty() && !file.contains("://");
         let changed = if is_local { change(file) } else { Some(file.to_owned()) };
-        match (changed, before.rsplit_once('[')) {
+        match (changed, split_at_link(before)) {
             (Some(file), _) => kept.extend([before, "](", &file, anchor, ")"]),
             (None, Some((before, words))) => kept.extend([before, words]),
             (None, None) => kept.extend([before, "](", target, ")"]),
@@ -72,6 +72,16 @@ pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String
         rest = after;
     }
     kept + rest
+}
+
+/// Splits the text before a link's closing bracket at the matching opening one. The link's words may contain brackets.
+fn split_at_link(text: &str) -> Option<(&str, &str)> {
+    let mut depth = 1;
+    let (start, _) = text.rmatch_indices(['[', ']']).find(|(_, bracket)| {
+        depth += if *bracket == "]" { 1 } else { -1 };
+        depth == 0
+    })?;
+    Some((&text[..start], &text[start + 1..]))
 }
 
 /// Returns the relative link that leads from `page` to `file`.
@@ -106,6 +116,12 @@ mod tests {
     fn only_the_pages_of_labs_move_in_a_text() {
         let moved = with_handout_paths("a\traft/book/en/3b.md#api\n  book/en/src/a.md\n");
         assert_eq!(moved, "a\tbook/en/src/raft/3b.md#api\n  book/en/src/a.md\n");
+    }
+
+    #[test]
+    fn a_dropped_link_keeps_the_brackets_in_its_words() {
+        let text = with_links("[a] [Replace `#[test_case]`](a.md#b) and [c](c.md)", |_| None);
+        assert_eq!(text, "[a] Replace `#[test_case]` and c");
     }
 
     #[test]
