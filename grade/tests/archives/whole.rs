@@ -255,3 +255,30 @@ fn names_stay_distinct_in_every_encoding() {
         }
     }
 }
+
+#[test]
+fn an_archive_beyond_a_limit_is_not_called_damaged() {
+    let upload = Upload::new("archive-limits");
+    // The first block's header names the dictionary size, and ends with its own checksum.
+    let mut xz = pack("tar.xz", &work());
+    let end = 12 + 4 * usize::from(xz[12]);
+    let filter = 12 + xz[12..end].windows(2).position(|bytes| bytes == [0x21, 1]).unwrap();
+    xz[filter + 2] = 32; // 256 MiB
+    let mut checksum = flate2::Crc::new();
+    checksum.update(&xz[12..end]);
+    xz[end..end + 4].copy_from_slice(&checksum.sum().to_le_bytes());
+    // A frame with a window of 256 MiB, and one empty block.
+    let zstd = [0x28, 0xb5, 0x2f, 0xfd, 0, 18 << 3, 1, 0, 0];
+    let mut long = tar::Builder::new(Vec::new());
+    long.append_pax_extensions([("comment", &vec![b'a'; 2 << 20][..])]).unwrap();
+    let frames = [pack("tar.zst", &work()), [0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0].repeat(300_000)];
+    for (bytes, why) in [
+        (xz, "80 MiB of memory"),
+        (zstd.to_vec(), "128 MiB of memory"),
+        (long.into_inner().unwrap(), "headers are too large"),
+        (frames.concat(), "300000 frames"),
+    ] {
+        let error = upload.read(&bytes).unwrap_err();
+        assert!(error.contains(why) && !error.contains("damaged"), "{error}");
+    }
+}

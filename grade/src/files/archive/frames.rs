@@ -8,7 +8,7 @@ use std::io::{self, BufRead, Read};
 
 use flate2::bufread::GzDecoder;
 
-use super::stream::skip_zeros;
+use super::stream::{OverLimit, skip_zeros};
 
 /// The maximum number of frames in a file. A limit is needed because even an empty frame takes time to process.
 const MAX_FRAMES: u32 = 300_000;
@@ -51,9 +51,7 @@ impl Read for Frames<'_> {
             if !rest.fill_buf()?.is_empty() {
                 self.count += 1;
                 if self.count > MAX_FRAMES {
-                    return Err(io::Error::other(format!(
-                        "the archive has more than {MAX_FRAMES} frames"
-                    )));
+                    return Err(OverLimit(format!("it has more than {MAX_FRAMES} frames")).into());
                 }
                 self.current = Some((self.open)(rest)?);
             }
@@ -82,7 +80,7 @@ mod formats {
     use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
     use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
-    use super::{Frame, Open, Source};
+    use super::{Frame, Open, OverLimit, Source};
 
     /// The memory limit for the xz decoder, in KiB. A file compressed with `xz -9` needs 65 MiB.
     const XZ_MEMORY: u32 = 80 << 10;
@@ -100,12 +98,27 @@ mod formats {
     }
 
     pub(crate) const XZ: Open =
-        |source| Ok(Box::new(XzReader::new_mem_limit(source, false, XZ_MEMORY)));
+        |source| Ok(Box::new(Xz(XzReader::new_mem_limit(source, false, XZ_MEMORY))));
 
-    impl<'a> Frame<'a> for XzReader<Source<'a>> {
-        fn into_rest(self: Box<Self>) -> Source<'a> {
-            self.into_inner()
+    struct Xz<'a>(XzReader<Source<'a>>);
+
+    impl Read for Xz<'_> {
+        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+            self.0.read(buffer).map_err(|error| match error.kind() {
+                io::ErrorKind::OutOfMemory => needs_more_than(u64::from(XZ_MEMORY) << 10),
+                _ => error,
+            })
         }
+    }
+
+    impl<'a> Frame<'a> for Xz<'a> {
+        fn into_rest(self: Box<Self>) -> Source<'a> {
+            self.0.into_inner()
+        }
+    }
+
+    fn needs_more_than(bytes: u64) -> io::Error {
+        OverLimit(format!("unpacking it needs more than {} MiB of memory", bytes >> 20)).into()
     }
 
     pub(crate) const ZSTD: Open = |source| {
@@ -117,6 +130,7 @@ mod formats {
                 length,
                 ..
             })) => Ok(Box::new(Skippable(source.take(length.into())))),
+            Err(FrameDecoderError::WindowSizeTooBig { .. }) => Err(needs_more_than(ZSTD_WINDOW)),
             Err(error) => Err(io::Error::other(error)),
         }
     };

@@ -31,6 +31,17 @@ const ENDINGS: [&str; 14] = [
 
 pub(super) const DAMAGED: &str = "the archive is damaged";
 
+/// The error for an archive that may be valid, but needs more resources than the grader allows.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("the archive exceeds a limit: {0}")]
+pub(super) struct OverLimit(pub(super) String);
+
+impl From<OverLimit> for io::Error {
+    fn from(limit: OverLimit) -> io::Error {
+        io::Error::other(limit)
+    }
+}
+
 /// A file in an archive or folder.
 pub(crate) enum Member<'a> {
     File(&'a mut dyn Read),
@@ -114,7 +125,16 @@ pub(crate) fn without_ending(name: &str) -> Option<&str> {
 }
 
 /// Calls `visit` for every archive member except folders.
-pub(crate) fn walk(mut file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
+pub(crate) fn walk(file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
+    // A limit surfaces as a read error, which the readers above it take for damage.
+    walk_any(file, budget, visit).map_err(|error| {
+        let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>());
+        let limit = causes.find_map(|cause| cause.get_ref()?.downcast_ref::<OverLimit>()).cloned();
+        limit.map_or(error, anyhow::Error::new)
+    })
+}
+
+fn walk_any(mut file: impl Read + Seek, budget: &Budget, visit: &mut Visit) -> Result<()> {
     let format = Format::of(&head(&mut file)?).context("the file is damaged, or not an archive")?;
     ensure!(file.seek(SeekFrom::End(0))? <= MAX_STREAM, "the archive is larger than 4 GiB");
     file.rewind()?;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::names::of_member;
 use super::stream::{
-    Budget, DAMAGED, Member, NOT_REGULAR, Place, Visit, skip_zeros, visit_and_verify,
+    Budget, DAMAGED, Member, NOT_REGULAR, OverLimit, Place, Visit, skip_zeros, visit_and_verify,
 };
 
 /// The size of a tar block in bytes. A header fills one block.
@@ -112,7 +112,7 @@ impl Read for Metered<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.inner.read(buffer)?;
         let left = self.allowed.get().checked_sub(count as u64);
-        self.allowed.set(left.ok_or_else(|| io::Error::other("its headers are too large"))?);
+        self.allowed.set(left.ok_or_else(|| OverLimit("its headers are too large".to_owned()))?);
         Ok(count)
     }
 }
