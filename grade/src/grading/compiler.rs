@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::files::scratch::Scratch;
+use crate::files::text::excerpt;
 use crate::files::{Files, workspace};
 use crate::policy::Limits;
 use crate::sandbox::rustc::write_wrapper;
@@ -77,6 +78,9 @@ impl Compiler {
         }
         // Cargo failed before compiling anything. It cannot take its lock on the registry's index in the sandbox, so it
         // may have read a file that another cargo was rewriting.
+        let said = String::from_utf8_lossy(&output.stderr);
+        let why = excerpt(said.lines().next().unwrap_or_default());
+        eprintln!("warning: retrying a build that failed before compiling anything: {why}");
         thread::sleep(Duration::from_secs(1));
         self.cargo_once(arguments, root, stop)
     }

@@ -219,5 +219,7 @@ fn a_build_survives_another_cargo_updating_the_index() {
     fs::write(course.0.join("toy/test"), script).unwrap();
     let mut run = course.command("--out=out");
     run.env("CARGO", "sh");
-    ended(run, 0);
+    assert!(
+        ended(run, 0).contains("retrying a build that failed before compiling anything: error")
+    );
 }

@@ -8,7 +8,7 @@ use labscan::dependencies::correct_advice;
 
 use super::{Binaries, Grader};
 use crate::class::grade::{Assessment, Problem};
-use crate::files::text::clip;
+use crate::files::text::{clip, excerpt};
 use crate::files::{Files, workspace};
 use crate::grading::binary::Binary;
 use crate::grading::builder::Purpose;
@@ -179,6 +179,8 @@ impl<'a> Builds<'a, '_> {
             if error.is::<CompileError>() || self.grader.is_stopped() {
                 Err(error)
             } else {
+                let name = &self.grade.submission;
+                eprintln!("warning: {name}: retrying the build: {}", excerpt(&error.to_string()));
                 build()
             }
         };
