@@ -1,7 +1,7 @@
 //! Copies a submission's test binary to a separate folder, restricts who can read it, and prepares it to run in the
 //! sandbox.
 
-use std::path::Path;
+use std::path::{self, Path};
 use std::process::Command;
 use std::{env, fs};
 
@@ -11,12 +11,28 @@ use super::real;
 use crate::files::scratch::{Scratch, create_folder, secret, set_mode};
 use crate::sandbox::{Sandbox, user};
 
+/// The start of the name of a readable copy's folder, and the name of the file that holds that folder's path.
+const COVER: &str = "raftlab-grade-";
+
+/// Removes the readable copies that a killed grading run left outside its folder `work`.
+pub(super) fn remove_leftovers(work: &Path) {
+    for folder in fs::read_dir(work).into_iter().flatten().flatten() {
+        let cover = fs::read_to_string(folder.path().join(COVER)).unwrap_or_default();
+        // The record may be incomplete, or be a file of a workspace.
+        let name =
+            Path::new(&cover).file_name().and_then(|name| name.to_str()?.strip_prefix(COVER));
+        if name.is_some_and(|secret| secret.len() == 32) {
+            let _ = fs::remove_dir_all(cover);
+        }
+    }
+}
+
 /// A copy of a test binary, in a separate folder.
 pub(crate) struct Binary {
     folder: Scratch,
-    /// For a copy made by `readable`, the temporary parent of `folder`; otherwise `None`. Other users cannot list this
-    /// parent, so they cannot find the binary.
-    cover: Option<Scratch>,
+    /// For a copy made by `readable`, the temporary parent of `folder`, and the folder that records its path. Other users
+    /// cannot list this parent, so they cannot find the binary.
+    cover: Option<[Scratch; 2]>,
 }
 
 impl Binary {
@@ -30,13 +46,15 @@ impl Binary {
 
     /// Makes a readable copy of the binary, so that the test process can load its own debug symbols. The process opens
     /// its binary by absolute path, and cannot open such a path inside the private build folder. The copy is therefore
-    /// stored in the system's temporary folder.
-    pub(crate) fn readable(built: &Path) -> Result<Binary> {
-        let cover = Scratch(env::temp_dir().join(format!("raftlab-grade-{}", secret()?)));
+    /// stored in the system's temporary folder. Its path is first recorded in `work`, for [`remove_leftovers`].
+    pub(crate) fn readable(built: &Path, work: &Path) -> Result<Binary> {
+        let cover = Scratch(path::absolute(env::temp_dir())?.join(format!("{COVER}{}", secret()?)));
+        let record = Scratch::new(work)?;
+        fs::write(record.0.join(COVER), cover.0.as_os_str().as_encoded_bytes())?;
         create_folder(&cover.0, 0o711)?;
         let Binary { folder, .. } = Binary::take(built, &cover.0)?;
         set_mode(&folder.0.join("lab"), 0o755)?;
-        Ok(Binary { folder, cover: Some(cover) })
+        Ok(Binary { folder, cover: Some([cover, record]) })
     }
 
     pub(crate) fn is_readable(&self) -> bool {
@@ -72,4 +90,17 @@ impl Binary {
         command.envs(sandbox.cluster.then_some(("RAFTD", real::RAFTD)));
         Ok(command)
     }
+}
+
+#[test]
+fn the_next_run_removes_the_readable_copy_of_a_killed_one() {
+    let work = tempfile::tempdir().unwrap();
+    let built = work.path().join("built");
+    fs::write(&built, "").unwrap();
+    let binary = Binary::readable(&built, work.path()).unwrap();
+    let cover = binary.folder().parent().unwrap().to_owned();
+    std::mem::forget(binary);
+    assert!(cover.exists());
+    remove_leftovers(work.path());
+    assert!(!cover.exists());
 }

@@ -251,7 +251,10 @@ impl Builder {
             }
         }
         if !is_graded {
-            return Binary::readable(&Build { root: root.clone() }.result(&output)?.path);
+            return Binary::readable(
+                &Build { root: root.clone() }.result(&output)?.path,
+                &self.work,
+            );
         }
         let with_raftd = self.with_raftd && lab.packages.iter().any(|folder| folder == "raftd");
         if with_raftd && cargo::reached_tests(&output) {

@@ -13,7 +13,7 @@
 //! | a full disk | an error or "needs staff", and never a wrong score |
 //! | a test that the kernel kills for lack of memory | tried twice, then "needs staff" |
 //!
-//! Temporary files go in the build folder and never in `/tmp`. If a grading run is killed, the next run can therefore
+//! Temporary files go in the build folder, or are recorded there. If a grading run is killed, the next run can therefore
 //! remove the leftover files.
 
 mod clusters;

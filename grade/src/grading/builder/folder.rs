@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::LOCK;
 use crate::files::{Files, scratch, workspace};
+use crate::grading::binary;
 
 /// The folder for temporary copies of the workspace and of test binaries.
 pub(super) const WORK: &str = "target/work";
@@ -38,8 +39,9 @@ pub(super) fn open(root: &Path, stop: &AtomicBool) -> Result<File> {
         ensure!(matches!(error, TryLockError::WouldBlock) && !stop.load(Ordering::Relaxed), error);
         thread::sleep(Duration::from_millis(100));
     }
+    // Remove anything left behind by a grading run that was killed.
+    binary::remove_leftovers(&root.join(WORK));
     for folder in &temporary {
-        // Remove anything left behind by a grading run that was killed.
         let _ = fs::remove_dir_all(folder);
         scratch::create_folder(folder, 0o700)?;
     }
