@@ -69,8 +69,11 @@ pub fn run_with(root: &Path, more: fn(&Path) -> Result<Vec<Finding>>) -> Result<
         let abouts = binary.scenarios(&binary.graded()?, host, &labs)?;
         let (seconds, count) = (began.elapsed().as_secs_f64(), abouts.len());
         tell(good(format!("built {count} graded tests in {seconds:.0} s")));
-        speed(&binary, &abouts, &labs.chosen())?.into_iter().for_each(&mut tell);
-        tell(repeatable(&binary, &abouts)?);
+        let twice = run_each(&abouts, 1, true, || binary.command())?;
+        for lab in labs.chosen() {
+            speed(&binary, &abouts, &twice, lab)?.into_iter().for_each(&mut tell);
+        }
+        tell(repeatable(&binary, &abouts, &twice)?);
     }
     Ok(if works { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -106,42 +109,64 @@ fn read_number(file: &str, begin: &str) -> Option<f64> {
     line.split_whitespace().find_map(|word| word.parse().ok())
 }
 
-fn speed(binary: &TestBinary, abouts: &[About], labs: &[&Lab]) -> Result<Vec<Finding>> {
-    let records = run_each(abouts, SPEED_SEEDS, false, || binary.command())?;
-    let mut findings = Vec::new();
-    for lab in labs {
-        let Some(limit) = lab.cpu_seconds else { continue };
-        let runs: Vec<&RunRecord> =
-            records.iter().filter(|run| lab.parts.contains(&run.part)).collect();
-        let failed = runs.iter().filter(|record| record.verdict != Verdict::Pass).count();
-        if runs.is_empty() {
-            continue;
-        }
-        // Prefer CPU time to wall time. Other load on the machine hardly affects CPU time.
-        let seconds =
-            |run: &&RunRecord| run.cpu.map_or(run.wall_seconds, |(cpu, _)| cpu as f64 / 1e6);
-        let pass = runs.iter().map(seconds).sum::<f64>() / SPEED_SEEDS as f64;
-        let mut said = format!(
-            "{}: running each test once takes {:.0} ms of CPU time (expected at most {} ms)",
-            lab.folder,
-            pass * 1e3,
-            limit * 1000
-        );
-        if failed > 0 {
-            let runs = runs.len();
-            let _ = write!(said, "; {failed} of {runs} runs failed, so this timing is unreliable");
-        }
-        let advice = "sweeps will be slow; `cargo test` prints a warning if the cause is your code, not this machine";
-        let slow = pass > limit as f64;
-        findings.push(if slow { note(&said, advice) } else { good(said) });
-    }
-    Ok(findings)
+/// Returns the CPU time of all child processes that have ended, in seconds. Returns `None` except on Linux.
+fn children_cpu() -> Option<f64> {
+    let stat = fs::read_to_string("/proc/self/stat").ok()?;
+    // Fields 16 and 17, in hundredths of a second. The second field is a name in parentheses.
+    let fields = stat.rsplit_once(')')?.1.split_whitespace().skip(13).take(2);
+    fields.map(|ticks| Some(ticks.parse::<f64>().ok()? / 100.0)).sum()
 }
 
-/// Checks that runs are reproducible. Runs each test twice with the same seed, and some tests on both backends, and
-/// compares the traces.
-fn repeatable(binary: &TestBinary, abouts: &[About]) -> Result<Finding> {
-    let twice = run_each(abouts, 1, true, || binary.command())?;
+/// Measures a lab's tests in CPU time, which other load on the machine hardly affects. `earlier` has one record per test,
+/// and shows which tests measure their own.
+fn speed(
+    binary: &TestBinary,
+    abouts: &[About],
+    earlier: &[RunRecord],
+    lab: &Lab,
+) -> Result<Option<Finding>> {
+    let own = abouts.iter().zip(earlier).filter(|(about, _)| lab.parts.contains(&about.part));
+    let Some(limit) = lab.cpu_seconds.filter(|_| own.clone().next().is_some()) else {
+        return Ok(None);
+    };
+    let (mut seconds, mut untimed, mut runs) = (0.0, 0, Vec::new());
+    for is_timed in [true, false] {
+        let tests = own.clone().filter(|(_, record)| record.cpu.is_some() == is_timed);
+        let tests: Vec<About> = tests.map(|(about, _)| about.clone()).collect();
+        if tests.is_empty() {
+            continue;
+        }
+        let before = children_cpu();
+        let records = run_each(&tests, SPEED_SEEDS, false, || binary.command())?;
+        // A record's own time is better, because it leaves out the start of the process.
+        let recorded = records.iter().map(|run| Some(run.cpu?.0 as f64 / 1e6)).sum::<Option<f64>>();
+        match recorded.or_else(|| Some(children_cpu()? - before?)) {
+            Some(spent) => seconds += spent,
+            None => untimed += tests.len(),
+        }
+        runs.extend(records);
+    }
+    let pass = seconds / SPEED_SEEDS as f64;
+    let mut said = format!(
+        "{}: running each test once takes {:.0} ms of CPU time (expected at most {} ms)",
+        lab.folder,
+        pass * 1e3,
+        limit * 1000
+    );
+    if untimed > 0 {
+        let _ = write!(said, "; this system cannot time {untimed} of the tests");
+    }
+    if let failed @ 1.. = runs.iter().filter(|record| record.verdict != Verdict::Pass).count() {
+        let _ =
+            write!(said, "; {failed} of {} runs failed, so this timing is unreliable", runs.len());
+    }
+    let advice = "sweeps will be slow; `cargo test` prints a warning if the cause is your code, not this machine";
+    Ok(Some(if pass > limit as f64 { note(&said, advice) } else { good(said) }))
+}
+
+/// Checks that runs are reproducible. `twice` holds each test's result from running one seed twice. This also runs some
+/// tests on the other backend, and compares the traces.
+fn repeatable(binary: &TestBinary, abouts: &[About], twice: &[RunRecord]) -> Result<Finding> {
     // OS threads are slow, so only the ten shortest tests run on them.
     let mut light: Vec<(&RunRecord, &About)> = twice.iter().zip(abouts).collect();
     light.sort_by(|(a, _), (b, _)| a.wall_seconds.total_cmp(&b.wall_seconds));
@@ -151,7 +176,7 @@ fn repeatable(binary: &TestBinary, abouts: &[About]) -> Result<Finding> {
         command.env("LAB_BACKEND", "threads");
         command
     })?;
-    Ok(compare(&twice, &threads))
+    Ok(compare(twice, &threads))
 }
 
 fn compare(twice: &[RunRecord], threads: &[RunRecord]) -> Finding {
@@ -193,6 +218,17 @@ mod tests {
         assert_eq!(memory(4, Some(1e6)).mark, "note");
         assert_eq!(memory(4, Some(8e6)).mark, "good");
         assert_eq!(memory(4, None).mark, "note");
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_work_of_a_child_process_counts_as_cpu_time() {
+        let before = children_cpu().unwrap();
+        Command::new("sh")
+            .args(["-c", "ulimit -c 0; ulimit -t 1; while :; do :; done"])
+            .status()
+            .unwrap();
+        assert!(children_cpu().unwrap() - before > 0.5);
     }
 
     #[test]
