@@ -120,15 +120,17 @@ pub(super) fn entries(
 
 /// Drops uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
 pub(super) fn without_attachments(mut entries: Vec<Entry>, labs: &Labs) -> Vec<Entry> {
-    // A dropped upload is noted on the first entry, which must not be an inference that is undone later.
+    // Put the strongest match first. A dropped upload is noted on the first entry that is kept.
     entries.sort_by_cached_key(|entry| (entry.student.clone(), entry.inference.is_some()));
     let select = |own: &[Entry]| {
-        let mut own = own.to_vec();
+        let mut kept = own.to_vec();
         // Uploads with the same name have already been checked.
         if own.iter().any(|entry| entry.author != own[0].author) {
-            skip_what_is_not_work(&mut own, labs);
+            skip_what_is_not_work(&mut kept, labs);
         }
-        own
+        // An inference does not displace a stronger match, even one without any work.
+        let is_displaced = own[0].inference.is_none() && kept[0].inference.is_some();
+        if is_displaced { own.to_vec() } else { kept }
     };
     entries.chunk_by(|a, b| a.student == b.student).flat_map(select).collect()
 }

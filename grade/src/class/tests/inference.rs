@@ -121,6 +121,8 @@ fn a_report_does_not_compete_with_the_work() {
         assert!(matches!(&class.entries[..], [one] if one.path.ends_with(files[0])), "{files:?}");
         assert!(!class.unused.is_in_doubt("Ines Varga") && class.guesses.unmatched.is_empty());
     }
+    let class = class(&["2026001|a.pdf", "2026001_x.zip"], ROSTER, "", Tables::default()).unwrap();
+    assert!(class.entries.iter().map(|entry| &entry.student).eq(["2026001_x", "Ines Varga"]));
 }
 
 /// Names on the roster, each with its spelling in a file name. Some are close, or share a part.
