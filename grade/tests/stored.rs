@@ -287,6 +287,43 @@ fn stored_results_keep_their_release() {
     assert!(said.contains("ffd3818b or earlier -> raftlab 2027.1 at commit "), "{said}");
 }
 
+/// The `grading-6` fixture has version 4 of `gradebook.json`. Bo is marked late, Cy's file was matched by inference, and
+/// two files have Di's number.
+#[test]
+fn guesses_are_part_of_a_term() {
+    assert_eq!(term_of("grading-6", "23:59", &[], "service_score"), ["10", "", "10", "", "10"]);
+    assert_eq!(
+        term_of("grading-6", "23:59", &[], "notes")[2..4],
+        ["service: match inferred from the file name", "service: unclear whose work a file is"]
+    );
+}
+
+/// That release matched Quill's file by her number without recording it, and wrote no zip for Canvas.
+#[test]
+#[ignore = "make e2e"]
+fn marking_an_inferred_match_outdates_no_edited_file() {
+    let course = unpack("f1bc1834", "inferred");
+    let out = course.join("out");
+    let edited = ["students.csv", "summary.txt", "2026003_Quill/feedback/report.txt"].map(|name| {
+        let text = fs::read_to_string(out.join(name)).unwrap() + "Seen.\n";
+        fs::write(out.join(name), &text).unwrap();
+        (name, text)
+    });
+    let mut run = command(&course, &["run", "--root=toy", "--out=out", "--roster=roster.csv"]);
+    run.args(fs::read_dir(course.join("class")).unwrap().map(|entry| entry.unwrap().path()));
+    for _ in 0..2 {
+        let output = run.output().unwrap();
+        assert!(output.status.success(), "{}", text(&output.stderr));
+    }
+    for (name, text) in edited {
+        assert_eq!(fs::read_to_string(out.join(name)).unwrap(), text);
+    }
+    for name in ["students-excel.csv", "index.html"] {
+        assert!(fs::read_to_string(out.join(name)).unwrap().contains("match inferred"), "{name}");
+    }
+    assert!(out.join("canvas-feedback.zip").exists());
+}
+
 #[test]
 #[ignore = "make e2e"]
 fn a_regrade_counts_late_days_as_the_first_grading_did() {
