@@ -134,10 +134,7 @@ fn slow_killed_while_unpacking_and_writing() {
 fn slow_a_full_disk_costs_no_points() {
     let course = Course::new("class-full", "", 1);
     course.run("--out=whole", 0);
-    let outputs = (4..=64).step_by(12).map(|kib| ("cut", kib));
-    let builds = (4500..=14500).step_by(2000).map(|kib| ("build", kib));
-    let mut codes = Vec::new();
-    for (folder, kib) in outputs.chain(builds) {
+    let grade_on = |folder: &str, kib: u32| {
         let script = format!(
             r#"mkdir -p {folder}; mount -t tmpfs -o size={kib}k,mode=755 none {folder}
             "$@" && code=0 || code=$?
@@ -145,10 +142,19 @@ fn slow_a_full_disk_costs_no_points() {
         );
         let output = course.within(&script, "--out=cut").output().unwrap();
         eprintln!("{folder} on {kib} KiB: {}", output.status);
-        codes.push((folder, output.status.code().unwrap()));
         course.expect_recovery();
+        output.status.code().unwrap()
+    };
+    // The space that a run needs changes with every compiler, so search for it. The disk then fills up ever later.
+    for (folder, mut enough, expected) in [("cut", 256, 2), ("build", 32 << 10, 1)] {
+        let (mut too_small, mut codes) = (0, Vec::new());
+        while enough - too_small > 4 {
+            let kib = u32::midpoint(too_small, enough);
+            codes.push(grade_on(folder, kib));
+            *(if codes.ends_with(&[0]) { &mut enough } else { &mut too_small }) = kib;
+        }
+        assert!(codes.contains(&0) && codes.contains(&expected), "{folder}: {codes:?}");
     }
-    assert!(codes.contains(&("cut", 2)) && codes.contains(&("build", 1)), "{codes:?}");
 }
 
 /// The kernel kills a test because the machine runs out of memory, although the submission stays within the grader's
