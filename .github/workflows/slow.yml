@@ -20,6 +20,8 @@ jobs:
           - all-mutants
           - truth
           - false-positives
+          - fairness
+          - compare
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
       - uses: actions/checkout@v6
@@ -34,11 +36,16 @@ jobs:
         stage:
           - soak
           - sweep
+          - third-party
           - same-runs
           - all-solutions
           - dead-faults
           - book-commands
           - attacks
+          - class-trials
+          - real-clients
+          - ext4
+          - growth
           - handout
           - newcomer
           - install
