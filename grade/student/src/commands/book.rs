@@ -56,7 +56,13 @@ fn sources(files: &Files, labs: &Labs, language: &str) -> Files {
         let Some(name) = place(path).strip_prefix(&folder).map(str::to_owned) else { continue };
         let mut contents = links::relocated(path, contents.clone(), files, place);
         if has_extension(path, "md") {
-            contents = with_inline_figures(&String::from_utf8_lossy(&contents)).into_bytes();
+            // The built book is published without the repository, so a link to any other file there becomes plain text.
+            let page = links::with_links(&String::from_utf8_lossy(&contents), |file| {
+                let target = links::resolved(&place(path), file);
+                (target.starts_with(&folder) || !files.contains_key(&target))
+                    .then(|| file.to_owned())
+            });
+            contents = with_inline_figures(&page).into_bytes();
         }
         sources.insert(name, contents);
     }
@@ -100,6 +106,14 @@ mod tests {
             "<div class=\"figure\">\n{{#include figures/a.svg}}\n</div>\n\n![B](figures/b.png)\n";
         let expected =
             files([("src/a.md", page), ("src/figures/a.svg", ""), ("src/figures/b.png", "")]);
+        assert_eq!(sources(&workspace, &Labs::default(), "en"), expected);
+    }
+
+    #[test]
+    fn a_link_that_leaves_the_book_becomes_text() {
+        let page = "[a](../../../grade/CLASS.md#groups) [b](a.md) [c](typo.md)\n";
+        let workspace = files([("book/en/src/a.md", page), ("grade/CLASS.md", "")]);
+        let expected = files([("src/a.md", "a [b](a.md) [c](typo.md)\n")]);
         assert_eq!(sources(&workspace, &Labs::default(), "en"), expected);
     }
 }
