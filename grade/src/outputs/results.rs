@@ -207,9 +207,11 @@ impl Results {
         let State { book, details, fingerprints, .. } = self.state.into_inner();
         let overview = Overview::new(&book, &self.circumstances, &details);
         write_class(&self.ledger, &overview, &fingerprints)?;
-        upload::write(&self.ledger, &overview)?;
         print(&overview.in_brief(&shortened(self.ledger.folder().join(PAGE))));
+        let folder = self.ledger.folder().to_owned();
         self.ledger.close()?;
+        // Only now is every report known to be current.
+        upload::write(&folder, &overview)?;
         let has_open_deadline = overview.standings.iter().any(StudentScore::has_open_deadline);
         if has_open_deadline {
             eprintln!(

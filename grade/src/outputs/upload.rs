@@ -16,7 +16,8 @@ use crate::files::text::counted;
 use crate::files::{Files, archive, has_extension, read_json, workspace};
 
 /// Writes the zip, or removes an earlier one that no longer applies. A shard writes none.
-pub(super) fn write(ledger: &Ledger, overview: &Overview) -> Result<()> {
+pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
+    let ledger = Ledger::new(out);
     let Overview { book, circumstances, standings, .. } = overview;
     let is_whole = cfg!(feature = "formats") && book.rows.iter().all(|row| row.marks.is_some());
     let name = circumstances.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
@@ -24,7 +25,7 @@ pub(super) fn write(ledger: &Ledger, overview: &Overview) -> Result<()> {
         .iter()
         .filter(|one| name != Some(one))
         .try_for_each(|one| ledger.remove(one))?;
-    let Some(name) = name else { return Ok(()) };
+    let Some(name) = name else { return ledger.close() };
 
     let mut addressed: BTreeMap<&Recipient, Vec<&Row>> = BTreeMap::new();
     let mut left_out = Vec::new();
@@ -39,7 +40,7 @@ pub(super) fn write(ledger: &Ledger, overview: &Overview) -> Result<()> {
     }
     let mut upload = Files::new();
     for (recipient, rows) in &addressed {
-        let files = match (recipient, feedback(ledger.folder(), overview, rows)?) {
+        let files = match (recipient, feedback(out, overview, rows)?) {
             (Recipient::Moodle { .. }, files) => files,
             (Recipient::Canvas { is_zip: true, .. }, files) => {
                 [(format!("{FEEDBACK}.zip"), archive::zip(&files)?)].into()
@@ -52,6 +53,7 @@ pub(super) fn write(ledger: &Ledger, overview: &Overview) -> Result<()> {
         upload.extend(files.into_iter().map(|(file, contents)| (path(&file), contents)));
     }
     ledger.write(name, archive::zip(&upload)?)?;
+    ledger.close()?;
     eprintln!("{name} has the feedback for {}", counted(addressed.len() as u64, "submission"));
     if !left_out.is_empty() {
         eprintln!("not in {name}, because the recipient is uncertain: {}", left_out.join("; "));

@@ -56,6 +56,14 @@ fn canvas_gets_one_reply_to_each_graded_file() {
     course.expect_in("out/team_1_12/feedback/report.txt", "excused");
     let shared = text(&unzip(&upload[names[0]])["report.txt"]);
     assert!(shared.contains("35 of 35") && !shared.contains("excused"), "{shared}");
+
+    // Without checksums, an outdated report is replaced only as the run ends.
+    fs::remove_dir_all(course.0.join("out/.written-by-grade")).unwrap();
+    course.write("out/müllerzoë_11/feedback/report.txt", "outdated");
+    course.hand_in("müllerzoë_LATE_11_901_lab", r#""pass""#);
+    course.run("--out=out --roster=roster.csv", 0);
+    let files = archive::unpack(&course.upload("out/canvas-feedback.zip")[names[1]]).unwrap();
+    assert!(text(&files["report.txt"]).contains("35 of 35"));
 }
 
 #[test]

@@ -13,6 +13,7 @@ use super::{ClassFile, GRADE, Results, class_files};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::{Assessment, TestGrade};
 use crate::class::gradebook::Gradebook;
+use crate::class::recipient::{CANVAS, MOODLE};
 use crate::class::reserved::{FILES, GRADEBOOK};
 use crate::files::ledger::Ledger;
 use crate::outputs::overview::Overview;
@@ -21,7 +22,7 @@ use crate::outputs::{FEEDBACK, Formats, Output, stem};
 /// Claims the class-wide files in a folder that has a gradebook, but no stamps.
 pub(super) fn adopt_class(ledger: &Ledger, book: &Gradebook) -> Result<()> {
     let names = FILES.into_iter().chain(book.sheet.as_ref().map(|sheet| &*sheet.file));
-    for name in names.filter(|name| *name != GRADEBOOK) {
+    for name in names.filter(|name| *name != GRADEBOOK).chain([CANVAS, MOODLE]) {
         ledger.adopt_unverified(Path::new(name))?;
     }
     ledger.adopt(GRADEBOOK, &[fs::read(ledger.folder().join(GRADEBOOK))?])
