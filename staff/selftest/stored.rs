@@ -217,6 +217,7 @@ fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
     let corpora = scratch!("stored-corpora");
     // The first release had no hunts.
     let releases = releases().into_iter().filter(|release| release != FIRST_RELEASES[0]);
+    let (mut rewritten, mut recognizable) = (0, 0);
     for stored in releases.flat_map(|release| files(&stored(&release), ".corpus")) {
         let file = corpora.join(stored.file_name().unwrap());
         fs::copy(&stored, &file).unwrap();
@@ -231,7 +232,18 @@ fn a_hunt_goes_on_from_a_corpus_and_keeps_the_runs_that_it_has_not_repeated() {
         // that no longer apply. It is dropped only if other runs reach all of its states sooner, which is rare.
         let seeds = before.lines().filter_map(|run| run.split(',').next());
         assert!(seeds.filter(|seed| !after.contains(seed)).count() <= 2, "{after}");
+        // A batch has twelve runs. The others keep every choice.
+        let changed: Vec<&str> =
+            before.lines().filter(|run| !after.lines().any(|kept| kept == *run)).collect();
+        assert!(changed.len() <= 12, "{after}");
+        for (seed, choices) in changed.iter().filter_map(|run| run.split_once(',')) {
+            let first = choices.split(',').next().unwrap();
+            rewritten += 1;
+            recognizable += usize::from(after.contains(&format!("{seed},{first}")));
+        }
     }
+    // A repeated run's first choice comes too early for most changes to the solution to affect it.
+    assert!(4 * recognizable >= rewritten, "{recognizable} of {rewritten}");
 }
 
 /// The repository has a single empty commit, so recording it fails at the first step.
