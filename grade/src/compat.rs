@@ -28,6 +28,14 @@ pub(crate) fn is_unstamped_similarity_page(page: &str) -> bool {
     page.starts_with(start) && ends.iter().any(|end| page.ends_with(end))
 }
 
+impl crate::submission::Submission {
+    /// Returns why a submitted crate could not be read, if it could not. The released struct has only public fields and
+    /// cannot gain one, so the reason travels in `ignored`.
+    pub(crate) fn why_left_out(&self, name: &str) -> Option<&str> {
+        self.ignored.get(&format!("{name}/src/"))?.strip_prefix(labscan::work::LEFT_OUT)
+    }
+}
+
 /// Functions from earlier releases, in which a course could not choose its labs. They assume Labs 3 and 4.
 pub(crate) mod labs_3_and_4 {
     use std::path::Path;

@@ -30,7 +30,7 @@ use std::path::Path;
 
 use anyhow::Result;
 pub use labscan::work::MAX_BYTES;
-use labscan::work::{self, Work};
+use labscan::work::Work;
 pub(crate) use labworkspace::scan;
 
 pub(crate) use self::originals::Originals;
@@ -108,11 +108,6 @@ impl Submission {
     pub fn of_workspace(root: &Path) -> Result<Submission> {
         let labs = Labs::of_course(root)?;
         choice::submission(Work::read(root, &labs.crates())?, &Wanted::of(&labs))
-    }
-
-    /// Returns the reason why a submitted crate could not be read, if any.
-    pub(crate) fn why_left_out(&self, name: &str) -> Option<&str> {
-        work::why_left_out(&self.ignored, name)
     }
 
     pub fn has(&self, lab: &str) -> bool {

@@ -38,6 +38,8 @@ pub struct Work {
     pub files: Files,
     /// The paths of all other files and folders, each with the reason why it is ignored.
     pub ignored: BTreeMap<String, String>,
+    /// The crates that cannot be read, each with the reason. Their `src` folders are also listed in `ignored`.
+    left_out: BTreeMap<String, String>,
 }
 
 impl Work {
@@ -54,6 +56,7 @@ impl Work {
                 Ok(files) => work.files.extend(files),
                 Err(why) => {
                     work.ignored.insert(format!("{name}/src/"), format!("{LEFT_OUT}{why}"));
+                    work.left_out.insert((*name).to_owned(), why);
                 }
             }
         }
@@ -112,8 +115,9 @@ impl Work {
         files
     }
 
+    /// Returns why a crate cannot be read, or `None` if it can.
     pub fn why_left_out(&self, name: &str) -> Option<&str> {
-        why_left_out(&self.ignored, name)
+        self.left_out.get(name).map(String::as_str)
     }
 
     pub fn has(&self, name: &str) -> bool {
@@ -128,11 +132,6 @@ impl Source {
         }
         Source::Text(contents)
     }
-}
-
-/// Returns why a crate cannot be read, or `None` if it can. `ignored` is the `ignored` field of a [`Work`].
-pub fn why_left_out<'a>(ignored: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str> {
-    ignored.get(&format!("{name}/src/"))?.strip_prefix(LEFT_OUT)
 }
 
 /// Returns the Rust files in the `src` folders of these crates that the compiler would not read.
