@@ -111,8 +111,9 @@ fn guessed(bytes: &[u8]) -> Decoded {
 /// and composes accented letters, which macOS decomposes in file names.
 pub fn normalized(text: &str) -> String {
     #[cfg(feature = "formats")]
-    return unicode_normalization::UnicodeNormalization::nfkc(text).collect();
-    #[cfg(not(feature = "formats"))]
+    if !text.is_ascii() {
+        return unicode_normalization::UnicodeNormalization::nfkc(text).collect();
+    }
     text.to_owned()
 }
 
