@@ -37,8 +37,10 @@ pub(crate) struct Entry {
 pub(super) struct Inference {
     /// The parts of the submission's name that point at the student.
     pub(super) clues: Vec<String>,
-    /// The name's other words, if no name or login confirms the student's number.
-    pub(super) unconfirmed: Option<BTreeSet<String>>,
+    /// The name's other words, except for routine ones.
+    pub(super) rest: BTreeSet<String>,
+    /// Some clue is not a number, so one mistyped digit cannot have led to this student.
+    pub(super) is_confirmed: bool,
 }
 
 /// A student's or group's account on the platform that the download came from.

@@ -24,7 +24,8 @@ pub(crate) struct Guesses {
 pub(super) struct Contest {
     student: String,
     uploads: BTreeSet<String>,
-    /// The uploads share a number, but their other words suggest different authors.
+    /// One of the uploads may be another student's with a typo: only its number points at this student, and no word of
+    /// its own, such as a nickname, ties it to the others.
     is_suspicious: bool,
 }
 
@@ -42,13 +43,19 @@ impl Guesses {
     /// Undoes each inference whose student has a stronger match, and records the others. `entries` must be sorted by
     /// student.
     pub(super) fn settle(&mut self, entries: &mut [Entry]) -> Vec<Contest> {
+        let mut users: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for entry in &*entries {
+            for word in entry.inference.iter().flat_map(|one| &one.rest) {
+                users.entry(word.clone()).or_default().insert(entry.student.clone());
+            }
+        }
         let mut contests = Vec::new();
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
             let student = own[0].student.clone();
             let uploads: BTreeSet<String> = own.iter().map(|entry| entry.author.clone()).collect();
             let has_stronger = own.iter().any(|entry| entry.inference.is_none());
             let is_contested = uploads.len() > 1 && own.iter().any(|one| one.inference.is_some());
-            let mut words = BTreeSet::new();
+            let mut nicknames = BTreeSet::new();
             for entry in own {
                 let Some(inference) = entry.inference.clone() else { continue };
                 if has_stronger {
@@ -57,10 +64,11 @@ impl Guesses {
                 } else {
                     eprintln!("{}: inferred to be from {student}", entry.name);
                     self.inferred.insert(entry.name.clone(), inference.clues);
-                    words.insert(inference.unconfirmed);
+                    let own = inference.rest.into_iter().filter(|word| users[word].len() == 1);
+                    nicknames.insert((!inference.is_confirmed).then(|| own.collect::<Vec<_>>()));
                 }
             }
-            let is_suspicious = words.len() > 1;
+            let is_suspicious = nicknames.len() > 1 || nicknames.contains(&Some(Vec::new()));
             contests.extend(is_contested.then_some(Contest { student, uploads, is_suspicious }));
         }
         contests

@@ -10,13 +10,17 @@ use deunicode::deunicode;
 
 use super::entry::Inference;
 use super::people::Person;
-use crate::files::text::{key, normalized};
+use super::words::{Word, is_ideograph, joined, words};
+use crate::files::text::key;
 
 /// A shorter number in a file name is more likely to be that of a lab, a section or a version.
 const MIN_DIGITS: usize = 4;
 
 /// A larger group is probably a course section, whose members submit separately.
 const MAX_TEAM: usize = 6;
+
+/// A shorter name within a word, such as the `an` of `anna`, is probably there by chance.
+const MIN_GLUED: usize = 4;
 
 /// Words that describe the work, and say nothing about its author.
 #[rustfmt::skip]
@@ -37,10 +41,19 @@ pub(super) struct Clues<'p> {
 struct Bearers {
     /// Their positions in the roster.
     people: BTreeSet<usize>,
-    /// `false` for a part of a name, which people outside the class have too.
-    is_whole: bool,
-    /// The clue is the name of a team, so the work is not one person's.
-    is_team: bool,
+    kind: Kind,
+}
+
+/// If a clue is of several kinds, the last one applies.
+#[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    /// A part of a name, which people outside the class have too.
+    #[default]
+    Part,
+    Name,
+    Id,
+    /// The name of a team, so the work is not one person's.
+    Team,
 }
 
 pub(super) enum Reading<'p> {
@@ -55,22 +68,23 @@ impl<'p> Clues<'p> {
         let mut teams: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
         for (n, person) in roster.iter().enumerate() {
             let names = person.full_names.iter().chain(&person.likenesses);
-            let wholes = names.clone().chain(&person.own_ids).flat_map(|name| spellings(name));
-            let parts = names.flat_map(|name| parts(name));
-            for (clue, is_whole) in
-                wholes.map(|one| (one, true)).chain(parts.map(|one| (one, false)))
-            {
+            let mut add = |clue: String, kind: Kind| {
                 let bearers = index.entry(clue).or_default();
                 bearers.people.insert(n);
-                bearers.is_whole |= is_whole;
+                bearers.kind = bearers.kind.max(kind);
+            };
+            for name in names {
+                spellings(name).into_iter().for_each(|clue| add(clue, Kind::Name));
+                parts(name).into_iter().for_each(|clue| add(clue, Kind::Part));
             }
+            person.own_ids.iter().flat_map(|id| spellings(id)).for_each(|id| add(id, Kind::Id));
             if let Some(group) = &person.group {
                 teams.entry(joined(&words(group))).or_default().insert(n);
             }
         }
         for (name, people) in teams {
             if name.contains(char::is_alphabetic) && (2..=MAX_TEAM).contains(&people.len()) {
-                index.insert(name, Bearers { people, is_whole: false, is_team: true });
+                index.insert(name, Bearers { people, kind: Kind::Team });
             }
         }
         index.retain(|clue, _| !is_routine(clue));
@@ -78,7 +92,7 @@ impl<'p> Clues<'p> {
     }
 
     pub(super) fn read(&self, name: &str) -> Reading<'p> {
-        let words = words(name);
+        let words: Vec<Word> = words(name).into_iter().flat_map(|word| self.unglue(word)).collect();
         let clues = self.find(&words);
         let is_odd = |n: usize| {
             !is_routine(&words[n].text) && clues.iter().all(|(span, _)| !span.contains(&n))
@@ -87,27 +101,52 @@ impl<'p> Clues<'p> {
             (0..words.len()).filter(|n| is_odd(*n)).map(|n| words[n].text.clone()).collect();
         let text = |span: &Range<usize>| joined(&words[span.clone()]);
 
-        // A clue can contradict the others without being enough for a match. `Mara Smith` may be an auditor, and not
-        // Mara Quill. Likewise, `jsmith2` is not `jsmith`.
+        // A clue can contradict the others without being enough for a match. `Mara Smith` and `Ana Mara Quill` may be
+        // auditors, and not Mara Quill. Likewise, `jsmith2` is not `jsmith`.
         let is_enough = |(span, bearers): &(Range<usize>, &Bearers)| {
-            let next = words.get(span.end).filter(|word| word.is_attached);
-            let is_embedded = next.is_some_and(|word| word.is_number() || is_odd(span.end))
-                || words[span.start].is_attached && is_odd(span.start - 1);
-            let is_distinct = bearers.is_whole && text(span).len() > 2;
+            let extends = |outer: usize, inner: usize| {
+                let Some(word) = words.get(outer) else { return false };
+                match words[outer.max(inner)].gap {
+                    0 => is_odd(outer) || outer > inner && word.is_number(),
+                    1 => {
+                        bearers.kind == Kind::Name && is_odd(outer) && word.resembles(&words[inner])
+                    }
+                    _ => false,
+                }
+            };
+            let is_embedded = extends(span.end, span.end - 1)
+                || span.start > 0 && extends(span.start - 1, span.start);
+            let is_distinct = matches!(bearers.kind, Kind::Name | Kind::Id) && text(span).len() > 2;
             is_student_number(&text(span)) || !is_embedded && (is_distinct || rest.is_empty())
         };
         let rarest = clues.iter().map(|(_, bearers)| &bearers.people).min_by_key(|all| all.len());
-        let fits = |n: &&usize| clues.iter().all(|(_, one)| !one.is_team && one.people.contains(n));
+        let fits = |n: &&usize| {
+            clues.iter().all(|(_, one)| one.kind != Kind::Team && one.people.contains(n))
+        };
         let mut fitting = rarest.into_iter().flatten().filter(fits);
         if let (Some(n), None) = (fitting.next(), fitting.next())
             && clues.iter().any(is_enough)
         {
             let clues: Vec<String> = clues.iter().map(|(span, _)| text(span)).collect();
-            let unconfirmed = clues.iter().all(|clue| is_student_number(clue)).then_some(rest);
-            return Reading::Author(&self.roster[*n], Inference { clues, unconfirmed });
+            let is_confirmed = !clues.iter().all(|clue| is_student_number(clue));
+            return Reading::Author(&self.roster[*n], Inference { clues, rest, is_confirmed });
         }
         let sole = clues.iter().map(|(_, one)| &one.people).filter(|people| people.len() == 1);
         Reading::Unclear(sole.flatten().map(|n| &self.roster[*n]).collect())
+    }
+
+    /// Splits an unknown word that consists of two names, such as `vargaoduya`.
+    fn unglue(&self, word: Word) -> Vec<Word> {
+        let is_known = |text: &str| self.index.contains_key(text);
+        if word.is_number() || is_known(&word.text) {
+            return vec![word];
+        }
+        let mut halves = (MIN_GLUED..=word.text.len().saturating_sub(MIN_GLUED))
+            .filter_map(|at| word.text.split_at_checked(at));
+        let Some((a, b)) = halves.find(|(a, b)| is_known(a) && is_known(b)) else {
+            return vec![word];
+        };
+        vec![Word { text: a.to_owned(), ..word }, Word { text: b.to_owned(), gap: 0, ..word }]
     }
 
     /// Returns each clue with its range of words. Omits clues within a longer one, since one student's name may be a
@@ -115,59 +154,25 @@ impl<'p> Clues<'p> {
     fn find(&self, words: &[Word]) -> Vec<(Range<usize>, &Bearers)> {
         let mut clues: Vec<(Range<usize>, &Bearers)> = Vec::new();
         for start in 0..words.len() {
+            let covered = clues.last().map_or(0, |(span, _)| span.end);
+            // Neighbouring characters often spell someone's given name by chance, as 强文 in `徐强_文档`.
+            let is_chance = |span: &Range<usize>, bearers: &Bearers| {
+                let is_apart = |word: &Word| word.gap > 0 && !word.text.is_ascii();
+                let is_split = words[start + 1..span.end].iter().any(is_apart);
+                match bearers.kind {
+                    Kind::Part => is_split || start < covered,
+                    _ => is_split && words.get(span.end).is_some_and(|next| next.gap == 0),
+                }
+            };
             let phrases = (start + 1..=words.len()).map(|end| (end, joined(&words[start..end])));
             let known = phrases
                 .take_while(|(_, phrase)| phrase.len() <= self.longest)
-                .filter_map(|(end, phrase)| Some((start..end, self.index.get(&phrase)?)));
-            let covered = clues.last().map_or(0, |(span, _)| span.end);
-            clues.extend(known.last().filter(|(span, _)| span.end > covered));
+                .filter_map(|(end, phrase)| Some((start..end, self.index.get(&phrase)?)))
+                .filter(|(span, bearers)| span.end > covered && !is_chance(span, bearers));
+            clues.extend(known.last());
         }
         clues
     }
-}
-
-/// A number, a word in lower-case ASCII, or one character of a script that is written without spaces.
-struct Word {
-    text: String,
-    /// No space or punctuation separates this word from the previous one, as in `lab3` or `MaraQuill`.
-    is_attached: bool,
-}
-
-impl Word {
-    fn is_number(&self) -> bool {
-        self.text.starts_with(|c: char| c.is_ascii_digit())
-    }
-}
-
-fn words(name: &str) -> Vec<Word> {
-    let chars: Vec<char> = normalized(name).chars().collect();
-    let continues = |a: &char, b: &char| {
-        [a, b].iter().all(|c| c.is_alphanumeric() && !is_ideograph(**c))
-            && a.is_ascii_digit() == b.is_ascii_digit()
-            && !(a.is_lowercase() && b.is_uppercase())
-    };
-    let (mut words, mut is_attached) = (Vec::new(), false);
-    for run in chars.chunk_by(continues) {
-        let text = String::from_iter(run);
-        let mut text = if is_ideograph(run[0]) { text } else { deunicode(&text).to_lowercase() };
-        text.retain(char::is_alphanumeric);
-        let is_word = run[0].is_alphanumeric() && !text.is_empty();
-        words.extend(is_word.then_some(Word { text, is_attached }));
-        is_attached = is_word;
-    }
-    words
-}
-
-/// Concatenates words, but keeps numbers apart, so that a date does not become a student number.
-fn joined(words: &[Word]) -> String {
-    let mut text = String::new();
-    for word in words {
-        if word.is_number() && text.ends_with(|c: char| c.is_ascii_digit()) {
-            text.push('-');
-        }
-        text.push_str(&word.text);
-    }
-    text
 }
 
 /// Returns the ways in which a file name may spell a whole name or id.
@@ -183,28 +188,25 @@ fn spellings(name: &str) -> Vec<String> {
 }
 
 fn parts(name: &str) -> Vec<String> {
-    if let Some((_, given)) = chinese(name) {
-        return Vec::from_iter(Some(given).filter(|given| given.chars().count() > 1));
+    if let Some((family, given)) = chinese(name) {
+        let mut parts = vec![key(&deunicode(&family)), key(&deunicode(&given))];
+        parts.extend(Some(given).filter(|given| given.chars().count() > 1));
+        return parts;
     }
     // A number's letters, such as the `PB` of `PB26002`, are no name.
     let pieces =
         name.split([' ', ',']).filter(|piece| !piece.contains(|c: char| c.is_ascii_digit()));
     // Both `Smith` and `SmithJones` may stand for `Smith-Jones`.
     let pieces = pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphabetic()).chain([piece]));
-    pieces.map(|piece| joined(&words(piece))).collect()
+    BTreeSet::from_iter(pieces).into_iter().map(|piece| joined(&words(piece))).collect()
 }
 
 /// Splits a name in ideographs into the family name, which is usually one character, and the given name.
 fn chinese(name: &str) -> Option<(String, String)> {
-    let name = key(name);
+    let name = (!name.is_ascii()).then(|| key(name))?;
     let mut chars = name.chars();
     let family = chars.next().filter(|_| name.chars().all(is_ideograph))?;
     Some((family.to_string(), chars.collect()))
-}
-
-/// Also `true` for kana and hangul.
-fn is_ideograph(c: char) -> bool {
-    c >= '\u{2e80}'
 }
 
 fn is_student_number(clue: &str) -> bool {

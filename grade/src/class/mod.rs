@@ -46,6 +46,7 @@ mod table;
 mod tests;
 mod times;
 pub(crate) mod unused;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

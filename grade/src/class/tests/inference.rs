@@ -56,10 +56,13 @@ fn a_file_is_matched_if_all_clues_point_at_one_student() {
         ),
         (
             "Ines Varga",
-            "Varga_Ines_ivarga_71001|VargaInes-2026-11-25|2026001-raft|2026099 Ines Varga",
+            "Varga_Ines_ivarga_71001|VargaInes-2026-11-25|2026001-raft|2026099 Ines Varga|my_Ines_Varga",
         ),
         ("Müller, Ines", "lab3pb26004final|PB26004_Ines|Muller_lab3"),
-        ("王伟", "1班-2026005-王伟-实验3|2026005_wangwei|王伟实验3"),
+        (
+            "王伟",
+            "1班-2026005-王伟-实验3|2026005_wangwei|2026005_Wang|2026005_王伟_晚_晴|2026005_王伟_东西|王 伟 实验|王伟实验3",
+        ),
         ("王伟东", "2026006-王伟东|2026006_WangWeiDong|2026006_weidong_wang"),
     ] {
         for name in names.split('|') {
@@ -71,8 +74,10 @@ fn a_file_is_matched_if_all_clues_point_at_one_student() {
 #[test]
 fn a_file_with_conflicting_or_weak_clues_stays_unmatched() {
     let conflicting = "2026002_Quill|2026001_Varga_Oduya|2026001_VargaOduya|2026001+PB26004|ivarga-2026002|\
-        2026002_Muller|2026005-王伟东|2026006-王伟东-王伟|2026006_suwanqing|2026006_晚晴|T1-2026003";
-    let weak = "Ines_lab3|Mara_Smith|jsmith2_lab3|王伟强|20260011|2026-001-lab3|lab_3|raft-final";
+        2026002_Muller|2026005-王伟东|2026006-王伟东-王伟|2026006_suwanqing|2026006_晚晴|T1-2026003|\
+        2026001_vargaoduya|2026006_wanqing|2026006_wang_su";
+    let weak = "Ines_lab3|Mara_Smith|jsmith2_lab3|王伟强|20260011|2026-001-lab3|lab_3|raft-final|\
+        Ana Ines Varga|ines_varga_santos";
     for name in conflicting.split('|').chain(weak.split('|')) {
         assert_eq!(author(name, ROSTER), None, "{name}");
     }
@@ -105,6 +110,8 @@ fn competing_files_withhold_the_scores_that_depend_on_them() {
     assert_eq!(counted("1001 1001_v2 1002", ""), "1001! 1002");
     assert_eq!(counted("1001_xi 1001_xi_v2 1002", ""), "1001_xi_v2 1002");
     assert_eq!(counted("1001_xi 1002_yu 1001_yu_v2", ""), "? 1002_yu");
+    assert_eq!(counted("1001_v1 1002_v1 1001_v2", ""), "? 1002_v1");
+    assert_eq!(counted("1001_dist 1002_dist 1001_dist_v2", ""), "? 1002_dist");
     // Staff and excused students need none.
     let others = "Cy,1003,TA,\nDi,1004,,yes";
     assert_eq!(counted("1001_Al 1001_Al_new 1002", others), "1001_Al_new 1002 ?");
@@ -140,7 +147,7 @@ const NAMES: [(&str, &str); 10] = [
 ];
 
 /// Students name their files in these ways. In the last, `#` is followed by a nickname that the roster lacks.
-const FORMS: [&str; 5] = ["#_@", "@-#", "lab3 @ #", "#", "#_%"];
+const FORMS: [&str; 7] = ["#_@", "@-#", "lab3 @ #", "#", "#_lab", "#_distsys", "#_%"];
 
 #[test]
 fn a_typo_never_changes_another_students_score_without_review() {
@@ -153,8 +160,8 @@ fn a_typo_never_changes_another_students_score_without_review() {
             let drawn = hash::seed("typos", &seed.to_string(), draws.next().unwrap()).0;
             usize::try_from(drawn % count as u64).unwrap()
         };
-        // A typo in a bare number can give exactly what a classmate would have typed. That shows only if both students
-        // hand in one file, so only the forms with a name are tried with absent students and second versions.
+        // A typo in a bare number can give exactly what a classmate would have typed. That shows only if the classmate
+        // hands in a file, so only the forms with a name are tried with absent students.
         let has_names = seed % 2 == 0;
         let mut files = Vec::new();
         for (n, (student, name)) in NAMES.iter().enumerate() {
@@ -162,7 +169,7 @@ fn a_typo_never_changes_another_students_score_without_review() {
             let nickname = format!("nick{}", char::from(b"abcdefghij"[n]));
             let file =
                 form.replace('#', &format!("202600{n}")).replace('@', name).replace('%', &nickname);
-            let versions = if has_names { [0, 1, 1, 1, 1, 1, 1, 1, 1, 2][below(10)] } else { 1 };
+            let versions = [usize::from(!has_names), 1, 1, 1, 1, 1, 1, 1, 2, 2][below(10)];
             files.extend(
                 ["", "_v2"][..versions].iter().map(|end| (*student, format!("{file}{end}"))),
             );
@@ -197,14 +204,15 @@ fn a_typo_never_changes_another_students_score_without_review() {
         }
         names[victim] = typed;
         let after = outcomes(&names, &roster).unwrap_or_else(|error| panic!("{names:?}: {error}"));
-        for (student, (counted, _)) in &after {
+        for (student, (counted, notes)) in &after {
+            let is_flagged = counted == "?" || notes.contains(&Note::UnmatchedFile);
             let is_same = *counted == before[student].0;
             // A score that was withheld before may become final, but only with the student's own work.
             let is_own =
                 files.iter().rfind(|(author, _)| author == student).map_or("", |(_, file)| file)
                     == counted;
             assert!(
-                student == files[victim].0 || counted == "?" || is_same || is_own,
+                student == files[victim].0 || is_flagged || is_same || is_own,
                 "{student}: {names:?}"
             );
         }
