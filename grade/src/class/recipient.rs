@@ -14,15 +14,9 @@ pub(crate) const MOODLE: &str = "moodle-feedback.zip";
 pub(crate) enum Recipient {
     /// Canvas accepts a file only in reply to one that the student submitted, and shows it under that file's name. It
     /// sends the reply to the student's whole group.
-    Canvas {
-        user: String,
-        is_anonymous: bool,
-        file: String,
-        is_zip: bool,
-    },
-    Moodle {
-        participant: String,
-    },
+    Canvas { user: String, is_anonymous: bool, file: String, is_zip: bool },
+    /// The number in the submission's name: a participant's, or in a group assignment the group's.
+    Moodle { id: String },
 }
 
 impl Recipient {
@@ -43,8 +37,8 @@ impl Recipient {
             Recipient::Canvas { user, is_anonymous, file: id, .. } => {
                 format!("{}_{user}_{id}_{file}", if *is_anonymous { "anon" } else { &name })
             }
-            Recipient::Moodle { participant } => {
-                format!("{name}_{participant}_assignsubmission_file_{file}")
+            Recipient::Moodle { id } => {
+                format!("{name}_{id}_assignsubmission_file_{file}")
             }
         }
     }

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use super::adapter::is_number;
 use super::claims::{self, Claims};
 use super::columns::Column;
 use super::entry::{Account, Entry};
@@ -14,7 +13,6 @@ use super::matching::{Authors, Doubt, Evidence, Match, Matches};
 use super::options::Tables;
 use super::people::{self, Person};
 use super::platforms::{self, Platform, canvas};
-use super::recipient::Recipient;
 use super::sheet::Students;
 use super::table::{self, Row, Table, WrongTable};
 use super::unused::{Fact, Kind, Unused};
@@ -128,12 +126,11 @@ impl Roster {
                     entry.student,
                     self.table.name
                 );
-                let recipient = recipient(platform, entry, None);
-                renamed.push(Entry { recipient, ..entry.clone() });
+                renamed.push(entry.clone());
                 continue;
             };
             let name = |n| if n == 1 { entry.name.clone() } else { format!("{}~{n}", entry.name) };
-            for (n, found @ Match { person, .. }) in (1..).zip(own) {
+            for (n, Match { person, .. }) in (1..).zip(own) {
                 let is_group = own[0].evidence == Evidence::Group;
                 let account = if is_group {
                     Some(account_of(person, platform))
@@ -143,7 +140,6 @@ impl Roster {
                 renamed.push(Entry {
                     name: name(n),
                     student: person.name.clone(),
-                    recipient: recipient(platform, entry, Some(found)),
                     inference: inferences.get(&*entry.student).cloned(),
                     account,
                     ..entry.clone()
@@ -188,21 +184,6 @@ impl Roster {
         }
         groups
     }
-}
-
-/// Returns the address for the feedback on `entry`, given its match on the roster. On Moodle, the number in a file name
-/// may be a group's, so it counts only if the name is a student's.
-fn recipient(platform: Platform, entry: &Entry, found: Option<&Match>) -> Option<Recipient> {
-    if platform != Platform::Moodle {
-        return entry.recipient.clone();
-    }
-    let participant = match (found?.evidence, &found?.person.id) {
-        (Evidence::Inference, _) | (Evidence::Group, None) => return None,
-        (_, Some(id)) => id,
-        (Evidence::Alias, None) => return entry.recipient.clone(),
-        (_, None) => &entry.account.as_ref()?.id,
-    };
-    is_number(participant).then(|| Recipient::Moodle { participant: participant.clone() })
 }
 
 /// Builds a group member's platform account from the roster. The submission's file names also contain an id, but that

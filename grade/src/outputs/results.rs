@@ -71,6 +71,7 @@ impl Results {
     ) -> Result<Results> {
         let results = Results::empty(folder, book, circumstances)?;
         results.inherit()?;
+        upload::remove(&results.ledger)?;
         Ok(results)
     }
 

@@ -1,6 +1,6 @@
 //! Packs the students' feedback folders into the one zip that Canvas or Moodle accepts as a bulk upload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::Result;
@@ -15,17 +15,18 @@ use crate::files::ledger::Ledger;
 use crate::files::text::counted;
 use crate::files::{Files, archive, has_extension, read_json, workspace};
 
-/// Writes the zip, or removes an earlier one that no longer applies. A shard writes none.
+/// Removes the zip of an earlier run, so that a run that fails leaves no outdated scores to upload.
+pub(super) fn remove(ledger: &Ledger) -> Result<()> {
+    [CANVAS, MOODLE].iter().try_for_each(|name| ledger.remove(name))
+}
+
+/// Writes the zip. A shard writes none.
 pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     let ledger = Ledger::new(out);
     let Overview { book, circumstances, standings, .. } = overview;
     let is_whole = cfg!(feature = "formats") && book.rows.iter().all(|row| row.marks.is_some());
     let name = circumstances.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
-    [CANVAS, MOODLE]
-        .iter()
-        .filter(|one| name != Some(one))
-        .try_for_each(|one| ledger.remove(one))?;
-    let Some(name) = name else { return ledger.close() };
+    let Some(name) = name else { return Ok(()) };
 
     let mut addressed: BTreeMap<&Recipient, Vec<&Row>> = BTreeMap::new();
     let mut left_out = Vec::new();
@@ -40,7 +41,7 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     }
     let mut upload = Files::new();
     for (recipient, rows) in &addressed {
-        let files = match (recipient, feedback(out, overview, rows)?) {
+        let files = match (recipient, shared_feedback(&ledger, rows)?) {
             (Recipient::Moodle { .. }, files) => files,
             (Recipient::Canvas { is_zip: true, .. }, files) => {
                 [(format!("{FEEDBACK}.zip"), archive::zip(&files)?)].into()
@@ -61,10 +62,39 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     Ok(())
 }
 
-/// Returns the files that all of `rows` may see, including any that staff edited or added. Several rows are the members of
-/// a group.
-fn feedback(out: &Path, overview: &Overview, rows: &[&Row]) -> Result<Files> {
-    let folder = out.join(&rows[0].submission);
+/// Returns the feedback that all of `rows` have in common. Several rows are the members of a group, and one member's
+/// excuse, extension or note from staff is none of the others' business.
+fn shared_feedback(ledger: &Ledger, rows: &[&Row]) -> Result<Files> {
+    let folder = |row: &Row| ledger.folder().join(&row.submission);
+    let all = rows.iter().map(|row| feedback(&folder(row))).collect::<Result<Vec<_>>>()?;
+    let mut shared = Files::new();
+    for name in all.iter().flat_map(Files::keys).collect::<BTreeSet<_>>() {
+        // A report's first line names the member's own folder.
+        let title = usize::from(name == REPORT);
+        let lines = |n: usize| Some(all[n].get(name)?.split(|byte| *byte == b'\n').skip(title));
+        if (1..all.len()).all(|n| lines(0).zip(lines(n)).is_some_and(|(a, b)| a.eq(b))) {
+            shared.insert(name.clone(), all[0][name].clone());
+            continue;
+        }
+        if name == REPORT {
+            let plain = report::with_preface(&read_json(&folder(rows[0]).join(GRADE))?, "")?;
+            shared.insert(name.clone(), plain.into_bytes());
+        }
+        for (row, _) in rows.iter().zip(&all).filter(|(_, files)| files.contains_key(name)) {
+            let path = Path::new(&row.submission).join(FEEDBACK).join(name);
+            if name != REPORT || ledger.is_edited(&path)? {
+                eprintln!(
+                    "warning: {} is not in the zip, because the copies of the group's members differ",
+                    path.display()
+                );
+            }
+        }
+    }
+    Ok(shared)
+}
+
+/// Returns the feedback in a submission's folder, including any files that staff edited or added.
+fn feedback(folder: &Path) -> Result<Files> {
     let mut files = workspace::read(&folder.join(FEEDBACK))?;
     // Superseded reports, and what editors and file managers leave behind.
     files.retain(|path, _| {
@@ -72,18 +102,5 @@ fn feedback(out: &Path, overview: &Overview, rows: &[&Row]) -> Result<Files> {
             && !path.ends_with('~')
             && !path.split('/').any(|name| name.starts_with('.'))
     });
-    // One member's excuse or extension is none of the others' business.
-    let preface = |row: &&Row| {
-        report::preface(
-            overview.book,
-            overview.circumstances,
-            row,
-            overview.book.score(row).unwrap_or(0.0),
-        )
-    };
-    if rows[1..].iter().any(|row| preface(row) != preface(&rows[0])) {
-        let shared = report::with_preface(&read_json(&folder.join(GRADE))?, "")?;
-        files.insert(REPORT.to_owned(), shared.into_bytes());
-    }
     Ok(files)
 }

@@ -46,6 +46,10 @@ fn canvas_gets_one_reply_to_each_graded_file() {
     course.write("out/müllerzoë_11/feedback/comments.txt", "See me.");
     let expected = course.feedback("müllerzoë_11");
     course.write("out/müllerzoë_11/feedback/report.txt.old", "outdated");
+    course.write("out/team_1_12/feedback/private.txt", "For Al alone.");
+    for member in ["team_1_12", "team_1_12~2"] {
+        course.write(&format!("out/{member}/feedback/all.txt"), "Well done.");
+    }
     course.run("--out=out --roster=roster.csv", 0);
 
     let upload = course.upload("out/canvas-feedback.zip");
@@ -54,7 +58,9 @@ fn canvas_gets_one_reply_to_each_graded_file() {
     assert_eq!(archive::unpack(&upload[names[1]]).unwrap(), expected);
     // Bo receives the same file as Al.
     course.expect_in("out/team_1_12/feedback/report.txt", "excused");
-    let shared = text(&unzip(&upload[names[0]])["report.txt"]);
+    let shared = unzip(&upload[names[0]]);
+    assert!(shared.keys().eq(["all.txt", "report.txt"]), "{:?}", shared.keys());
+    let shared = text(&shared["report.txt"]);
     assert!(shared.contains("35 of 35") && !shared.contains("excused"), "{shared}");
 
     // Without checksums, an outdated report is replaced only as the run ends.
@@ -64,24 +70,30 @@ fn canvas_gets_one_reply_to_each_graded_file() {
     course.run("--out=out --roster=roster.csv", 0);
     let files = archive::unpack(&course.upload("out/canvas-feedback.zip")[names[1]]).unwrap();
     assert!(text(&files["report.txt"]).contains("35 of 35"));
+
+    // A run that fails leaves no zip with outdated scores.
+    course.write("out/müllerzoë_11/feedback/report.txt", "edited");
+    course.hand_in("müllerzoë_LATE_11_901_lab", r#""safety""#);
+    course.run("--out=out --roster=roster.csv", 2);
+    assert!(!course.0.join("out/canvas-feedback.zip").exists());
 }
 
 #[test]
 #[ignore = "make e2e"]
-fn moodle_gets_each_students_files_under_their_participant_number() {
+fn moodle_gets_the_files_under_the_number_of_the_participant_or_group() {
     let course = Course::new("class-upload-moodle", "seeds = 1", 0);
-    // The group's number is also Cy's.
     course.hand_in("Al_Wu_71_assignsubmission_file/lab", r#""pass""#);
     course.hand_in("Team 1_73_assignsubmission_file/lab", r#""pass""#);
     course.run("--out=out", 0);
-    let names = ["for-alwu71_71_assignsubmission_file_report.txt"];
-    assert!(course.upload("out/moodle-feedback.zip").keys().eq(names));
+    let names = ["for-alwu71_71", "for-team173_73"]
+        .map(|start| format!("{start}_assignsubmission_file_report.txt"));
+    assert!(course.upload("out/moodle-feedback.zip").keys().eq(&names));
 
-    let worksheet = "Identifier,Full name,Group\nParticipant 71,Al_Wu,\nParticipant 72,Bo,Team 1\nParticipant 73,Cy,";
+    let worksheet = "Identifier,Full name,Group\nParticipant 71,Al_Wu,\nParticipant 72,Bo,Team 1\nParticipant 74,Cy,Team 1";
     course.write("roster.csv", worksheet);
     course.run("--out=out --roster=roster.csv", 0);
     let expected =
-        [("for-alwu_71", "Al_Wu_71"), ("for-bo_72", "Team 1_73")].map(|(start, folder)| {
+        [("for-alwu_71", "Al_Wu_71"), ("for-bo_73", "Team 1_73")].map(|(start, folder)| {
             (
                 format!("{start}_assignsubmission_file_report.txt"),
                 course.feedback(folder)["report.txt"].clone(),

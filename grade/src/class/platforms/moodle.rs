@@ -57,14 +57,9 @@ impl Adapter for Moodle {
         table.rows.iter().any(|row| participant(table, row).is_some())
     }
 
-    /// Moodle would deliver a group's feedback to the participant who happens to have the group's number. So a name that
-    /// may be a group's gets no address until the roster identifies the students.
     fn recipient(&self, upload: &Upload) -> Option<Recipient> {
-        let Account { name, id } = upload.account.as_ref()?;
-        let lower = name.to_lowercase();
-        let may_be_group = name.contains(|c: char| c.is_numeric() || "&+,组".contains(c))
-            || lower.split([' ', '-', '_']).any(|word| ["group", "team", "and"].contains(&word));
-        (is_number(id) && !may_be_group).then(|| Recipient::Moodle { participant: id.clone() })
+        let id = &upload.account.as_ref()?.id;
+        is_number(id).then(|| Recipient::Moodle { id: id.clone() })
     }
 
     fn exports(&self) -> Option<&'static str> {
