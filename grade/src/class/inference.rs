@@ -68,16 +68,16 @@ impl<'p> Clues<'p> {
         let mut teams: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
         for (n, person) in roster.iter().enumerate() {
             let names = person.full_names.iter().chain(&person.likenesses);
-            let mut add = |clue: String, kind: Kind| {
-                let bearers = index.entry(clue).or_default();
-                bearers.people.insert(n);
-                bearers.kind = bearers.kind.max(kind);
-            };
-            for name in names {
-                spellings(name).into_iter().for_each(|clue| add(clue, Kind::Name));
-                parts(name).into_iter().for_each(|clue| add(clue, Kind::Part));
+            let wholes = names.clone().map(|name| (spellings(name), Kind::Name));
+            let parts = names.map(|name| (parts(name), Kind::Part));
+            let ids = person.own_ids.iter().map(|id| (spellings(id), Kind::Id));
+            for (clues, kind) in wholes.chain(parts).chain(ids) {
+                for clue in clues {
+                    let bearers = index.entry(clue).or_default();
+                    bearers.people.insert(n);
+                    bearers.kind = bearers.kind.max(kind);
+                }
             }
-            person.own_ids.iter().flat_map(|id| spellings(id)).for_each(|id| add(id, Kind::Id));
             if let Some(group) = &person.group {
                 teams.entry(joined(&words(group))).or_default().insert(n);
             }
@@ -197,8 +197,9 @@ fn parts(name: &str) -> Vec<String> {
     let pieces =
         name.split([' ', ',']).filter(|piece| !piece.contains(|c: char| c.is_ascii_digit()));
     // Both `Smith` and `SmithJones` may stand for `Smith-Jones`.
-    let pieces = pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphabetic()).chain([piece]));
-    BTreeSet::from_iter(pieces).into_iter().map(|piece| joined(&words(piece))).collect()
+    let pieces: BTreeSet<&str> =
+        pieces.flat_map(|piece| piece.split(|c: char| !c.is_alphabetic()).chain([piece])).collect();
+    pieces.into_iter().map(|piece| joined(&words(piece))).collect()
 }
 
 /// Splits a name in ideographs into the family name, which is usually one character, and the given name.
