@@ -133,9 +133,13 @@ fn have_an_outage<S: Harshly>(cluster: &mut Cluster<S>, world: World) {
         sleep(length);
         cluster.heal();
     } else {
-        followers.iter().for_each(|&follower| cluster.crash(follower));
+        for &follower in &followers {
+            cluster.crash(follower);
+        }
         sleep(length);
-        followers.iter().for_each(|&follower| cluster.start(follower));
+        for &follower in &followers {
+            cluster.start(follower);
+        }
     }
     // The retries of the outage leave little to replicate, but a call into it takes up to 7 s to fail.
     let limit = world.limit(4) + millis(7000);
@@ -183,7 +187,9 @@ fn survives<S: Harshly>() {
         // A follower that falls behind gets a snapshot, but the other one is enough for a commit.
         let writers: Vec<_> = (0..4).map(|n| write(&cluster, &n.to_string(), world)).collect();
         within(world.limit(writers.len()), &format!("four writes in {world:?}"), || {
-            writers.into_iter().for_each(|writer| writer.join().unwrap());
+            for writer in writers {
+                writer.join().unwrap();
+            }
         });
 
         let wait = longest_wait_at_an_isolated_leader(&cluster, world);
