@@ -15,9 +15,11 @@ use crate::files::ledger::Ledger;
 use crate::files::text::counted;
 use crate::files::{Files, archive, has_extension, read_json, workspace};
 
-/// Removes the zip of an earlier run, so that a run that fails leaves no outdated scores to upload.
+/// Removes the zip of an earlier run, so that a run that fails leaves no outdated scores to upload. A zip without a
+/// checksum stays until it can be compared with the new one.
 pub(super) fn remove(ledger: &Ledger) -> Result<()> {
-    [CANVAS, MOODLE].iter().try_for_each(|name| ledger.remove(name))
+    let names = [CANVAS, MOODLE].map(Path::new);
+    names.iter().filter(|name| !ledger.is_unverified(name)).try_for_each(|name| ledger.remove(name))
 }
 
 /// Writes the zip. A shard writes none.

@@ -292,7 +292,9 @@ impl Ledger {
         Ok(if is_ours { Found::Ours(found) } else { Found::Theirs(Some(found)) })
     }
 
-    fn is_unverified(&self, name: &Path) -> bool {
+    /// Returns `true` for a file that was adopted without a checksum, so that it may have been edited.
+    #[doc(hidden)]
+    pub fn is_unverified(&self, name: &Path) -> bool {
         self.stamp_of(name).is_file() && !self.stamped(name).iter().any(|line| is_checksum(line))
     }
 
