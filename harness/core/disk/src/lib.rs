@@ -2,18 +2,21 @@
 //!
 //! - [`ServerId`] identifies a server among its peers.
 //! - [`Persister`] is a simulated disk that saves atomically and survives crashes.
+//! - [`Env`] passes both to a server's start function, which returns a [`Running`] server.
 //! - [`harness`] lets the harness observe saves and pass a disk on to a restarted server.
 //!
 //! Files, directories and torn writes are out of scope. `labfs` simulates them.
 
 pub mod harness;
 mod persister;
+mod server;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 pub use persister::{Persister, SnapshotWrite};
+pub use server::{Env, Running};
 
 /// A server's index in the list of peers. The list has the same order on every server.
 #[derive(

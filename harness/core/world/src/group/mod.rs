@@ -9,12 +9,11 @@ mod observers;
 mod pauses;
 mod standing;
 
-use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+pub use labdisk::{Env, Running};
 use labdisk::{Persister, ServerId};
-use labrpc::{ClientEnd, Service};
 use labrt::node::Node;
 use labrt::rand::Rng;
 use labrt::sync::Mutex;
@@ -30,18 +29,6 @@ pub use self::standing::ServerSet;
 use crate::report::Failure;
 use crate::world::World;
 
-/// The environment passed to a server each time it starts.
-pub struct Env {
-    /// The server's id within its group.
-    pub me: ServerId,
-    /// The node that this incarnation runs on. Each restart creates a new node.
-    pub node: Node,
-    /// Handles for calling every server in the group, including this one.
-    pub peers: Vec<ClientEnd>,
-    /// The server's disk, which holds whatever was saved before the last crash.
-    pub persister: Arc<Persister>,
-}
-
 /// The code that a group's servers run. It is implemented for closures that take an [`Env`] and
 /// return a [`Running`] server.
 pub trait Program: Send + Sync + 'static {
@@ -52,23 +39,6 @@ pub trait Program: Send + Sync + 'static {
 impl<F: Fn(Env) -> Arc<dyn Running> + Send + Sync + 'static> Program for F {
     fn boot(&self, env: Env) -> Arc<dyn Running> {
         self(env)
-    }
-}
-
-/// One incarnation of a server, which lasts from a start to the next crash.
-pub trait Running: Any + Send + Sync {
-    /// Returns the server's RPC handlers.
-    fn service(&self) -> Service;
-
-    /// Called just before a crash. The server is stopped afterwards, regardless of what this method
-    /// does.
-    fn kill(&self) {}
-}
-
-/// A `Service` can be used as a server directly, if the test accesses the server only over the network.
-impl Running for Service {
-    fn service(&self) -> Service {
-        self.clone()
     }
 }
 
