@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -20,10 +20,15 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use crate::remote::Server;
 use crate::solution;
 
+/// `RELEASE` is a copy of the grader's file, because a package cannot include another package's files.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    format!("{} (raftlab {})", env!("CARGO_PKG_VERSION"), include_str!("../RELEASE").trim())
+});
+
 /// Run your Raft and key/value service on real processes, sockets and disks. Redis clients can use
 /// GET, SET and APPEND.
 #[derive(Parser)]
-#[command(name = "raftd", version)]
+#[command(name = "raftd", version = VERSION.as_str())]
 enum Command {
     /// Run a cluster on this machine until Ctrl-C.
     Cluster {

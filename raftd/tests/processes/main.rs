@@ -197,6 +197,44 @@ fn servers_report_their_recovery_and_their_leader() {
 }
 
 #[test]
+fn the_log_and_info_show_a_follower_fall_behind_and_catch_up() {
+    let cluster = cluster("behind", 3);
+    let log = |server| fs::read_to_string(cluster.path(server, ".log")).unwrap();
+    let follower = || {
+        let info = call(&cluster, cluster.leader()?.1, &["INFO"]);
+        info.lines().find(|line| line.starts_with("follower_S2:")).map(str::to_owned)
+    };
+    cluster.kill(2);
+    eventually(|| {
+        call(&cluster, 0, &["SET", "k", &"x".repeat(3000)]);
+        (0..2).all(|server| figure(&cluster, server, "snapshot_bytes") > 0).then_some(())
+    });
+    eventually(|| follower().filter(|line| !line.contains("lag=0") && line.ends_with("answers=0")));
+    assert!(!(log(0) + &log(1)).contains("Snapshot to S2"));
+
+    cluster.revive(2).unwrap();
+    eventually(|| log(2).find("S2 installs a snapshot up to"));
+    for fact in ["sends Raft.InstallSnapshot to S2", "it answers again"] {
+        eventually(|| (log(0) + &log(1)).find(fact));
+    }
+}
+
+#[test]
+fn followers_record_each_other_without_an_election() {
+    let cluster = cluster("strangers", 3);
+    for (server, peer) in [(0, 1), (1, 2), (2, 0)] {
+        let identity = || fs::read_to_string(cluster.path(server, "/identity")).ok();
+        eventually(|| identity()?.find(&format!("\"{peer}\":")));
+    }
+}
+
+#[test]
+fn the_version_names_the_release() {
+    let release = include_str!("../../../grade/workspace/RELEASE").trim();
+    assert_eq!(raftd(&["--version"]), format!("raftd 0.1.0 (raftlab {release})\n"));
+}
+
+#[test]
 fn a_signal_stops_a_server_that_is_still_starting() {
     let cluster = cluster("starting", 1);
     eventually(|| cluster.address(0));

@@ -3,12 +3,15 @@
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer};
 
 use crate::Address;
+use crate::tls::Tls;
+use crate::wire::{MAX_MESSAGE, Member};
 
 /// The contents of a server's TOML file. Paths are relative to that file.
 ///
@@ -72,13 +75,38 @@ impl Config {
     }
 }
 
-fn read<A: DeserializeOwned>(file: &Path) -> Result<Config<A>> {
-    let mut config: Config<A> = toml::from_str(&labrecord::read_text(file)?).map_err(|error| {
+#[doc(hidden)]
+impl<A: Clone + Into<Address>> Config<A> {
+    /// Returns the settings for connections, with the certificate of `owner`. Fails if an address lacks the TLS that it
+    /// needs.
+    pub fn member(&self, owner: &str) -> Result<Member> {
+        let tls = self.certs.as_ref().map(|certs| Tls::load(certs, owner)).transpose()?;
+        for address in &self.servers {
+            address.clone().into().ensure_protected(tls.as_ref())?;
+        }
+        let max_message = self.max_message.map_or(MAX_MESSAGE, |limit| limit as usize);
+        let (cluster, size) = (self.cluster.clone(), self.servers.len());
+        Ok(Member { cluster, size, me: self.me, max_message, tls })
+    }
+
+    /// Returns `call_timeout_ms`, or its default.
+    pub fn call_timeout(&self) -> Duration {
+        Duration::from_millis(self.call_timeout_ms.map_or(2000, u64::from))
+    }
+}
+
+/// Reads a TOML file.
+pub fn read_toml<T: DeserializeOwned>(file: &Path) -> Result<T> {
+    toml::from_str(&labrecord::read_text(file)?).map_err(|error| {
         // Truncate the error, because the parser quotes the offending line in full.
         let error = error.to_string();
         let lines: Vec<_> = error.lines().map(|line| labrecord::words::clip(line, 400)).collect();
         anyhow::Error::msg(lines.join("\n"))
-    })?;
+    })
+}
+
+fn read<A: DeserializeOwned>(file: &Path) -> Result<Config<A>> {
+    let mut config: Config<A> = read_toml(file)?;
     let (me, servers) = (config.me, config.servers.len());
     ensure!(me < servers, "`me` is {me}, but there are {servers} servers, numbered from 0");
     let folder = file.parent().unwrap_or(Path::new(""));

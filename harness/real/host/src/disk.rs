@@ -33,7 +33,7 @@ use raftapi::{Persister, SnapshotWrite};
 use self::folder::Folder;
 pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
-use crate::log::{self, TOPIC};
+use crate::log;
 
 /// The divisor for the log's *allowance*: the amount by which the log may exceed the service's size limit (§7). The
 /// allowance is the snapshot's size divided by this number. This divisor applies to a Raft that uses `save_appended`.
@@ -77,9 +77,7 @@ impl Locked<'_> {
         let heard = Arc::clone(&appends);
         persister.on_write(move |write| {
             if let Err(error) = store.write(write) {
-                log::silence_other_threads();
-                tracing::error!(target: TOPIC, "stops, because it cannot save {place}: {error}");
-                std::process::exit(2);
+                log::exit(2, &format!("stops, because it cannot save {place}: {error}"));
             }
             heard.fetch_or(matches!(write, Write::Appended { .. }), Relaxed);
         });

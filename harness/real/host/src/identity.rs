@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::extended::Start;
+use crate::log;
 
 const FILE: &str = "identity";
 const VERSION: u32 = 1;
@@ -39,6 +40,8 @@ pub(crate) struct Identity {
     pub(crate) is_extended: bool,
     pub(crate) has_joined: bool,
     record: Mutex<Record>,
+    /// What to tell the operator if this server has lost its data.
+    advice: String,
 }
 
 impl Identity {
@@ -83,7 +86,12 @@ impl Identity {
             is_extended: record.extended,
             has_joined: record.joined,
             record: Mutex::new(record),
+            advice: String::new(),
         })
+    }
+
+    pub(crate) fn with_advice(self, advice: String) -> Identity {
+        Identity { advice, ..self }
     }
 
     /// Returns the data folder ID that `server` had on first contact, or `None` if there has been no contact yet.
@@ -109,26 +117,14 @@ impl Identity {
     /// different data folder ID for this server.
     pub(crate) fn stop_without_data(&self, witness: usize) -> ! {
         let (me, folder) = (self.me, self.folder.display());
-        let advice = advice(me);
-        // Write a single line and keep stderr locked until exit, so that this is the last line in the log.
-        let mut log = io::stderr().lock();
-        let _ = writeln!(
-            log,
-            "raftd: S{witness} reports that S{me} previously ran with different data than is \
-             in {folder}. {advice}"
-        );
-        std::process::exit(2)
+        let advice = &self.advice;
+        log::exit_with_line(
+            2,
+            &format!(
+                "error: S{witness} reports that S{me} previously ran with different data than is in {folder}. {advice}"
+            ),
+        )
     }
-}
-
-/// Returns instructions for the operator on how to replace a server that has lost its data.
-pub(crate) fn advice(server: usize) -> String {
-    format!(
-        "S{server} cannot rejoin without its data. The other servers keep working if they \
-         form a majority. To replace it (requires Lab 6): run `raftd member remove {server}`, \
-         start `raftd serve --join` with a new server number N and an empty data directory, \
-         then run `raftd member add N ADDRESS`"
-    )
 }
 
 fn read(path: &Path) -> Result<Option<Record>> {

@@ -1,5 +1,5 @@
-//! Runs one key/value server as a real process, which communicates over TCP and persists its state
-//! to a file. This crate implements `raftd serve`.
+//! Runs one server as a real process, which communicates over TCP and persists its state
+//! to a file. This crate implements `raftd serve`, and the disk and network of `raftlab::real`.
 //!
 //! ```text
 //!  redis-cli ──resp──▶ Clerk ──▶ KvServer ──▶ Raft ──▶ Persister ──disk──▶ data/state
@@ -12,6 +12,7 @@
 //!
 //! - [`serve`] starts a server from a [`Config`], and reports [`Event`]s to the supervising
 //!   process.
+//! - `process` and `Host` are the parts of it that serve any service.
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
 //! - [`disk`] writes Raft's persistent state and snapshots to disk.
@@ -35,6 +36,7 @@ pub mod extended;
 pub mod frame;
 #[cfg(test)]
 mod fuzz;
+mod host;
 pub mod http;
 mod identity;
 mod log;
@@ -42,6 +44,8 @@ mod members;
 mod metrics;
 pub mod net;
 mod peers;
+#[doc(hidden)]
+pub mod process;
 pub mod resp;
 mod role;
 mod server;
@@ -56,3 +60,5 @@ pub use address::Address;
 pub use config::Config;
 pub use server::{serve, serve_with};
 pub use status::{Event, Status};
+#[doc(hidden)]
+pub use {config::read_toml, host::Host, log::TOPIC};

@@ -11,6 +11,7 @@ use crate::executor::Executor;
 use crate::http;
 use crate::net::Connection;
 use crate::peers::Peers;
+use crate::role::Role;
 use crate::server::Running;
 
 /// The Redis version that `INFO` reports. Clients use the version to decide which commands to send. We report the
@@ -55,13 +56,23 @@ impl Metrics {
     /// Returns the reply to `INFO`. It begins with the fields that clients read to learn what kind of Redis this is.
     pub(crate) fn info(&self) -> String {
         let lines = self.figures().map(|Figure { name, value, .. }| format!("{name}:{value}\r\n"));
+        let (state, view) = (self.server.get_state(), self.server.view());
+        let role = Role::of(state, view.as_ref());
+        let leader = view.filter(|_| matches!(role, Role::Leader(_))).unwrap_or_default();
+        let followers = leader.followers.iter().map(|follower| {
+            let (server, stored) = (follower.server, follower.match_index.0);
+            let lag = leader.last().index.0.saturating_sub(stored);
+            let answers = u8::from(self.peers.is_reachable(server.0));
+            format!("follower_{server}:match_index={stored},lag={lag},answers={answers}\r\n")
+        });
         format!(
             "# Server\r\nredis_version:{REDIS_VERSION}\r\narch_bits:{}\r\n\r\n\
              # Cluster\r\ncluster_enabled:0\r\n\r\n\
-             # Raft\r\n{}{}",
+             # Raft\r\n{}{}{}",
             usize::BITS,
             lines.concat(),
-            self.server.role(&self.peers).info(ServerId(self.peers.member.me))
+            role.info(ServerId(self.peers.member.me), self.peers.steady_caller()),
+            followers.collect::<String>()
         )
     }
 

@@ -13,7 +13,7 @@ pub use crate::socket::Socket;
 use crate::tls::Tls;
 
 /// The maximum number of connections per listener. Each uses a thread.
-const MAX_CONNECTIONS: usize = 2048;
+pub(crate) const MAX_CONNECTIONS: usize = 2048;
 
 /// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
@@ -109,7 +109,7 @@ pub(crate) fn accept(
 pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
     ensure!(
         address.ip().is_loopback() || tls.is_some(),
-        "{address} is not a loopback address, so it needs `certs`: see `raftd certs --help`"
+        "{address} is not a loopback address, so it needs `certs`: create them with `raftd certs` or `Cluster::create_certs`"
     );
     Ok(())
 }

@@ -38,7 +38,7 @@ pub(crate) struct Peers {
     timeout: Duration,
     /// The other servers, indexed by server number.
     others: Vec<Mutex<Other>>,
-    /// This server's own RPC handlers, for calls that bypass the network. Set once the server has started.
+    /// This server's own RPC handlers. Set once the server has started.
     pub(crate) local: OnceLock<Service>,
     /// Whether this server believed that it was the leader when its Raft was last polled.
     pub(crate) leads: AtomicBool,
@@ -51,6 +51,8 @@ struct Other {
     is_member: bool,
     /// When the peer last called this server, or `None` if it never has.
     called_at: Option<Instant>,
+    /// When the peer last called after a silence.
+    calling_since: Option<Instant>,
     /// Whether Raft's most recent call to the peer failed.
     is_unreachable: bool,
 }
@@ -126,7 +128,7 @@ impl Peers {
 
     /// Performs a handshake with `server`. Retries if the connection is refused, because `server` may be starting up.
     ///
-    /// This method is called from an RPC handler. It gives up after half the RPC timeout, so that the handler can reply
+    /// This method may be called from an RPC handler. It gives up after half the RPC timeout, so that the handler can reply
     /// in time.
     pub(crate) fn greet(&self, server: usize, address: Address) -> io::Result<()> {
         let (began, patience) = (Instant::now(), self.timeout / 2);
@@ -148,14 +150,20 @@ impl Peers {
     /// Records an incoming call from `server`.
     pub(crate) fn hear(&self, server: usize) {
         if let Some(other) = self.others.get(server) {
-            other.lock().called_at = Some(Instant::now());
+            let (mut other, now) = (other.lock(), Some(Instant::now()));
+            if !other.is_calling() {
+                other.calling_since = now;
+            }
+            other.called_at = now;
         }
     }
 
-    /// Returns the peer that is calling this server, if all the others are silent.
-    pub(crate) fn only_caller(&self) -> Option<ServerId> {
+    /// Returns the peer that keeps calling this server, if all the others are silent. A request for a vote is not enough.
+    pub(crate) fn steady_caller(&self) -> Option<ServerId> {
         let mut callers = (0..self.others.len()).filter(|n| self.others[*n].lock().is_calling());
-        callers.next().filter(|_| callers.next().is_none()).map(ServerId)
+        let caller = callers.next().filter(|_| callers.next().is_none())?;
+        let since = self.others[caller].lock().calling_since?;
+        (since.elapsed() > 2 * SILENCE).then_some(ServerId(caller))
     }
 
     /// Returns `false` if Raft's most recent call to `server` failed.
@@ -209,9 +217,13 @@ impl Peers {
         reachable.count() <= self.others.len() / 2
     }
 
-    fn call_local(&self, method: &str, request: &[u8]) -> Vec<u8> {
-        let reply = dispatch(self.local.wait(), method, request);
-        reply.unwrap_or_else(|refusal| panic!("{method} was called, but {refusal}"))
+    fn call_local(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
+        let Some(service) = self.local.get() else {
+            std::thread::sleep(PAUSE);
+            return Err(NoReply);
+        };
+        let reply = dispatch(service, method, request);
+        Ok(reply.unwrap_or_else(|refusal| panic!("{method} was called, but {refusal}")))
     }
 }
 
@@ -232,7 +244,7 @@ struct Route {
 impl Route {
     fn call_for_server(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
         if self.to == self.peers.member.me {
-            return Ok(self.peers.call_local(method, request));
+            return self.peers.call_local(method, request);
         }
         // A client may be waiting for this call, as when a follower asks its leader for a read index. If so, give up as
         // soon as the target no longer seems to be the leader, so that the client does not wait for the full timeout.
@@ -256,7 +268,7 @@ impl Route {
             std::thread::sleep(PAUSE);
             return Err(NoReply);
         }
-        Ok(self.peers.call_local(method, request))
+        self.peers.call_local(method, request)
     }
 
     fn call_peer(

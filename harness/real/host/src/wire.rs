@@ -13,21 +13,25 @@
 //! Each connection carries one call at a time, so concurrent calls use separate connections. As a result, the calling
 //! task reads its own reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.
 
+mod gate;
 mod hello;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use labrpc::harness::{Transport, dispatch};
 use labrpc::{NoReply, Service};
 use parking_lot::Mutex;
 
+#[doc(hidden)]
+pub use self::gate::Gate;
 use crate::Address;
 use crate::frame::{self, invalid};
 use crate::identity::Identity;
-use crate::log::Complaints;
+use crate::log::{self, Complaints};
 use crate::net::Connection;
 use crate::socket::GiveUp;
 use crate::tls::{self, Tls};
@@ -69,25 +73,32 @@ pub struct Member {
 impl Member {
     /// Answers the calls on a connection until it ends.
     pub fn answer(&self, connection: &mut Connection, service: &Service) -> io::Result<()> {
-        self.answer_as(None, connection, service, |_| ())
+        self.answer_as(None, None, connection, &service.clone().into(), |_| ())
     }
 
     /// Like [`answer`](Self::answer), but if `identity` is given, the handshake also checks that neither server has
-    /// lost its data. Calls `hear` with the caller's server number before handling each request.
+    /// lost its data. Calls `hear` with the caller's server number before handling each request. Passes a client on to
+    /// `gate`.
     pub(crate) fn answer_as(
         &self,
         identity: Option<&Identity>,
+        gate: Option<&Gate>,
         connection: &mut Connection,
-        service: &Service,
+        service: &OnceLock<Service>,
         hear: impl Fn(usize),
     ) -> io::Result<()> {
-        let caller = hello::welcome(self, identity, connection)?;
+        let hello = hello::read(connection)?;
+        if let (hello::CLIENT, Some(gate)) = (hello.0, gate) {
+            return gate.answer(self, &hello.1, connection, service);
+        }
+        let caller = hello::welcome(self, identity, hello, connection)?;
         connection.get_mut().socket().set_idle_limit(Some(IDLE))?;
         loop {
             let mut body = Vec::new();
             let number = frame::read(connection, self.max_message, &mut body)?;
             hear(caller);
             let (method, request) = split(&body)?;
+            let Some(service) = service.get() else { return Ok(()) };
             let reply = dispatch(service, method, request).map_err(invalid)?;
             drop(body);
             frame::send(connection.get_mut(), number, &[&reply])?;
@@ -128,7 +139,12 @@ pub struct Peer {
     idle: Mutex<Vec<(Connection, u64, Instant)>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
     back_off: Mutex<Option<(Instant, Duration)>>,
+    /// Whether the caller is a client, and not a server.
+    is_client: bool,
     complaints: Complaints,
+    /// Whether a failure has been logged since the last reply.
+    has_complained: AtomicBool,
+    snapshots: Complaints,
 }
 
 impl Peer {
@@ -146,7 +162,10 @@ impl Peer {
             last_waits,
             idle,
             back_off,
+            is_client: false,
             complaints,
+            has_complained: AtomicBool::new(false),
+            snapshots: Complaints::default(),
         }
     }
 
@@ -162,6 +181,9 @@ impl Peer {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
         let connect = || self.address.connect_unless(tls, self.timeout, give_up);
+        if self.is_client {
+            return hello::greet_as_client(&self.member, self.to, connect()?);
+        }
         hello::greet(&self.member, self.identity.as_deref(), self.to, connect)
     }
 
@@ -201,6 +223,10 @@ impl Peer {
             return Err(invalid(format!("{method} exceeds the limit of {limit} bytes: {advice}")));
         }
         let (mut connection, last) = self.take(give_up)?;
+        // The line quotes the method, so it is true even of a call that only has a similar name.
+        if !self.is_client && (method.contains("Snap") || method.contains("snap")) {
+            self.snapshots.log(format!("sends {method} to S{} ({} bytes)", self.to, request.len()));
+        }
         let class = (method.to_owned(), size.ilog2());
         let last_wait = Arc::clone(self.last_waits.lock().entry(class).or_default());
         let turn = last_wait.turn.try_lock();
@@ -220,8 +246,25 @@ impl Peer {
             // The rest of this request would compete with its retry.
             connection.get_mut().socket().discard_unsent();
         }
-        if answered? != number {
-            return Err(invalid("received a reply to a different call"));
+        match answered {
+            Ok(answered) if answered == number => {}
+            Ok(gate::REFUSED) if self.is_client => {
+                return Err(io::Error::other(gate::Refused(
+                    String::from_utf8_lossy(&reply).into(),
+                )));
+            }
+            Ok(_) => return Err(invalid("received a reply to a different call")),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                let seconds = timeout.as_secs_f32();
+                return Err(io::Error::other(format!(
+                    "connected, but no reply to {method} within {seconds:.1} s"
+                )));
+            }
+            Err(error) => return Err(error),
+        }
+        if self.has_complained.swap(false, Relaxed) {
+            log::warn(&format!("calls S{} at {}: it answers again", self.to, self.address));
+            self.complaints.allow_repeats();
         }
         self.idle.lock().push((connection, number, Instant::now()));
         Ok(reply)
@@ -234,19 +277,32 @@ impl Peer {
         request: &[u8],
         give_up: Option<&GiveUp>,
     ) -> Result<Vec<u8>, NoReply> {
-        self.exchange(method, request, give_up).map_err(|error| {
-            // Drop the idle connections too. If the server's machine has rebooted, each of them would fail another
-            // call.
-            self.idle.lock().clear();
-            let why = match error.kind() {
-                ErrorKind::InvalidData => error.to_string(),
-                _ => "no reply".to_owned(),
-            };
-            self.complaints.log(format!("calls S{} at {}: {why}", self.to, self.address));
-            // Sleep briefly, so that a caller that retries at once does not spin.
-            std::thread::sleep(BACK_OFF_MIN);
-            NoReply
-        })
+        self.exchange(method, request, give_up).map_err(|error| self.fail(&error, give_up))
+    }
+
+    fn fail(&self, error: &io::Error, give_up: Option<&GiveUp>) -> NoReply {
+        // Drop the idle connections too. If the server's machine has rebooted, each of them would fail another call.
+        self.idle.lock().clear();
+        // A call that was cancelled, or not sent because of the backoff, says nothing about the server.
+        let is_news = error.kind() != ErrorKind::NotConnected && !give_up.is_some_and(|f| f());
+        let (to, address) = (self.to, &self.address);
+        if is_news && self.complaints.log(format!("calls S{to} at {address}: {}", cause(error))) {
+            self.has_complained.store(true, Relaxed);
+        }
+        // Sleep briefly, so that a caller that retries at once does not spin.
+        std::thread::sleep(BACK_OFF_MIN);
+        NoReply
+    }
+}
+
+/// Describes why a call or a handshake failed.
+pub(crate) fn cause(error: &io::Error) -> String {
+    use ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof, WouldBlock};
+    match error.kind() {
+        BrokenPipe | ConnectionReset | UnexpectedEof => "the connection was closed".to_owned(),
+        WouldBlock => "no reply to the handshake".to_owned(),
+        ErrorKind::ConnectionRefused => "connection refused".to_owned(),
+        _ => error.to_string(),
     }
 }
 

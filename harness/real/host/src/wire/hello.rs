@@ -1,9 +1,10 @@
-//! The handshake that opens each connection between two servers.
+//! The handshake that opens each connection to a server.
 //!
 //! | version | the caller sends | the server answers |
 //! | --- | --- | --- |
 //! | 1 | [`Hello`] | an empty frame to accept, or the reason for refusing |
 //! | 2 | [`Hello`] and [`Introduction`] | the ID of its data folder, or a [`Refusal`] |
+//! | 3, for clients | [`Hello`], whose `from` is ignored | as in version 1 |
 //!
 //! A caller falls back to version 1 if the server supports nothing newer, which allows rolling upgrades.
 
@@ -19,6 +20,7 @@ use crate::net::Connection;
 
 pub(super) const PLAIN: u64 = 1;
 const INTRODUCED: u64 = 2;
+pub(super) const CLIENT: u64 = 3;
 
 /// The size limit for handshake messages, which are read before the caller is identified.
 pub(super) const MAX_HELLO: usize = 1024;
@@ -30,6 +32,23 @@ struct Hello {
     size: usize,
     from: usize,
     to: usize,
+}
+
+impl Hello {
+    /// Checks that the caller has reached the server that it wants. A server that has joined later does not know the
+    /// initial cluster size, and reports 0.
+    fn check(&self, member: &Member, may_have_joined: bool) -> Result<(), String> {
+        let &Hello { ref cluster, size, to, .. } = self;
+        if *cluster != member.cluster {
+            Err(format!("the caller belongs to cluster {cluster:?}, not {:?}", member.cluster))
+        } else if size != member.size && !(may_have_joined && (size == 0 || member.size == 0)) {
+            Err(format!("the caller knows {size} servers, not {}", member.size))
+        } else if to != member.me {
+            Err(format!("the caller wants S{to}, but has reached S{}", member.me))
+        } else {
+            Ok(())
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -70,12 +89,11 @@ pub(super) fn greet(
     connect: impl Fn() -> io::Result<Connection>,
 ) -> io::Result<Connection> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: member.me, to };
-    let mut answer = Vec::new();
-    let mut exchange = |version, request: Vec<u8>| -> io::Result<_> {
+    let exchange = |version, request: Vec<u8>| -> io::Result<_> {
         let mut connection = connect()?;
         frame::send(connection.get_mut(), version, &[&request])?;
-        let version = frame::read(&mut connection, MAX_HELLO, &mut answer).map_err(stranger)?;
-        Ok((connection, version, std::mem::take(&mut answer)))
+        let (version, answer) = read(&mut connection)?;
+        Ok((connection, version, answer))
     };
     if let Some(identity) = identity {
         let (is_extended, expected) = (identity.is_extended, identity.of(to));
@@ -95,21 +113,52 @@ pub(super) fn greet(
         }
     }
     let (connection, _, refusal) = exchange(PLAIN, labgob::to_bytes(&hello))?;
-    if refusal.is_empty() {
-        Ok(connection)
-    } else {
-        Err(invalid(String::from_utf8_lossy(&refusal)))
-    }
+    unless_refused(connection, &refusal)
+}
+
+/// Performs a client's side of the handshake.
+pub(super) fn greet_as_client(
+    member: &Member,
+    to: usize,
+    mut connection: Connection,
+) -> io::Result<Connection> {
+    let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: 0, to };
+    frame::send(connection.get_mut(), CLIENT, &[&labgob::to_bytes(&hello)])?;
+    let (_, refusal) = read(&mut connection)?;
+    unless_refused(connection, &refusal)
+}
+
+fn unless_refused(connection: Connection, refusal: &[u8]) -> io::Result<Connection> {
+    if refusal.is_empty() { Ok(connection) } else { Err(invalid(String::from_utf8_lossy(refusal))) }
+}
+
+/// Reads a handshake message, and returns its version and body.
+pub(super) fn read(connection: &mut Connection) -> io::Result<(u64, Vec<u8>)> {
+    let mut body = Vec::new();
+    Ok((frame::read(connection, MAX_HELLO, &mut body).map_err(stranger)?, body))
+}
+
+/// Answers a client's handshake. `offer` is what a valid client gets, or the reason for refusing it anyway.
+pub(super) fn welcome_client<T>(
+    member: &Member,
+    body: &[u8],
+    connection: &mut Connection,
+    offer: Result<T, String>,
+) -> io::Result<T> {
+    let hello: Hello = labgob::from_bytes(body).map_err(invalid)?;
+    let verdict = hello.check(member, false).and(offer);
+    let refusal = verdict.as_ref().err().map_or("", String::as_str);
+    frame::send(connection.get_mut(), CLIENT, &[refusal.as_bytes()])?;
+    verdict.map_err(invalid)
 }
 
 /// Performs the server's side of the handshake, and returns the caller's number.
 pub(super) fn welcome(
     member: &Member,
     identity: Option<&Identity>,
+    (version, body): (u64, Vec<u8>),
     connection: &mut Connection,
 ) -> io::Result<usize> {
-    let mut body = Vec::new();
-    let version = frame::read(connection, MAX_HELLO, &mut body).map_err(stranger)?;
     let verdict = admit(member, identity, version, &body, |from| connection.get_ref().may_be(from));
     if let (INTRODUCED, Some(identity)) = (version, identity) {
         let answer = labgob::to_bytes(&verdict.clone().map(|_| identity.id));
@@ -137,27 +186,17 @@ pub(super) fn admit(
     if version != PLAIN && version != INTRODUCED {
         return refuse(format!("the caller has protocol version {version}, not 1 or 2"));
     }
-    let (Hello { cluster, size, from, to }, introduction) = decode(version, body)
+    let (hello, introduction) = decode(version, body)
         .map_err(|error| Refusal::Other(format!("invalid handshake: {error}")))?;
     let is_extended = identity.is_some_and(|identity| identity.is_extended);
-    if cluster != member.cluster {
-        return refuse(format!(
-            "the caller belongs to cluster {cluster:?}, not {:?}",
-            member.cluster
-        ));
-    }
-    if introduction.as_ref().is_some_and(|caller| caller.is_extended) != is_extended {
+    let caller_is_extended = introduction.as_ref().is_some_and(|caller| caller.is_extended);
+    hello.check(member, is_extended || caller_is_extended).map_err(Refusal::Other)?;
+    let from = hello.from;
+    if caller_is_extended != is_extended {
         let [with, without] = if is_extended { [member.me, from] } else { [from, member.me] };
         return refuse(format!(
             "S{with} uses the extensions of Lab 6, but S{without} does not: see `raftd serve --help`"
         ));
-    }
-    // A server that joined later does not know the initial cluster size, and reports 0.
-    if size != member.size && !(is_extended && (size == 0 || member.size == 0)) {
-        return refuse(format!("the caller knows {size} servers, not {}", member.size));
-    }
-    if to != member.me {
-        return refuse(format!("the caller wants S{to}, but has reached S{}", member.me));
     }
     let count = if is_extended { member.size.max(crate::peers::POOL) } else { member.size };
     if from >= count || !may_be(from) {

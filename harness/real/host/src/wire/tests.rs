@@ -110,7 +110,7 @@ fn a_call_does_not_time_out_while_its_request_is_being_received() {
     const SIZE: usize = 3 << 20;
     let large = |me| Member { max_message: 2 * SIZE, ..member(me) };
     let answer = move |connection: &mut Connection| {
-        hello::welcome(&large(0), None, connection)?;
+        hello::welcome(&large(0), None, hello::read(connection)?, connection)?;
         for _ in 0..SIZE >> 16 {
             thread::sleep(Duration::from_millis(50));
             connection.read_exact(&mut vec![0; 1 << 16])?;

@@ -1,0 +1,133 @@
+//! Calls from client programs. They use the servers' port and frames, but a separate handshake, and reach only the
+//! methods that are open to them.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::{fmt, io};
+
+use labrpc::harness::dispatch;
+use labrpc::{NoReply, Service};
+use parking_lot::RwLock;
+
+use super::{IDLE, Member, Peer, hello, split};
+use crate::frame::{self, invalid};
+use crate::net::{Connection, MAX_CONNECTIONS};
+use crate::resp::MAX_COMMAND;
+
+/// The frame number of a reply that holds the reason for refusing a request. Calls are numbered from 1.
+pub(super) const REFUSED: u64 = 0;
+
+/// The other connections are reserved for servers.
+const MAX_CLIENTS: usize = MAX_CONNECTIONS / 2;
+
+/// Returns the size limit of a client's request, which leaves room for a server to pass it on.
+fn request_limit(member: &Member) -> usize {
+    MAX_COMMAND.min(member.max_message / 2)
+}
+
+/// The server's side of its clients' connections.
+#[derive(Default)]
+pub struct Gate {
+    methods: Vec<&'static str>,
+    clients: AtomicUsize,
+    /// Held for reading while a request is in progress.
+    open: RwLock<()>,
+}
+
+impl Gate {
+    /// Lets clients call these methods.
+    pub fn new(methods: Vec<&'static str>) -> Gate {
+        Gate { methods, ..Gate::default() }
+    }
+
+    /// Waits briefly for the requests in progress, and exits the process.
+    pub fn stop(&self) -> ! {
+        crate::process::stop(&self.open)
+    }
+
+    pub(super) fn answer(
+        &self,
+        member: &Member,
+        hello: &[u8],
+        connection: &mut Connection,
+        service: &OnceLock<Service>,
+    ) -> io::Result<()> {
+        let service = if self.clients.fetch_add(1, Relaxed) < MAX_CLIENTS {
+            service.get().ok_or_else(|| "the service has not started yet".to_owned())
+        } else {
+            Err(format!("the server has {MAX_CLIENTS} client connections already"))
+        };
+        let result = hello::welcome_client(member, hello, connection, service)
+            .and_then(|service| self.answer_calls(member, connection, service));
+        self.clients.fetch_sub(1, Relaxed);
+        result
+    }
+
+    fn answer_calls(
+        &self,
+        member: &Member,
+        connection: &mut Connection,
+        service: &Service,
+    ) -> io::Result<()> {
+        connection.get_mut().socket().set_idle_limit(Some(IDLE))?;
+        loop {
+            let mut body = Vec::new();
+            let number = frame::read(connection, request_limit(member), &mut body)?;
+            let (method, request) = split(&body)?;
+            let _in_progress = self.open.read();
+            let reply = if self.methods.contains(&method) {
+                dispatch(service, method, request)
+            } else {
+                Err(format!("clients may call only {:?}", self.methods))
+            };
+            let refusal = match reply {
+                Ok(reply) if reply.len() <= member.max_message => {
+                    frame::send(connection.get_mut(), number, &[&reply])?;
+                    continue;
+                }
+                Ok(reply) => format!("its reply of {} bytes exceeds `max_message`", reply.len()),
+                Err(refusal) => refusal,
+            };
+            frame::send(connection.get_mut(), REFUSED, &[refusal.as_bytes()])?;
+            return Err(invalid(refusal));
+        }
+    }
+}
+
+/// Why a server refused a request.
+#[derive(Debug)]
+pub(super) struct Refused(pub(super) String);
+
+impl fmt::Display for Refused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refused {}
+
+#[doc(hidden)]
+impl Peer {
+    /// Makes this the pool of a client.
+    #[must_use]
+    pub fn for_client(self) -> Peer {
+        Peer { is_client: true, ..self }
+    }
+
+    /// Makes a client's call. The outer error is a refusal that a retry would get again.
+    pub fn call_as_client(
+        &self,
+        method: &str,
+        request: &[u8],
+    ) -> Result<Result<Vec<u8>, NoReply>, String> {
+        let (size, limit) = (method.len() + 1 + request.len(), request_limit(&self.member));
+        if size > limit {
+            return Err(format!("the request has {size} bytes, but the limit is {limit}"));
+        }
+        match self.exchange(method, request, None).map_err(io::Error::downcast) {
+            Ok(reply) => Ok(Ok(reply)),
+            Err(Ok(Refused(reason))) => Err(reason),
+            Err(Err(error)) => Ok(Err(self.fail(&error, None))),
+        }
+    }
+}
