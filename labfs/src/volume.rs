@@ -124,6 +124,15 @@ impl Volume {
         Volume(Place::of(node))
     }
 
+    /// Makes an existing directory the volume of the current node, on the real engine.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn mount_directory(path: PathBuf) {
+        labrt::harness_only!("Volume::mount_directory");
+        let root = Root(Some(Arc::new(Directory { path, is_temporary: false })));
+        mounts().places.lock().insert(Node::current().name(), Place::Real(root));
+    }
+
     /// Enables strict mode on every volume in this run: a directory entry is durable only after its
     /// own directory is synced.
     ///
@@ -276,9 +285,12 @@ impl Place {
 
 /// The directory of a real volume; `None` for the paths of the process.
 #[derive(Clone)]
-pub(crate) struct Root(Option<Arc<Temporary>>);
+pub(crate) struct Root(Option<Arc<Directory>>);
 
-struct Temporary(PathBuf);
+struct Directory {
+    path: PathBuf,
+    is_temporary: bool,
+}
 
 impl Root {
     fn temporary() -> Root {
@@ -287,7 +299,7 @@ impl Root {
             let name = format!("labfs-{}-{}", process::id(), NEXT.fetch_add(1, Relaxed));
             let path = env::temp_dir().join(name);
             match fs::create_dir(&path) {
-                Ok(()) => return Root(Some(Arc::new(Temporary(path)))),
+                Ok(()) => return Root(Some(Arc::new(Directory { path, is_temporary: true }))),
                 Err(error) => assert!(path.exists(), "{}: {error}", path.display()),
             }
         }
@@ -297,12 +309,14 @@ impl Root {
         self.0
             .as_ref()
             .filter(|_| path != "")
-            .map_or_else(|| path.to_owned(), |root| Walk::of(path).inside(&root.0))
+            .map_or_else(|| path.to_owned(), |root| Walk::of(path).inside(&root.path))
     }
 }
 
-impl Drop for Temporary {
+impl Drop for Directory {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        if self.is_temporary {
+            let _ = fs::remove_dir_all(&self.path);
+        }
     }
 }

@@ -5,6 +5,8 @@
 )]
 
 mod labelled;
+#[cfg(all(feature = "real", unix))]
+pub mod real;
 #[cfg(feature = "test")]
 pub mod test;
 

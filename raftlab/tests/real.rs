@@ -1,0 +1,191 @@
+//! A service in real processes. Each server is this test binary, running only the test `server`.
+
+#![cfg(unix)]
+#![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests outside a simulation")]
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::process::{Child, Command};
+use std::time::Duration;
+use std::{env, fs};
+
+use labdisk::SnapshotWrite;
+use raftlab::net::{Rpc, Service};
+use raftlab::real::{Cluster, Env};
+use serde::{Deserialize, Serialize};
+
+/// Stores bytes in the persister and in a file, and returns what both held before. Empty bytes make the server exit.
+#[derive(Serialize, Deserialize)]
+struct Swap(Vec<u8>);
+
+impl Rpc for Swap {
+    const METHOD: &'static str = "Swap";
+    type Reply = Vec<u8>;
+}
+
+#[derive(Serialize, Deserialize)]
+struct Internal;
+
+impl Rpc for Internal {
+    const METHOD: &'static str = "Internal";
+    type Reply = ();
+}
+
+fn start(env: Env) -> Service {
+    assert!(env.peers[env.me.0].call(&Internal).is_err());
+    Service::new().on(|Internal| ()).on(move |Swap(bytes)| {
+        if bytes.is_empty() {
+            raftlab::exit();
+        }
+        let file = raftlab::fs::read("/value").unwrap_or_default();
+        let before = [env.persister.read_snapshot(), file].concat();
+        raftlab::fs::write("value", &bytes).unwrap();
+        env.persister.save(Vec::new(), SnapshotWrite::Replace(bytes));
+        before
+    })
+}
+
+/// Serves if `SERVER` is set, and otherwise checks that there is no server 9.
+#[test]
+fn server() {
+    let Ok(me) = env::var("SERVER") else {
+        let error = Processes::new(2, "").cluster.serve(9, &[], start).unwrap_err();
+        return assert_eq!(error.to_string(), "invalid server number 9: expected 0 to 1");
+    };
+    let cluster = Cluster::read("cluster.toml").unwrap();
+    cluster.serve(me.parse().unwrap(), &[Swap::METHOD], start).unwrap();
+}
+
+fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
+    let found = (0..12_000).find_map(|_| {
+        std::thread::sleep(Duration::from_millis(10));
+        attempt()
+    });
+    found.expect("it happens within two minutes")
+}
+
+struct Processes {
+    folder: tempfile::TempDir,
+    cluster: Cluster,
+    addresses: Vec<SocketAddr>,
+}
+
+struct Server(Child, PathBuf);
+
+impl Processes {
+    fn new(servers: usize, settings: &str) -> Processes {
+        let ports: Vec<_> = (0..servers).map(|_| TcpListener::bind("127.0.0.1:0")).collect();
+        let addresses: Vec<_> = ports.iter().flatten().flat_map(TcpListener::local_addr).collect();
+        let servers: Vec<_> = addresses.iter().map(ToString::to_string).collect();
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("cluster.toml");
+        let common = "cluster = 'c'\ndata = '.'\ncall_timeout_ms = 4000";
+        fs::write(&file, format!("{common}\nservers = {servers:?}\n{settings}")).unwrap();
+        Processes { folder, cluster: Cluster::read(file).unwrap(), addresses }
+    }
+
+    fn start(&self, me: usize) -> Server {
+        let log = self.folder.path().join(format!("S{me}.log"));
+        let mut command = Command::new(env::current_exe().unwrap());
+        command.args(["server", "--exact", "--nocapture"]).env("SERVER", me.to_string());
+        let file = fs::File::create(&log).unwrap();
+        command.current_dir(&self.folder).stdout(file.try_clone().unwrap()).stderr(file);
+        Server(command.spawn().unwrap(), log)
+    }
+
+    /// Calls S0 until it replies or refuses.
+    fn call<R: Rpc>(&self, request: R) -> Result<R::Reply, String> {
+        let reply =
+            self.cluster.connect(move |servers| eventually(|| servers[0].call(&request).ok()));
+        reply.map_err(|error| error.to_string())
+    }
+}
+
+impl Server {
+    fn logs(&self, text: &str) {
+        eventually(|| fs::read_to_string(&self.1).unwrap().find(text));
+    }
+
+    fn exits(mut self, code: i32, reason: &str) {
+        let status = eventually(|| self.0.try_wait().unwrap());
+        let log = fs::read_to_string(&self.1).unwrap();
+        assert!(status.code() == Some(code) && log.contains(reason), "{status}: {log}");
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+#[test]
+fn data_survives_and_clients_reach_only_their_methods() {
+    let processes = Processes::new(2, "certs = 'certs'\nmax_message = 200");
+    processes.cluster.create_certs().unwrap();
+    let servers = [0, 1].map(|me| processes.start(me));
+    assert_eq!(processes.call(Swap(vec![1])), Ok(vec![]));
+    drop(servers);
+
+    let server = processes.start(0);
+    let refusal = processes.call(Internal).unwrap_err();
+    assert_eq!(refusal, r#"cannot call Internal: clients may call only ["Swap"]"#);
+    assert!(processes.call(Swap(vec![0; 100])).unwrap_err().ends_with("the limit is 100"));
+    assert_eq!(processes.call(Swap(vec![2])), Ok(vec![1, 1]));
+    Command::new("sh").args(["-c", &format!("kill {}", server.0.id())]).status().unwrap();
+    server.exits(0, "S0 stops");
+
+    fs::remove_dir_all(processes.folder.path().join("S0/files")).unwrap();
+    processes.start(0).exits(101, "S0/files is missing");
+}
+
+#[test]
+fn servers_without_data_cannot_start_over_together() {
+    let processes = Processes::new(3, "");
+    for server in &[0, 1, 2].map(|me| processes.start(me)) {
+        server.logs("serves at");
+    }
+    let emptied = [0, 1].map(|me| {
+        fs::remove_dir_all(processes.folder.path().join(format!("S{me}"))).unwrap();
+        processes.start(me)
+    });
+    emptied[0].logs("waits until every server has seen it; S2");
+    assert!(processes.cluster.connect(|servers| servers[0].call(&Swap(vec![1]))).unwrap().is_err());
+    let _witness = processes.start(2);
+    for server in emptied {
+        server.exits(2, "previously ran with different data");
+    }
+}
+
+#[test]
+fn a_server_says_why_it_ends() {
+    for (bytes, code, reason) in [(vec![1], 2, "cannot save"), (vec![], 1, "called `exit`")] {
+        let processes = Processes::new(1, "");
+        let server = processes.start(0);
+        server.logs("serves at");
+        fs::create_dir(processes.folder.path().join("S0/state.new")).unwrap();
+        assert!(
+            processes.cluster.connect(|servers| servers[0].call(&Swap(bytes))).unwrap().is_err()
+        );
+        server.exits(code, reason);
+    }
+    Processes::new(1, "listen = '0.0.0.0:0'").start(0).exits(101, "needs `certs`");
+}
+
+/// The fixture of wire version 3: a handshake, a call, and a call that is refused.
+#[test]
+fn the_client_protocol_is_stable() {
+    let processes = Processes::new(1, "");
+    let server = processes.start(0);
+    server.logs("serves at");
+    let frames = |frames: [(u64, &[u8]); 3]| {
+        frames.map(|(number, body)| labhost::frame::encode(number, &[body]).unwrap()).concat()
+    };
+    let (mut socket, mut replies) = (TcpStream::connect(processes.addresses[0]).unwrap(), vec![]);
+    socket
+        .write_all(&frames([(3, b"\x01c\x01\0\0"), (1, b"Swap\0\x01x"), (2, b"Internal\0")]))
+        .unwrap();
+    socket.read_to_end(&mut replies).unwrap();
+    assert_eq!(replies, frames([(3, b""), (1, b"\0"), (0, br#"clients may call only ["Swap"]"#)]));
+}
