@@ -40,6 +40,9 @@ impl Rpc for Request {
     type Reply = Option<Output>;
 }
 
+/// The RPCs that a real server accepts from clients. Raft's are only for the other servers.
+pub const CLIENT_METHODS: &[&str] = &[Request::METHOD];
+
 /// The replicated state. A snapshot contains all of it.
 #[derive(Default, Serialize, Deserialize)]
 struct Queue {
