@@ -12,7 +12,7 @@ use crate::{
     calls::Answer,
     content,
     delivery::{Body, Message, Shared},
-    harness::Transport,
+    outbox::Outbox,
     state::Route,
 };
 
@@ -54,7 +54,7 @@ pub struct Link {
     pub(crate) owner: Node,
     pub(crate) route: Arc<Route>,
     /// The transport, such as TCP, that carries calls in place of a simulated network. `None` for a simulated network.
-    pub(crate) transport: Option<Arc<dyn Transport>>,
+    pub(crate) transport: Option<Arc<Outbox>>,
     pub(crate) contact: Arc<Mutex<Contact>>,
 }
 
@@ -146,9 +146,8 @@ impl Link {
         if let Some(network) = self.network.upgrade() {
             let body = encode(&network, message);
             self.dispatch(network, R::METHOD, body, None);
-        } else if let Some(transport) = self.transport.clone() {
-            let bytes = labgob::to_bytes(message);
-            labrt::thread::spawn(move || transport.call(R::METHOD, &bytes));
+        } else if let Some(outbox) = self.transport.clone() {
+            outbox.send(R::METHOD, labgob::to_bytes(message));
         }
     }
 
@@ -184,12 +183,12 @@ impl Link {
 
     #[track_caller]
     fn call_without_network(&self, method: &str, request: &[u8]) -> Option<Answer> {
-        let Some(transport) = &self.transport else {
+        let Some(outbox) = &self.transport else {
             // The test has dropped its network. Sleep, so that a caller that retries does not spin.
             labrt::time::sleep(Duration::from_millis(100));
             return None;
         };
-        transport.call(method, request).ok().map(Answer::Reply)
+        outbox.transport.call(method, request).ok().map(Answer::Reply)
     }
 
     #[track_caller]

@@ -10,6 +10,7 @@ use labrt::node::Node;
 pub use crate::compat::hasten;
 use crate::end::Link;
 pub use crate::late::LateAction;
+use crate::outbox::Outbox;
 use crate::{ClientEnd, Network, NoReply, Outgoing, Service, calls::Answer, delivery::Body};
 
 /// Carries calls to one server in place of the simulated network, for example over TCP.
@@ -27,7 +28,18 @@ pub trait Transport: Send + Sync {
 pub fn client_end(server: &str, transport: Arc<dyn Transport>) -> ClientEnd {
     labrt::harness_only!("labrpc::harness::client_end");
     let end = Network::new().client_end(&Node::current(), server);
-    ClientEnd(Link { network: Weak::new(), transport: Some(transport), ..end.0 })
+    ClientEnd(Link { network: Weak::new(), transport: Some(Outbox::new(transport)), ..end.0 })
+}
+
+/// Waits up to `patience` until the transports of these ends have carried all one-way messages.
+#[doc(hidden)]
+pub fn flush(ends: &[ClientEnd], patience: Duration) {
+    let began = labrt::time::Instant::now();
+    for outbox in ends.iter().filter_map(|end| end.transport.as_ref()) {
+        while !outbox.is_empty() && began.elapsed() < patience {
+            labrt::time::sleep(Duration::from_millis(1));
+        }
+    }
 }
 
 /// Handles an encoded request in the current task, and returns the encoded reply.

@@ -89,6 +89,7 @@ mod late;
 mod message;
 mod network;
 mod order;
+mod outbox;
 mod reply;
 mod service;
 mod state;

@@ -21,6 +21,11 @@ pub mod net {
     pub use crate::labelled::Labelled;
 }
 
+/// What a server's start function gets and returns, in a simulation and in a real process.
+pub mod boot {
+    pub use labdisk::{Env, Persister, Running, ServerId, SnapshotWrite};
+}
+
 /// Random numbers derived from the run's seed.
 pub mod rand {
     pub use ::rand::RngExt;

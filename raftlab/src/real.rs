@@ -3,21 +3,23 @@
 use std::net::SocketAddr;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use std::{fmt, fs};
 
 use anyhow::{Context as _, anyhow, ensure};
-pub use labdisk::{Env, Running};
 use labhost::extended::Start;
 use labhost::process::{self, StopSignal};
 use labhost::{Address, Config, Host, TOPIC, wire};
-use labrpc::harness::{Transport, client_end};
+use labrpc::harness::{Transport, client_end, flush};
 use labrt::node::Node;
 
+use crate::boot::{Env, Running, ServerId};
 use crate::net::{NoReply, Peer};
 
-const REMEDY: &str =
-    "If the folder was moved or is not mounted, put it back. Do not restore an older copy";
+const REMEDY: &str = "If the folder was moved or is not mounted, put it back. Do not restore an older copy. \
+    If the cluster has never served, stop all servers and empty all their folders";
 
 /// The addresses and settings of a cluster, which its servers and clients share.
 #[derive(Debug, Clone)]
@@ -41,6 +43,7 @@ impl Settings {
         let mut settings: Settings = labhost::read_toml(file)?;
         let servers = &settings.servers;
         ensure!(!servers.is_empty(), "`servers` is empty");
+        ensure!(settings.max_message != Some(0), "`max_message` is 0");
         for (server, address) in servers.iter().enumerate() {
             ensure!(!servers[..server].contains(address), "`servers` lists {address} twice");
         }
@@ -108,12 +111,14 @@ impl Cluster {
     /// Runs a client program, which gets a [`Peer`] for each server, and returns its result.
     ///
     /// raftlab's threads, time, random numbers and `Peer`s work only inside `client` and the tasks that it spawns. Those
-    /// tasks end when it returns. A server that cannot be reached causes [`NoReply`], and a warning that says why.
+    /// tasks end when it returns, once its one-way messages have been delivered or have timed out.
+    /// A server that cannot be reached causes [`NoReply`], and a warning that says why.
     ///
     /// # Errors
     ///
     /// Fails if the certificates are missing, or `client` panics. Also stops `client` and fails if it sends a request
     /// that can never succeed, because it is too large, cannot be decoded, or has a method that clients may not call.
+    /// The same happens if a reply exceeds `max_message`, although that request has been executed.
     pub fn connect<T: Send + 'static>(
         &self,
         client: impl FnOnce(Vec<Peer>) -> T + Send + 'static,
@@ -121,13 +126,23 @@ impl Cluster {
         let config = self.0.clone().of_server(0);
         let main = move || {
             let (member, refusal) = (config.member("client")?, Arc::new(OnceLock::new()));
+            let is_over = Arc::new(AtomicBool::new(false));
             let peers = config.servers.iter().enumerate().map(|(to, address)| {
                 let peer =
                     wire::Peer::new(member.clone(), to, address.clone(), config.call_timeout());
-                let route = Route { peer: peer.for_client(), refusal: Arc::clone(&refusal) };
+                let is_over = Arc::clone(&is_over);
+                let give_up = Arc::new(move || is_over.load(Relaxed));
+                let route =
+                    Route { peer: peer.for_client(), give_up, refusal: Arc::clone(&refusal) };
                 client_end(&format!("S{to}"), Arc::new(route))
             });
-            let result = Node::new("client").run(|| client(peers.collect()));
+            let result = Node::new("client").run(|| {
+                let peers: Vec<Peer> = peers.collect();
+                let result = client(peers.clone());
+                flush(&peers, config.call_timeout());
+                result
+            });
+            is_over.store(true, Relaxed);
             match refusal.get() {
                 Some(refusal) => Err(anyhow!("{refusal}")),
                 None => result.ok().context("the client called `exit`"),
@@ -155,34 +170,43 @@ fn run<S: Running>(
 ) -> anyhow::Result<()> {
     let host = Host::open(config, Start::Plain, None, REMEDY)?;
     let files = config.data.join("files");
-    if host.strangers().count() == config.servers.len() - 1 {
+    let marker = config.data.join("has-files");
+    if !marker.exists() {
         let created =
             fs::create_dir_all(&files).and_then(|()| fs::File::open(&config.data)?.sync_all());
-        created.with_context(|| files.display().to_string())?;
+        created
+            .and_then(|()| fs::write(marker, ""))
+            .with_context(|| files.display().to_string())?;
     }
     ensure!(files.is_dir(), "{} is missing. {REMEDY}", files.display());
     labfs::Volume::mount_directory(std::path::absolute(files)?);
 
     let gate = Arc::new(wire::Gate::new(client_methods.to_vec()));
     let address = host.listen(Some(Arc::clone(&gate)))?;
+    let stop = StopSignal::install()?;
+    labrt::thread::spawn(move || {
+        stop.wait();
+        gate.stop()
+    });
     host.meet_everyone();
-    let (me, persister) = (labdisk::ServerId(config.me), Arc::clone(&host.disk));
+    let (me, persister) = (ServerId(config.me), Arc::clone(&host.disk));
     let server = boot(Env { me, node: Node::current(), peers: host.ends(), persister });
     let service = server.service();
     for method in client_methods {
         let is_handled = service.methods().any(|handled| handled == *method);
         ensure!(is_handled, "unknown client method {method:?}: the service has {service:?}");
     }
-    let stop = StopSignal::install()?;
     host.answer_with(service);
     tracing::info!(target: TOPIC, "serves at {address}");
-    stop.wait();
-    gate.stop()
+    loop {
+        labrt::time::sleep(Duration::from_hours(1));
+    }
 }
 
 /// A client's transport to one server.
 struct Route {
     peer: wire::Peer,
+    give_up: Arc<dyn Fn() -> bool + Send + Sync>,
     refusal: Arc<OnceLock<String>>,
 }
 
@@ -190,9 +214,9 @@ impl Transport for Route {
     fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
         // Lets a task end with its client, even if it does nothing but call.
         labrt::thread::yield_now();
-        self.peer.call_as_client(method, request).unwrap_or_else(|reason| {
+        self.peer.call_as_client(method, request, &self.give_up).unwrap_or_else(|reason| {
             // Given `NoReply`, a clerk would retry forever.
-            self.refusal.get_or_init(|| format!("cannot call {method}: {reason}"));
+            self.refusal.get_or_init(|| format!("{method} failed: {reason}"));
             Node::current().kill();
             Err(NoReply)
         })

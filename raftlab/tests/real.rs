@@ -10,9 +10,9 @@ use std::process::{Child, Command};
 use std::time::Duration;
 use std::{env, fs};
 
-use labdisk::SnapshotWrite;
+use raftlab::boot::{Env, SnapshotWrite};
 use raftlab::net::{Rpc, Service};
-use raftlab::real::{Cluster, Env};
+use raftlab::real::Cluster;
 use serde::{Deserialize, Serialize};
 
 /// Stores bytes in the persister and in a file, and returns what both held before. Empty bytes make the server exit.
@@ -32,9 +32,19 @@ impl Rpc for Internal {
     type Reply = ();
 }
 
+/// Creates a file with this name.
+#[derive(Serialize, Deserialize)]
+struct Touch(u8);
+
+impl Rpc for Touch {
+    const METHOD: &'static str = "Touch";
+    type Reply = ();
+}
+
 fn start(env: Env) -> Service {
     assert!(env.peers[env.me.0].call(&Internal).is_err());
-    Service::new().on(|Internal| ()).on(move |Swap(bytes)| {
+    let touch = |Touch(name)| raftlab::fs::write(name.to_string(), "").unwrap();
+    Service::new().on(touch).on(|Internal| ()).on(move |Swap(bytes)| {
         if bytes.is_empty() {
             raftlab::exit();
         }
@@ -54,7 +64,7 @@ fn server() {
         return assert_eq!(error.to_string(), "invalid server number 9: expected 0 to 1");
     };
     let cluster = Cluster::read("cluster.toml").unwrap();
-    cluster.serve(me.parse().unwrap(), &[Swap::METHOD], start).unwrap();
+    cluster.serve(me.parse().unwrap(), &[Swap::METHOD, Touch::METHOD], start).unwrap();
 }
 
 fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
@@ -80,7 +90,7 @@ impl Processes {
         let servers: Vec<_> = addresses.iter().map(ToString::to_string).collect();
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("cluster.toml");
-        let common = "cluster = 'c'\ndata = '.'\ncall_timeout_ms = 4000";
+        let common = "cluster = 'c'\ndata = '.'\ncall_timeout_ms = 10000";
         fs::write(&file, format!("{common}\nservers = {servers:?}\n{settings}")).unwrap();
         Processes { folder, cluster: Cluster::read(file).unwrap(), addresses }
     }
@@ -107,6 +117,11 @@ impl Server {
         eventually(|| fs::read_to_string(&self.1).unwrap().find(text));
     }
 
+    fn stops(self) {
+        Command::new("sh").args(["-c", &format!("kill {}", self.0.id())]).status().unwrap();
+        self.exits(0, "S0 stops");
+    }
+
     fn exits(mut self, code: i32, reason: &str) {
         let status = eventually(|| self.0.try_wait().unwrap());
         let log = fs::read_to_string(&self.1).unwrap();
@@ -130,19 +145,18 @@ fn data_survives_and_clients_reach_only_their_methods() {
 
     let server = processes.start(0);
     let refusal = processes.call(Internal).unwrap_err();
-    assert_eq!(refusal, r#"cannot call Internal: clients may call only ["Swap"]"#);
+    assert_eq!(refusal, r#"Internal failed: clients may call only ["Swap", "Touch"]"#);
     assert!(processes.call(Swap(vec![0; 100])).unwrap_err().ends_with("the limit is 100"));
     assert_eq!(processes.call(Swap(vec![2])), Ok(vec![1, 1]));
-    Command::new("sh").args(["-c", &format!("kill {}", server.0.id())]).status().unwrap();
-    server.exits(0, "S0 stops");
-
-    fs::remove_dir_all(processes.folder.path().join("S0/files")).unwrap();
-    processes.start(0).exits(101, "S0/files is missing");
+    server.stops();
 }
 
 #[test]
 fn servers_without_data_cannot_start_over_together() {
     let processes = Processes::new(3, "");
+    let alone = processes.start(0);
+    alone.logs("waits until");
+    alone.stops();
     for server in &[0, 1, 2].map(|me| processes.start(me)) {
         server.logs("serves at");
     }
@@ -173,6 +187,18 @@ fn a_server_says_why_it_ends() {
     Processes::new(1, "listen = '0.0.0.0:0'").start(0).exits(101, "needs `certs`");
 }
 
+#[test]
+fn one_way_messages_arrive_and_lost_files_are_noticed() {
+    let processes = Processes::new(1, "");
+    let (server, files) = (processes.start(0), processes.folder.path().join("S0/files"));
+    server.logs("serves at");
+    processes.cluster.connect(|servers| (0..100).for_each(|n| servers[0].send(&Touch(n)))).unwrap();
+    server.stops();
+    assert_eq!(fs::read_dir(&files).unwrap().count(), 100);
+    fs::remove_dir_all(files).unwrap();
+    processes.start(0).exits(101, "S0/files is missing");
+}
+
 /// The fixture of wire version 3: a handshake, a call, and a call that is refused.
 #[test]
 fn the_client_protocol_is_stable() {
@@ -187,5 +213,8 @@ fn the_client_protocol_is_stable() {
         .write_all(&frames([(3, b"\x01c\x01\0\0"), (1, b"Swap\0\x01x"), (2, b"Internal\0")]))
         .unwrap();
     socket.read_to_end(&mut replies).unwrap();
-    assert_eq!(replies, frames([(3, b""), (1, b"\0"), (0, br#"clients may call only ["Swap"]"#)]));
+    assert_eq!(
+        replies,
+        frames([(3, b""), (1, b"\0"), (0, br#"clients may call only ["Swap", "Touch"]"#)])
+    );
 }

@@ -80,7 +80,10 @@ impl<A: Clone + Into<Address>> Config<A> {
     /// Returns the settings for connections, with the certificate of `owner`. Fails if an address lacks the TLS that it
     /// needs.
     pub fn member(&self, owner: &str) -> Result<Member> {
-        let tls = self.certs.as_ref().map(|certs| Tls::load(certs, owner)).transpose()?;
+        let tls = self.certs.as_ref().map(|certs| Tls::load(certs, owner)).transpose();
+        let tls = tls.context(
+            "cannot load `certs`, which `raftd certs` or `Cluster::create_certs` creates",
+        )?;
         for address in &self.servers {
             address.clone().into().ensure_protected(tls.as_ref())?;
         }

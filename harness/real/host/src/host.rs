@@ -49,7 +49,7 @@ impl Host {
         let count = servers.len().max(if identity.is_extended && can_grow { POOL } else { 0 });
         let peers =
             Peers::new(member, Arc::clone(&identity), config.call_timeout(), &servers, count);
-        watch_deliveries(config.report_applied);
+        watch_deliveries(config.report_applied, crc32fast::hash(&disk.contents().1));
         Ok(Host { identity, peers, disk, address })
     }
 
@@ -74,7 +74,7 @@ impl Host {
     }
 
     /// Returns the initial members with which this server has never exchanged data folder IDs.
-    pub fn strangers(&self) -> impl Iterator<Item = (usize, Address)> {
+    fn strangers(&self) -> impl Iterator<Item = (usize, Address)> {
         let Member { size, me, .. } = self.peers.member;
         let strangers = (0..size).filter(move |&peer| peer != me && !self.peers.has_met(peer));
         strangers.filter_map(|peer| Some((peer, self.peers.address(peer)?)))
@@ -143,14 +143,18 @@ fn open_data<A>(
 }
 
 /// Logs the snapshots that Raft delivers to the service, and optionally reports the commands to the supervisor.
-fn watch_deliveries(reports_commands: bool) {
+/// `recovered` is the checksum of the snapshot on disk, which some Rafts deliver at startup.
+fn watch_deliveries(reports_commands: bool, recovered: u32) {
     // A message may pass through several channels.
     let installed = AtomicU64::new(0);
     labrt::sim::tap_real(move |message: &ApplyMsg| match message {
         ApplyMsg::Command { index, command, .. } if reports_commands => {
             Event::Applied(index.0, crc32fast::hash(command)).print();
         }
-        ApplyMsg::Snapshot { index, data, .. } if installed.swap(index.0, Relaxed) != index.0 => {
+        ApplyMsg::Snapshot { index, data, .. }
+            if installed.swap(index.0, Relaxed) != index.0
+                && crc32fast::hash(data) != recovered =>
+        {
             tracing::info!(target: TOPIC, "installs a snapshot up to {index} ({} bytes)", data.len());
         }
         _ => {}

@@ -121,7 +121,7 @@ impl Identity {
         log::exit_with_line(
             2,
             &format!(
-                "error: S{witness} reports that S{me} previously ran with different data than is in {folder}. {advice}"
+                "S{witness} reports that S{me} previously ran with different data than is in {folder}. {advice}"
             ),
         )
     }

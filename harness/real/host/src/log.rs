@@ -69,17 +69,18 @@ impl Listener for Printer {
 pub(crate) fn exit(code: i32, reason: &str) -> ! {
     // Another subscriber might filter or buffer the line.
     if !subscriber_is::<Lines<Printer>>() {
-        exit_with_line(code, &format!("the server {reason}"));
+        exit_with_line(code, reason);
     }
     let _other_threads_wait = std::io::stderr().lock();
     tracing::error!(target: TOPIC, "{reason}");
     std::process::exit(code)
 }
 
-/// Like [`exit`], but writes `line` as it is, without wrapping it.
+/// Like [`exit`], but writes `line` after the program's name, without wrapping it.
 pub(crate) fn exit_with_line(code: i32, line: &str) -> ! {
     let mut log = std::io::stderr().lock();
-    let _ = writeln!(log, "{line}");
+    let program = std::env::args_os().next().map(std::path::PathBuf::from).unwrap_or_default();
+    let _ = writeln!(log, "{}: {line}", program.file_name().unwrap_or_default().display());
     std::process::exit(code)
 }
 

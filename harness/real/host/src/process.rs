@@ -78,8 +78,7 @@ fn exit_on_panic(supervised: bool) {
     }));
 }
 
-/// Handles SIGINT and SIGTERM. Install it as late as possible: until then, these signals kill the process at once, even
-/// if the service hangs during startup.
+/// Handles SIGINT and SIGTERM. Until it is installed, they kill the process at once.
 pub struct StopSignal(Arc<AtomicBool>);
 
 impl StopSignal {

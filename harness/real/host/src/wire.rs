@@ -18,7 +18,7 @@ mod hello;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -142,8 +142,9 @@ pub struct Peer {
     /// Whether the caller is a client, and not a server.
     is_client: bool,
     complaints: Complaints,
-    /// Whether a failure has been logged since the last reply.
+    /// Whether the log says that the server has stopped answering.
     has_complained: AtomicBool,
+    replies: AtomicU64,
     snapshots: Complaints,
 }
 
@@ -165,6 +166,7 @@ impl Peer {
             is_client: false,
             complaints,
             has_complained: AtomicBool::new(false),
+            replies: AtomicU64::new(0),
             snapshots: Complaints::default(),
         }
     }
@@ -262,6 +264,7 @@ impl Peer {
             }
             Err(error) => return Err(error),
         }
+        self.replies.fetch_add(1, Relaxed);
         if self.has_complained.swap(false, Relaxed) {
             log::warn(&format!("calls S{} at {}: it answers again", self.to, self.address));
             self.complaints.allow_repeats();
@@ -277,17 +280,19 @@ impl Peer {
         request: &[u8],
         give_up: Option<&GiveUp>,
     ) -> Result<Vec<u8>, NoReply> {
-        self.exchange(method, request, give_up).map_err(|error| self.fail(&error, give_up))
+        let replies = self.replies.load(Relaxed);
+        self.exchange(method, request, give_up).map_err(|error| self.fail(&error, replies, give_up))
     }
 
-    fn fail(&self, error: &io::Error, give_up: Option<&GiveUp>) -> NoReply {
+    /// Handles the failure of a call, before which the server had sent this many `replies`.
+    fn fail(&self, error: &io::Error, replies: u64, give_up: Option<&GiveUp>) -> NoReply {
         // Drop the idle connections too. If the server's machine has rebooted, each of them would fail another call.
         self.idle.lock().clear();
         // A call that was cancelled, or not sent because of the backoff, says nothing about the server.
         let is_news = error.kind() != ErrorKind::NotConnected && !give_up.is_some_and(|f| f());
         let (to, address) = (self.to, &self.address);
         if is_news && self.complaints.log(format!("calls S{to} at {address}: {}", cause(error))) {
-            self.has_complained.store(true, Relaxed);
+            self.has_complained.fetch_or(self.replies.load(Relaxed) == replies, Relaxed);
         }
         // Sleep briefly, so that a caller that retries at once does not spin.
         std::thread::sleep(BACK_OFF_MIN);

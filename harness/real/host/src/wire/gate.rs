@@ -13,6 +13,7 @@ use super::{IDLE, Member, Peer, hello, split};
 use crate::frame::{self, invalid};
 use crate::net::{Connection, MAX_CONNECTIONS};
 use crate::resp::MAX_COMMAND;
+use crate::socket::GiveUp;
 
 /// The frame number of a reply that holds the reason for refusing a request. Calls are numbered from 1.
 pub(super) const REFUSED: u64 = 0;
@@ -85,7 +86,9 @@ impl Gate {
                     frame::send(connection.get_mut(), number, &[&reply])?;
                     continue;
                 }
-                Ok(reply) => format!("its reply of {} bytes exceeds `max_message`", reply.len()),
+                Ok(reply) => {
+                    format!("it ran, but its reply of {} bytes exceeds `max_message`", reply.len())
+                }
                 Err(refusal) => refusal,
             };
             frame::send(connection.get_mut(), REFUSED, &[refusal.as_bytes()])?;
@@ -119,15 +122,17 @@ impl Peer {
         &self,
         method: &str,
         request: &[u8],
+        give_up: &GiveUp,
     ) -> Result<Result<Vec<u8>, NoReply>, String> {
         let (size, limit) = (method.len() + 1 + request.len(), request_limit(&self.member));
         if size > limit {
             return Err(format!("the request has {size} bytes, but the limit is {limit}"));
         }
-        match self.exchange(method, request, None).map_err(io::Error::downcast) {
+        let replies = self.replies.load(Relaxed);
+        match self.exchange(method, request, Some(give_up)).map_err(io::Error::downcast) {
             Ok(reply) => Ok(Ok(reply)),
             Err(Ok(Refused(reason))) => Err(reason),
-            Err(Err(error)) => Ok(Err(self.fail(&error, None))),
+            Err(Err(error)) => Ok(Err(self.fail(&error, replies, Some(give_up)))),
         }
     }
 }

@@ -124,7 +124,15 @@ pub(super) fn greet_as_client(
 ) -> io::Result<Connection> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: 0, to };
     frame::send(connection.get_mut(), CLIENT, &[&labgob::to_bytes(&hello)])?;
-    let (_, refusal) = read(&mut connection)?;
+    let (_, refusal) = read(&mut connection).map_err(|error| {
+        if member.tls.is_some() || error.kind() == io::ErrorKind::WouldBlock {
+            return error;
+        }
+        io::Error::other(format!(
+            "{}; if the server has `certs`, the client needs them too",
+            super::cause(&error)
+        ))
+    })?;
     unless_refused(connection, &refusal)
 }
 
