@@ -137,6 +137,10 @@ false-positives: RUNS := 1
 false-positives: #: check that timelines report no violations for correct solutions: make false-positives ONLY=3 RUNS=2 SHARD=2/8
 	$(MUTANTS) --runs $(RUNS) false-positives
 
+scenes: RUNS := 30
+scenes: #: count how often scenes reach their decisive moment with correct solutions: make scenes ONLY=4,CX01 RUNS=30 FRESH=word
+	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) scenes
+
 search: RUNS := 10000
 search: #: run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
 	$(MUTANTS) --runs $(RUNS) search

@@ -18,17 +18,10 @@ use crate::mutant::Mutant;
 use crate::runs::Tests;
 use crate::working_copy::now;
 
-/// At this rate, in per cent, a grading of 20 seeds misses a bug once in a thousand times.
-const GOAL: u64 = 30;
+/// At this rate, in per cent, the ten seeds of `cargo test` miss a bug once in a thousand times.
+const GOAL: u64 = 50;
 
-/// Every bug runs this many seeds.
-const FEW: u64 = 10;
-
-/// A bug below the goal fails this many of the first seeds at most once in a hundred times, so it needs no more.
-const CLEAR: u64 = 7;
-
-/// The number of seeds of the other bugs.
-const MANY: u64 = 30;
+const SEEDS: u64 = 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DetectionRate {
@@ -51,19 +44,10 @@ impl DetectionRate {
         let rank = |about: &About| known.iter().position(|test| *test == about.test);
         part.sort_by_key(|about| rank(about).unwrap_or(usize::MAX));
 
-        DetectionRate::count(|numbers| {
-            part.iter().try_fold(numbers, |numbers, about| passing(tests, about, numbers, options))
-        })
-    }
-
-    /// `passing` takes numbers of seeds, and returns those on which the part passes.
-    fn count(passing: impl Fn(Vec<u64>) -> Result<Vec<u64>>) -> Result<DetectionRate> {
-        let passes = passing((0..FEW).collect())?.len() as u64;
-        if FEW - passes >= CLEAR {
-            return Ok(DetectionRate { failures: FEW - passes, seeds: FEW });
-        }
-        let passes = passes + passing((FEW..MANY).collect())?.len() as u64;
-        Ok(DetectionRate { failures: MANY - passes, seeds: MANY })
+        let passes = part.iter().try_fold((0..SEEDS).collect(), |numbers, about| {
+            passing(tests, about, numbers, options)
+        })?;
+        Ok(DetectionRate { failures: SEEDS - passes.len() as u64, seeds: SEEDS })
     }
 
     /// Rounds down.
@@ -116,20 +100,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_borderline_rate_gets_more_seeds() {
-        let one_in = |period: u64| {
-            let passing = |all: Vec<u64>| Ok(all.into_iter().filter(|n| n % period != 0).collect());
-            let detection_rate = DetectionRate::count(passing).unwrap();
-            (detection_rate.to_string(), detection_rate.is_thin())
-        };
-        assert_eq!(one_in(1), ("10 of 10".into(), false));
-        assert_eq!(one_in(3), ("10 of 30".into(), false));
-        assert_eq!(one_in(4), ("8 of 30".into(), true));
-    }
-
-    #[test]
     fn impossible_rates_are_rejected() {
-        assert_eq!("9 of 30".parse::<DetectionRate>().unwrap().percent(), GOAL);
+        assert_eq!("15 of 30".parse::<DetectionRate>().unwrap().percent(), GOAL);
         assert!(
             ["0 of 0", "2 of 1", "9"].iter().all(|text| text.parse::<DetectionRate>().is_err())
         );

@@ -15,8 +15,8 @@
 //!
 //! A buggy solution is *caught* if one of its lab's graded tests fails, without using `view`, on
 //! any of the ten `cargo test` seeds. Testing starts with one seed and adds more only if nothing
-//! fails. The [`detection_rate`] is then measured on 10 fresh seeds, or on 30 if fewer
-//! than 7 of those fail. Correct solutions run on more seeds, and also run the stress tests.
+//! fails. The [`detection_rate`] is then measured on 30 fresh seeds.
+//! Correct solutions run on more seeds, and also run the stress tests.
 //!
 //! Results are cached under a hash of the patch and the relevant sources, so an interrupted run
 //! resumes where it stopped. Buggy solutions that differ only in function bodies share one build
@@ -55,6 +55,7 @@ mod outcome;
 mod overlay;
 mod real;
 mod runs;
+mod scenes;
 mod search;
 mod smoke;
 mod sources;
@@ -164,6 +165,8 @@ enum Command {
     Search,
     /// Check that timelines report no violations for passing runs of correct solutions and third-party Rafts.
     FalsePositives,
+    /// Print how often each scene reaches its decisive moment, and the notes that correct solutions get.
+    Scenes,
     /// Print the CPU time that each testing method needs to find each bug.
     Methods(methods::Comparison),
     /// Run `cargo test real` with `--runs` seeds, and `cargo test from_real` on each failure.
@@ -238,6 +241,21 @@ impl Options {
         self.tests.as_ref().is_none_or(|words| words.split(',').any(|word| test.contains(word)))
     }
 
+    /// Returns the commit that is being measured, or an empty string if it is unknown.
+    fn commit(&self) -> String {
+        let git = |arguments: &[&str]| {
+            let output =
+                std::process::Command::new("git").args(arguments).current_dir(&self.root).output();
+            String::from_utf8(output.ok().filter(|output| output.status.success())?.stdout).ok()
+        };
+        let edits = git(&["status", "--porcelain", "-uall", "*.rs", "*.toml", "*.patch"]);
+        match git(&["rev-parse", "--short=8", "HEAD"]).zip(edits).filter(|_| !self.recorded) {
+            Some((commit, edits)) if edits.is_empty() => commit.trim().to_owned(),
+            Some((commit, _)) => format!("{} with edits", commit.trim()),
+            None => String::new(),
+        }
+    }
+
     fn limit(&self) -> Duration {
         Duration::from_secs(self.limit)
     }
@@ -287,8 +305,10 @@ fn run(options: &Options) -> Result<bool> {
         }
         if options.only.is_empty() {
             // The other commands are about the timelines and the ways of testing of Labs 3 and 4.
-            let is_general =
-                matches!(options.command, Command::Run | Command::Compare | Command::Truth { .. });
+            let is_general = matches!(
+                options.command,
+                Command::Run | Command::Compare | Command::Scenes | Command::Truth { .. }
+            );
             return is_general
                 || options.patches.is_some()
                 || matches!(&*mutant.lab.name, "3" | "4");
@@ -316,6 +336,9 @@ fn run(options: &Options) -> Result<bool> {
             let correct = some("correct servers", Mutant::is_correct)?;
             false_positives::run(options, &correct, &sources)
         }
+        Command::Scenes => {
+            scenes::run(options, &some("correct servers", Mutant::is_correct)?, &sources)
+        }
         Command::Truth { quick } => truth::run(options, &patches()?, &sources, quick),
         Command::Fairness => fairness::run(options, &patches()?, &sources),
         Command::Methods(ref comparison) => comparison.run(options, &patches()?, &sources),
@@ -334,12 +357,12 @@ fn run_tests(
     chosen: &[&Mutant],
     sources: &Sources,
 ) -> Result<bool> {
-    let mut passed = true;
+    let (mut passed, commit) = (true, options.commit());
     for all in all.chunk_by(|a, b| a.lab.mutants == b.lab.mutants) {
         let is_here = |mutant: &&Mutant| all.iter().any(|other| other.id() == mutant.id());
         let chosen: Vec<&Mutant> = chosen.iter().copied().filter(is_here).collect();
         if !chosen.is_empty() {
-            passed &= run_folder(options, all, &chosen, sources)?;
+            passed &= run_folder(options, all, &chosen, sources, &commit)?;
         }
     }
     Ok(passed)
@@ -351,6 +374,7 @@ fn run_folder(
     all: &[Mutant],
     chosen: &[&Mutant],
     sources: &Sources,
+    commit: &str,
 ) -> Result<bool> {
     let home = options.root.join(&all[0].lab.mutants);
     let file = home.join("MATRIX.csv");
@@ -363,7 +387,7 @@ fn run_folder(
     print(&format!("\n{}", table::sums(&rows)));
     if compares {
         let before = matrix::parse(&before).with_context(|| file.display().to_string())?;
-        let now = matrix::parse(&matrix::csv("", all, &rows)?)?;
+        let now = matrix::parse(&matrix::csv("", all, &rows, "")?)?;
         let (worse, notes) = matrix::compare(&before, &now);
         for note in &notes {
             print(&format!("note   {note}\n"));
@@ -376,7 +400,7 @@ fn run_folder(
         return Ok(worse.is_empty() && now.len() == rows.len());
     }
     if options.writes_tables() {
-        let matrix = matrix::csv(&before, all, &rows)?;
+        let matrix = matrix::csv(&before, all, &rows, commit)?;
         write(&file, &matrix)?;
         let mistakes = Mistake::read_all(&home)?;
         write(&home.join("TABLE.md"), &table::markdown(all, &mistakes, &matrix)?)?;

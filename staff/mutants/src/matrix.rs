@@ -5,7 +5,7 @@
 //! tests must not increase. The number of a single test may, because a change to the test makes its seeds lead to
 //! other runs. Commit the new matrix together with a change, so that its cost is visible.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use csv::StringRecord;
@@ -16,15 +16,19 @@ use crate::outcome::{Failed, PatchResult};
 
 /// The columns. Each line is a test that fails a buggy server: `first` is the number of seeds up to the first failure,
 /// and the seconds are those of the runs up to it. `share` is the [`DetectionRate`] of the whole part, on other seeds.
-/// All but the first column are empty for a server that no test fails.
+/// All but the first and last columns are empty for a server that no test fails.
 const COLUMNS: &str =
-    "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds,share";
+    "patch,test,first,failures,runs,seed,verdict,title,virtual_seconds,wall_seconds,share,commit";
+
+/// The index of the last column, which older matrices lack.
+const COMMIT: usize = 11;
 
 /// Formats the matrix. Patches that were not run keep their lines from `before`.
 pub(crate) fn csv(
     before: &str,
     all: &[Mutant],
     rows: &[(&Mutant, &PatchResult)],
+    commit: &str,
 ) -> Result<String> {
     let before: Vec<StringRecord> =
         csv::Reader::from_reader(before.as_bytes()).records().collect::<Result<_, _>>()?;
@@ -40,11 +44,16 @@ pub(crate) fn csv(
             }
             Some(PatchResult::Passed { .. }) => {
                 let cell = |column| if column == "patch" { &*patch } else { "" };
-                vec![COLUMNS.split(',').map(cell).collect()]
+                vec![COLUMNS.split(',').take(COMMIT).map(cell).collect()]
             }
             Some(_) => Vec::new(),
         };
-        lines.iter().try_for_each(|line| writer.write_record(line))?;
+        for mut line in lines {
+            if line.len() == COMMIT {
+                line.push_field(if outcome.is_some() { commit } else { "" });
+            }
+            writer.write_record(&line)?;
+        }
     }
     Ok(String::from_utf8(writer.into_inner()?)?)
 }
@@ -76,9 +85,17 @@ pub(crate) fn parse(text: &str) -> Result<Matrix> {
     Ok(matrix)
 }
 
+/// Returns the commits at which the lines were measured.
+pub(crate) fn commits(text: &str) -> Result<BTreeSet<String>> {
+    let commit = |line: StringRecord| {
+        line.get(COMMIT).filter(|commit| !commit.is_empty()).unwrap_or("unknown").to_owned()
+    };
+    csv::Reader::from_reader(text.as_bytes()).records().map(|line| Ok(commit(line?))).collect()
+}
+
 /// Returns the lines of a buggy server, in their order.
 pub(crate) fn lines_of(text: &str, mutant: &Mutant) -> Result<Vec<Failed>> {
-    let columns: StringRecord = COLUMNS.split(',').collect();
+    let columns: StringRecord = COLUMNS.split(',').take(COMMIT).collect();
     let patch = mutant.id();
     let mut found = Vec::new();
     for line in csv::Reader::from_reader(text.as_bytes()).records() {
@@ -96,7 +113,7 @@ pub(crate) fn detection_rates(text: &str) -> Result<BTreeMap<String, DetectionRa
     for line in csv::Reader::from_reader(text.as_bytes()).records() {
         let line = line?;
         if let Some(detection_rate) =
-            line.iter().next_back().filter(|detection_rate| !detection_rate.is_empty())
+            line.get(COMMIT - 1).filter(|detection_rate| !detection_rate.is_empty())
         {
             detection_rates.insert(line[0].to_owned(), detection_rate.parse()?);
         }
@@ -167,17 +184,20 @@ mod tests {
         let outcome =
             PatchResult::Failed { failed: vec![failed], detection_rate: "9 of 30".parse().ok() };
         let all = [mutant.clone()];
-        let text = csv("", &all, &[(&mutant, &outcome)]).unwrap();
-        let line = "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50,9 of 30\n";
+        let text = csv("", &all, &[(&mutant, &outcome)], "abc").unwrap();
+        let line =
+            "raft_3A::a,4,2,10,0x5eed,safety,\"two, or \"\"more\"\"\",1.2,0.50,9 of 30,abc\n";
         assert!(text.ends_with(line), "{text}");
         assert_eq!(parse(&text).unwrap(), matrix(&[(&mutant.id(), &[("raft_3A::a", 4)])]));
 
         // Patches that were not run keep their lines, and those of deleted patches are removed.
-        let before = format!("{text}R00-gone,raft_3A::a,1,1,10,0x1,safety,\"t\",1.0,1.00,\n");
-        assert_eq!(csv(&before, &all, &[]).unwrap(), text);
+        let before = format!("{text}R00-gone,raft_3A::a,1,1,10,0x1,safety,\"t\",1.0,1.00,,\n");
+        assert_eq!(csv(&before, &all, &[], "def").unwrap(), text);
+        let older = text.replace(",commit", "").replace(",abc", "");
+        assert_eq!(csv(&older, &all, &[], "def").unwrap(), text.replace("abc", ""));
 
         let passed = PatchResult::Passed { seeds: 1000 };
-        let text = csv(&before, &all, &[(&mutant, &passed)]).unwrap();
+        let text = csv(&before, &all, &[(&mutant, &passed)], "abc").unwrap();
         assert_eq!(parse(&text).unwrap(), matrix(&[(&mutant.id(), &[])]));
     }
 

@@ -149,6 +149,19 @@ impl Tests {
         Ok(PatchResult::Passed { seeds: most })
     }
 
+    /// Runs the graded tests of a patch's lab on `--runs` seeds, and returns all records.
+    pub(crate) fn records(&self, mutant: &Mutant, options: &Options) -> Result<Vec<RunRecord>> {
+        let mut names = self.binary.tests(|_| true)?;
+        names.retain(|test| mutant.is_of_its_lab(test) && options.selects(test));
+        ensure!(!names.is_empty(), "no test of its lab is selected");
+        let abouts = process::describe(self.binary.command(), &names)?;
+        let mut tested: Vec<Tested> = abouts.into_iter().map(Tested::new).collect();
+        let deadline = now() + options.limit();
+        self.run(&mut tested, options.runs, options, deadline)?;
+        ensure!(now() < deadline, "out of time");
+        Ok(tested.into_iter().flat_map(|tested| tested.runs).collect())
+    }
+
     /// Runs the tests that concern a hollow solution.
     fn score(&self, mutant: &Mutant, lack: &Lack, options: &Options) -> Result<PatchResult> {
         let mut names = self.binary.tests(|_| true)?;

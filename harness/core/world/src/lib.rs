@@ -43,6 +43,7 @@ pub mod forced;
 pub mod group;
 mod hold_up;
 mod measures;
+mod moments;
 #[doc(hidden)]
 pub mod names;
 #[doc(hidden)]
