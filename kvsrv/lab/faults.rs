@@ -15,9 +15,14 @@ use rand::RngExt as _;
 /// Pauses each of the student's tasks after it releases one lock and before it takes the next. A pause lasts about one
 /// message delay. By the time the task resumes, anything that it read under the first lock may be stale.
 pub(crate) fn interrupt_handlers(world: &World) {
+    interrupt_at(world, Gaps::BetweenLocks("kvsrv/src"));
+}
+
+/// Like [`interrupt_handlers`], at the given points.
+pub(crate) fn interrupt_at(world: &World, gaps: Gaps) {
     let mut rng = world.rng("interruptions");
     let length = move || Some(Duration::from_micros(rng.random_range(0..500)));
-    world.hold_up("tasks", Gaps::BetweenLocks("kvsrv/src"), Box::new(length));
+    world.hold_up("tasks", gaps, Box::new(length));
 }
 
 /// Injects network faults, and disconnects or pauses clients, for two seconds. The seed chooses the faults. Afterwards

@@ -229,7 +229,7 @@ fn generated_runs() {
     let lab = lab("2A", "generated runs").worth(4, &[SHARED, ACCEPTED, REJECTED, RESENT]);
     lab.runs_per_seed(5).virtual_time_only().run(|world| {
         let service = Service::start(world);
-        faults::interrupt_handlers(world);
+        faults::interrupt_at(world, labworld::Gaps::PausePoints("kvsrv/src"));
 
         // One to five clients send gets and puts for about two seconds, with unusual keys, values and versions. The
         // tester pauses a handler whenever it has released a lock and is about to take a lock again.

@@ -49,6 +49,28 @@ pub struct PausePoint {
     pub is_unlock: bool,
 }
 
+impl PausePoint {
+    /// Returns the opening. The start of a task counts as a wake-up at the place where it was spawned.
+    pub fn site(&self) -> Opening {
+        let gap = Gap { after: self.spawned_at, before: self.spawned_at };
+        self.opening.unwrap_or(Opening { gap, is_wakeup: true })
+    }
+}
+
+/// Completes the sentence "the task is paused ...".
+impl std::fmt::Display for PausePoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.opening.map(|opening| opening.gap) {
+            None => write!(f, "after it was spawned at {}", self.spawned_at),
+            Some(Gap { after, .. }) if self.is_unlock => {
+                write!(f, "after it released the lock taken at {after}")
+            }
+            Some(Gap { after, before }) if after == before => write!(f, "before {before}"),
+            Some(Gap { after, before }) => write!(f, "between {after} and {before}"),
+        }
+    }
+}
+
 /// The points at which a hook is called. Each variant includes the ones before it.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
 enum Points {

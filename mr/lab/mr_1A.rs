@@ -106,8 +106,10 @@ fn generated_runs() {
         // The first two ranges give all tasks the same duration, which makes the workers' requests arrive together.
         let [map_ms, reduce_ms] = [(); 2]
             .map(|()| [0..=0, 1000..=1000, 0..=4000, 6000..=8000][rng.random_range(0..4)].clone());
-        // Pause any thread between releasing one lock and acquiring the next, so that other requests run in between.
-        labrt::sim::at_gaps("mr/src", |_| labrt::time::sleep(std::time::Duration::from_millis(1)));
+        // Pause every thread at each of its pause points, so that other requests run in between.
+        labrt::sim::at_every_pause_point("mr/src", |_| {
+            labrt::time::sleep(std::time::Duration::from_millis(1));
+        });
         let plan = Plan::new(world, maps, reduces, rng.random_range(1..=6));
         run(world, Plan { map_ms, reduce_ms, demands: &[LONG_TIMEOUT], ..plan });
     });

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use labrt::node::Node;
-use labrt::place::file_line;
+use labrt::place::with_slashes;
 use labrt::rand::Rng;
-use labrt::sim::{self, Gap, Opening, PausePoint};
+use labrt::sim::{self, Opening, PausePoint};
 use labrt::time;
 use labworld::choices::ScenarioFault;
 use parking_lot::Mutex;
@@ -81,7 +81,7 @@ impl Pauses {
         if std::mem::replace(&mut self.overdue, overdue) != overdue {
             self.sites.iter_mut().for_each(|site| site.recent_visits = 0);
         }
-        let position = self.visit(point.spawned_at, point.opening?);
+        let position = self.visit(point.spawned_at, point.site());
         let Site { opening, visits, recent_visits, .. } = self.sites[position];
         let now = sim::elapsed();
         let is_delivering = self.recent.last().is_some_and(|p| p.delivers_reports && now < p.ends);
@@ -122,13 +122,14 @@ impl Job {
         let rng = self.world.rng("pauses");
         let pauses = Mutex::new(Pauses { rng, sites: Vec::new(), recent: Vec::new(), overdue: 0 });
         let job = Arc::downgrade(self);
-        sim::at_pause_points("mr/src", move |point| {
-            let (Some(job), Some(opening)) = (job.upgrade(), point.opening) else { return };
+        sim::at_every_pause_point("mr/src", move |point| {
+            let Some(job) = job.upgrade() else { return };
             let now = sim::elapsed();
             let is_overdue = |began: &Duration| *began + OVERDUE <= now;
             let overdue = job.faults.lock().began.partition_point(is_overdue);
             let Some(pause) = pauses.lock().draw(point, overdue) else { return };
-            if !job.world.injects(ScenarioFault::HOLD_UP, &describe(opening)) {
+            let what = format!("a thread of {} is paused {point}", Node::current().name());
+            if !job.world.injects(ScenarioFault::HOLD_UP, &with_slashes(&what)) {
                 return;
             }
             job.faults.lock().has_paused = true;
@@ -139,14 +140,5 @@ impl Job {
             drop(job); // a sleeping thread must not keep the job alive
             time::sleep(pause.length);
         });
-    }
-}
-
-fn describe(Opening { gap: Gap { after, before }, is_wakeup }: Opening) -> String {
-    let (server, before) = (Node::current().name(), file_line(before));
-    if is_wakeup {
-        format!("a thread of {server} is paused before {before}")
-    } else {
-        format!("a thread of {server} is paused between {} and {before}", file_line(after))
     }
 }

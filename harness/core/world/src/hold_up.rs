@@ -18,6 +18,9 @@ pub enum Gaps {
     /// Delays a task just before a lock or channel operation in a source file whose path contains the given string. The
     /// task must hold no lock. It is delayed even if it has just woken up or returned from a call into Raft.
     BeforeSteps(&'static str),
+    /// Delays a task at any pause point in such a file: at the task's start, after it releases a lock, and before a lock,
+    /// channel, timer or disk operation.
+    PausePoints(&'static str),
 }
 
 impl World {
@@ -37,6 +40,7 @@ impl World {
     ) {
         let when = match gaps {
             Gaps::BetweenLocks(_) => "between two locks",
+            Gaps::PausePoints(_) => "at their pause points",
             Gaps::BeforeSteps(_) => "while they hold no lock",
         };
         if !self
@@ -51,6 +55,7 @@ impl World {
         };
         match gaps {
             Gaps::BetweenLocks(folder) => sim::at_gaps(folder, move |_| sleep()),
+            Gaps::PausePoints(folder) => sim::at_every_pause_point(folder, move |_| sleep()),
             Gaps::BeforeSteps(folder) => sim::at_gaps_and_wakeups("", move |gap| {
                 if place::is_in(gap.before, folder) {
                     sleep();

@@ -27,8 +27,8 @@ use super::{FaultInjector, Shared};
 /// The longest time that a paused task waits for its server's next message. It spans a few heartbeat intervals.
 const NEXT_MESSAGE: Duration = Duration::from_millis(300);
 
-/// The probability that a trap pauses a task after an unlock. It is low because every task unlocks, and a scene needs
-/// most of them to keep working.
+/// The probability that a trap pauses a task at its start or after an unlock. It is low because every task gets there,
+/// and a scene needs most of them to keep working.
 const TRAPPED_UNLOCKS: f64 = 0.1;
 
 struct Stops {
@@ -152,17 +152,16 @@ fn time_until(deadline: Duration) -> Duration {
 
 impl Stops {
     fn reach(&self, point: PausePoint) {
-        let Some(opening) = point.opening else { return };
         if self.shared.is_over() {
             // Fault injection has ended. Remove the pause hook, because it slows down every lock operation.
             return sim::remove_pause_hook();
         }
-        if let Some((server, release)) = self.is_trapped(opening, point.is_unlock)
+        if let Some((server, release)) = self.is_trapped(point)
             && self.pause(server, point, |deadline| _ = release.recv_timeout(time_until(deadline)))
         {
             return;
         }
-        let Some(mut rng) = self.sites.draw_stop(opening, point.is_unlock) else { return };
+        let Some(mut rng) = self.sites.draw_stop(point.site(), point.is_unlock) else { return };
         let Some(server) = server(&Node::current().name()) else { return };
         self.pause(server, point, |deadline| self.wait_for_changes(server, deadline, &mut rng));
     }
@@ -200,14 +199,15 @@ impl Stops {
 
     /// Decides whether the current trap, if one is set, pauses the running task. If so, returns the task's server and
     /// the channel on which the task must wait.
-    fn is_trapped(&self, opening: Opening, is_unlock: bool) -> Option<(ServerId, Receiver<()>)> {
+    fn is_trapped(&self, point: PausePoint) -> Option<(ServerId, Receiver<()>)> {
+        let (opening, is_unlock) = (point.site(), point.is_unlock);
         let mut trap = self.shared.trap.lock();
         let trap = trap.as_mut().filter(|trap| !trap.passed.contains(&(opening, is_unlock)))?;
         if server(&Node::current().name()) != Some(trap.server) {
             return None;
         }
         trap.passed.push((opening, is_unlock));
-        let probability = if is_unlock {
+        let probability = if is_unlock || point.opening.is_none() {
             TRAPPED_UNLOCKS
         } else if opening.is_wakeup {
             trap.wakeups

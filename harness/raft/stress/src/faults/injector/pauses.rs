@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use labrt::sim::{Gap, PausePoint};
+use labrt::sim::PausePoint;
 use labrt::time::Duration;
 use labrunner::StoppedTask;
 use labtester::checker::Measures;
@@ -36,19 +36,11 @@ impl PauseFaults {
 
     /// Pauses the running task by calling `wait`. Returns `false` instead if shrinking has removed this fault.
     pub(crate) fn pause(&self, server: ServerId, point: PausePoint, wait: impl FnOnce()) -> bool {
-        let place = || match point.opening.map(|opening| opening.gap) {
-            None => format!("after it was spawned at {}", point.spawned_at),
-            Some(Gap { after, .. }) if point.is_unlock => {
-                format!("after it released the lock taken at {after}")
-            }
-            Some(Gap { after, before }) if after == before => format!("before {before}"),
-            Some(Gap { after, before }) => format!("between {after} and {before}"),
-        };
-        let about = || format!("a task of {server}, {}", place());
+        let about = || format!("a task of {server}, {point}");
         if fault::is_dead("StopAtGaps") || !self.choices.fault(Verb::Pause, about) {
             return false;
         }
-        tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: place() });
+        tracing::info!(target: topic::FAULT, "{}", StoppedTask { server, place: point.to_string() });
         self.measures.count("stops-between-locks", 1);
         wait();
         tracing::info!(target: topic::FAULT, "resume a task of {server}");
