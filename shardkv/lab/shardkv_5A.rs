@@ -531,6 +531,7 @@ fn paused_at_every_call() {
 
         // A paused controller loses the reply to its last call, so it must retry when it resumes.
         service.lose_replies_in_pauses(true);
+        generated::pause_tasks(&service);
 
         // Move two shards back and forth between G1 and G2, pausing the controller one RPC later
         // each time. During each pause, requests from an earlier move arrive again, and clerks with

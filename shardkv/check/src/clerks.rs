@@ -29,6 +29,7 @@ pub struct OldClerk {
 pub struct Request {
     service: Sharded,
     task: Begun<()>,
+    began: Duration,
 }
 
 impl Request {
@@ -37,10 +38,17 @@ impl Request {
         self.task.has_ended()
     }
 
-    /// Waits long enough for the operations to finish if nothing blocks them, but does not require
-    /// them to finish.
+    /// Waits until the clerk calls a group, and then long enough for the operations to finish if nothing blocks them.
+    /// Does not require them to finish.
     pub fn give_a_chance(&self) {
         let millis = if self.service.world.is_reliable() { 20 } else { 300 };
+        let (began, client) = (self.began, self.task.client().name());
+        let has_asked = || {
+            let journal = self.service.journal.lock();
+            journal.contacts_since(client, began).iter().any(|contact| contact.group.is_some())
+        };
+        let has_asked = wait_until(Duration::from_secs(1), || self.has_ended() || has_asked());
+        self.service.world.count_moment("a clerk calls a group during a move", has_asked);
         wait_until(Duration::from_millis(millis), || self.has_ended());
     }
 
@@ -119,6 +127,7 @@ impl Sharded {
         let own = clerk.clone();
         Request {
             service: self.clone(),
+            began: sim::elapsed(),
             task: clerk.client().begin(move || action(&service, &own)),
         }
     }

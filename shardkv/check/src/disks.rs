@@ -33,8 +33,8 @@ const ATTEMPTS: usize = 3;
 /// followers, so they get more time.
 const ATTEMPTS_FOR_SOME: usize = 8;
 
-/// How long to wait after reconnecting followers. This is enough for most of them to catch up.
-const TO_CATCH_UP: Duration = Duration::from_millis(300);
+/// The longest wait for a reconnected follower to catch up. Its return may cause an election first.
+const TO_CATCH_UP: Duration = Duration::from_secs(2);
 
 impl Sharded {
     /// Writes to a group until each of its connected servers has saved a new snapshot, and returns `true` if they all
@@ -94,9 +94,17 @@ impl Sharded {
             self.force_snapshot(group);
             self.heal(group);
         }
-        self.world.sleep(TO_CATCH_UP);
         for (group, follower) in away {
-            self.depose_in_favour_of(group, follower);
+            let cluster = self.group(group);
+            let is_level = || {
+                let checker = cluster.checker();
+                checker.ask(|history| {
+                    history.applied.progress(follower) >= Some(history.applied.highest())
+                })
+            };
+            poll(TO_CATCH_UP, IDLE / 100, is_level);
+            let leads = self.depose_in_favour_of(group, follower);
+            self.world.count_moment("a follower that missed a move leads", leads);
             self.leader_of(group);
         }
     }

@@ -41,8 +41,14 @@ const OUTAGE: Duration = Duration::from_secs(3);
 /// but too short for a call to time out.
 const LONGEST_PAUSE: Duration = Duration::from_millis(40);
 
-/// The probability of a pause at each pause point. It is low, so that the budget lasts until the end of a change.
+/// The probability of a pause after an unlock. It is low, so that the budget lasts until the end of a change.
 const PAUSES: f64 = 0.25;
+
+/// The same for a task of a controller, which takes far fewer steps.
+const CONTROLLER_PAUSES: f64 = 0.5;
+
+/// The same for a task that has just started or woken up, as every handler has.
+const WAKEUP_PAUSES: f64 = 0.02;
 
 /// The period over which pauses are budgeted. A server's tasks are paused for at most a tenth of each period, so that a
 /// solution does not miss deadlines just because it locks often.
@@ -58,7 +64,7 @@ const EQUAL_VALUES: f64 = 0.3;
 // another, so each is left out of many changes.
 
 /// The probability that a moving shard gets [`MANY_KEYS`] extra keys. It is low because each key takes a write.
-const LARGE_SHARD: f64 = 0.08;
+const LARGE_SHARD: f64 = 0.12;
 /// The probability that a write to a moving shard loses its reply, and is retried only after the move.
 const STALLED_WRITE: f64 = 0.8;
 /// The probability that the network delays many messages during a configuration change. The delays begin a few RPCs
@@ -73,7 +79,7 @@ const LOST_REPLY: f64 = 0.3;
 /// shards in the same change.
 const ANY_OWNERS: f64 = 0.3;
 /// The probability that a joining group replaces an existing one.
-const REPLACEMENT: f64 = 0.4;
+const REPLACEMENT: f64 = 0.6;
 /// The probability that a controller in 5C is interrupted within its first three calls. Those calls decide which
 /// proposal wins a configuration number.
 const EARLY_INTERRUPTION: f64 = 0.4;
@@ -141,21 +147,26 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
     scenario.service.expect_compaction(Shard(scenario.rng.random_range(0..SHARDS)), incarnations);
 }
 
-/// Injects random pauses into the tasks of controllers and servers, after they release a lock.
-fn pause_tasks(service: &Sharded) {
+/// Injects random pauses into the tasks of controllers and servers.
+#[doc(hidden)]
+pub fn pause_tasks(service: &Sharded) {
     let what =
-        "from now on, the tasks of controllers and servers are held up after they release a lock";
+        "from now on, the tasks of controllers and servers are held up at their pause points";
     if !service.world.injects(ScenarioFault::HOLD_UP, what) {
         return;
     }
     let (mut rng, journal) = (service.world.rng("pauses"), Arc::clone(&service.journal));
     let mut spent = BTreeMap::<_, Duration>::new();
     let length = Mutex::new(move |point: PausePoint| {
-        point.opening.filter(|opening| !opening.is_wakeup)?;
         let node = Node::current().name();
+        let probability = match group_of(&node) {
+            _ if point.site().is_wakeup => WAKEUP_PAUSES,
+            Some(_) => PAUSES,
+            None => CONTROLLER_PAUSES,
+        };
         // Never pause clerks: a writer's put is timed to race with a shard being frozen, and a pause would spoil that
         // timing.
-        if journal.lock().awaited.contains_key(&*node) || !rng.random_bool(PAUSES) {
+        if !rng.random_bool(probability) || journal.lock().awaited.contains_key(&*node) {
             return None;
         }
         let length = rng.random_range(Duration::ZERO..LONGEST_PAUSE);
@@ -364,7 +375,10 @@ impl Scenario {
     /// or superseded. If the controller is killed, the group `away` is down for part of its successor's recovery.
     fn end(&mut self, change: Interrupted, old: &Config, away: Option<GroupId>) {
         match self.fate {
-            Fate::Resumed => change.resume(),
+            Fate::Resumed => {
+                self.resume_without_a_leader(&change);
+                change.resume();
+            }
             Fate::Killed => {
                 let second_pause = self.rng.random_bool(0.4).then(|| self.rng.random_range(1..12));
                 change.kill_and_recover_after(OUTAGE, second_pause, away);
@@ -378,6 +392,25 @@ impl Scenario {
                 self.superseded.push(change.supersede(&rival));
             }
         }
+    }
+
+    /// Lets the paused controller go on while a group of its change elects a leader. The old leader may still accept
+    /// requests, but cannot commit them.
+    fn resume_without_a_leader(&mut self, change: &Interrupted) {
+        let Scenario { service, rng, .. } = self;
+        let step = change.moves.last().expect("every proposal moves a shard");
+        let group = if rng.random() { step.from } else { step.to };
+        let cluster = service.group(group);
+        if !change.was_paused() || cluster.connected().len() < cluster.len() {
+            return;
+        }
+        if group == step.from {
+            return service.restart(group);
+        }
+        let old = service.isolate_leader(group);
+        change.job.iter().for_each(Job::resume);
+        service.await_other_leader(group, old);
+        service.heal(group);
     }
 
     /// Exposes the groups to leftovers from earlier changes (old requests, superseded controllers

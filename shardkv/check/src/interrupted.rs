@@ -24,7 +24,7 @@ const OUTAGE: Duration = Duration::from_secs(35);
 pub struct Interrupted {
     service: Sharded,
     /// The paused controller's call. The methods that end the change take it, and leave `None`.
-    job: Option<Job>,
+    pub(crate) job: Option<Job>,
     was_paused: bool,
     /// The target configuration of the change.
     pub new: Config,
@@ -256,6 +256,7 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
             || -> Vec<OldClerk> { shards.iter().map(|&shard| service.old_clerk(shard)).collect() };
         let mut challengers =
             [std::mem::replace(&mut ahead, old_clerks()), old_clerks(), old_clerks()];
+        let latecomer = (meanwhile == Meanwhile::NewLeader).then(|| service.old_clerk(shards[1]));
 
         let mut change = Interrupted::at_call(service, &service.with_moved(&shards, other), call);
         let was_paused = change.was_paused();
@@ -279,6 +280,10 @@ pub fn at_every_call(service: &Sharded, meanwhile: Meanwhile, mut end: impl FnMu
         }
 
         end(change);
+        // Whoever leads the old owner now must know that the shard has left.
+        if let Some(old) = latecomer {
+            service.begin_read(&old.clerk, shards[1]).expect_end();
+        }
         service.verify_shards(shards.clone());
         service.expect_moved_data_deleted();
         if !was_paused {

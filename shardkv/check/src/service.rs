@@ -302,12 +302,13 @@ impl Sharded {
     }
 
     /// Tries to make `server` the leader of `group`, by dropping the other servers' requests for a while. Meanwhile,
-    /// any calls that the old leader has accepted stay blocked.
-    pub(crate) fn depose_in_favour_of(&self, group: GroupId, server: ServerId) {
+    /// any calls that the old leader has accepted stay blocked. Returns whether `server` leads.
+    pub(crate) fn depose_in_favour_of(&self, group: GroupId, server: ServerId) -> bool {
         let cluster = self.group(group);
         let _mute = cluster.lose_requests_of(&cluster.all_but(&[server]));
         let leads = wait_until(Duration::from_secs(2), || cluster.leads(server));
         self.world.measures().count("chosen-leaders", u64::from(leads));
+        leads
     }
 
     /// Heals a group's partitions, and restarts and reconnects its servers.
@@ -328,7 +329,10 @@ impl Sharded {
     pub fn await_other_leader(&self, group: GroupId, old: ServerId) {
         let cluster = self.group(group);
         let has_other = || cluster.leader_now().is_some_and(|(_, leader)| leader != old);
-        wait_until(Duration::from_secs(3), has_other);
+        self.world.count_moment(
+            "a group replaces its leader",
+            wait_until(Duration::from_secs(3), has_other),
+        );
     }
 
     /// Restarts all servers of the replicated store. Does nothing if the run uses the single-server store.
