@@ -1,7 +1,8 @@
 //! Puts followers in the contexts in which a rule is easily forgotten: after a lost election, after a failed transfer,
 //! and behind the leader's snapshot.
 
-use labstress::generated::pick;
+use labstress::generated::{hurry, pick};
+use labtester::cluster::LinkConditions;
 use labtester::topic;
 use raftapi::ServerId;
 
@@ -30,15 +31,31 @@ impl ExtCluster {
         self.expect_calm();
     }
 
+    /// Ends any partition, and lets `server` be the next to campaign. Keep the result until it has.
+    pub(crate) fn favour(&self, server: ServerId) -> Option<LinkConditions> {
+        if !self.answers_are_calls() {
+            self.heal();
+            return Some(self.lose_requests_of(&self.all_but(&[server])));
+        }
+        // The others must be able to answer. Once no server leads, a clock can jump without breaking a lease.
+        self.link_only(&[]);
+        self.sleep(3 * TIMEOUT);
+        self.heal();
+        if self.leaders().is_empty() {
+            hurry(self, server);
+        }
+        None
+    }
+
     fn lose_election(&self, loser: ServerId, leader: ServerId, cause: Cause) {
         tracing::info!(target: topic::TEST, "{loser} is to campaign, and will then be cut off");
         let term = self.term_of(loser);
-        let mute =
-            (cause == Cause::Timeout).then(|| self.lose_requests_of(&self.all_but(&[loser])));
+        let mute = (cause == Cause::Timeout).then(|| self.favour(loser));
         if cause == Cause::Transfer {
             self.begin_transfer(leader, loser);
         }
-        self.wait_for(3 * TIMEOUT, || (self.term_of(loser) > term).then_some(()));
+        let campaigns = self.wait_for(3 * TIMEOUT, || (self.term_of(loser) > term).then_some(()));
+        self.world().count_moment("a follower campaigns, to lose", campaigns.is_some());
         self.disconnect(loser);
         drop(mute);
         // It misses an entry, so that it cannot win when it returns.

@@ -61,11 +61,9 @@ impl ExtCluster {
     /// Holds back the messages on every link for which `is_held(from, to)` returns `true`.
     ///
     /// Ending this fault does not deliver the messages that it has already held back. They stay delayed, even after all
-    /// of the scenario's faults end, unless the scenario [releases](Self::release) them.
-    pub(crate) fn hold_messages(
-        &self,
-        is_held: impl Fn(ServerId, ServerId) -> bool,
-    ) -> LinkConditions {
+    /// of the scenario's faults end, unless the scenario releases them.
+    #[doc(hidden)]
+    pub fn hold_messages(&self, is_held: impl Fn(ServerId, ServerId) -> bool) -> LinkConditions {
         let links = self.servers().flat_map(|from| self.servers().map(move |to| (from, to)));
         let links = links.filter(|&(from, to)| from != to && is_held(from, to));
         let by = DelayRange { min: LONGEST_CALL, max: LONGEST_CALL };

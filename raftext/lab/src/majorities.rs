@@ -94,7 +94,8 @@ impl ExtCluster {
     ///
     /// This must hold whichever configuration the servers use. A leader needs a majority to be elected and to stay in
     /// office, and that majority can also commit.
-    pub(crate) fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
+    #[doc(hidden)]
+    pub fn expect_to_commit_or_refuse(&self, side: &[ServerId], highest: LogIndex) {
         let began = sim::elapsed();
         let has_committed = || {
             let is_ahead = |server: &ServerId| {

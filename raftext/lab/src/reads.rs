@@ -185,13 +185,15 @@ impl ExtCluster {
     /// command there. As soon as the command is applied, starts a read at each of the other servers. Returns early,
     /// without failing, if no leader is elected or the command is not applied.
     pub fn write_behind(&self, old: ServerId) {
-        let others = self.all_but(&[old]);
-        let Some(new) = self.wait_for_leader(&others, 3 * TIMEOUT) else { return };
-        self.begin_read(new);
-        let Some(id) = self.wait_for(TIMEOUT, || self.propose(new)) else { return };
-        if !self.applied_within(id.index, 1, TIMEOUT) {
-            return;
+        let new = self.wait_for_leader(&self.all_but(&[old]), 3 * TIMEOUT).filter(|&new| {
+            self.begin_read(new);
+            let id = self.wait_for(TIMEOUT, || self.propose(new));
+            id.is_some_and(|id| self.applied_within(id.index, 1, TIMEOUT))
+        });
+        if self.is_majority(&self.all_but(&[old])) {
+            self.world().count_moment("a write commits behind an old leader", new.is_some());
         }
+        let Some(new) = new else { return };
         for server in self.all_but(&[new]) {
             self.begin_read(server);
         }

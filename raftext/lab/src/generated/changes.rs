@@ -80,5 +80,5 @@ fn draw_voters(
     let to_spare = |voters: &Vec<ServerId>| {
         voters.iter().filter(|voter| present.contains(voter)).count() - voters.len() / 2 - 1
     };
-    (0..30).map(|_| other_voters(&current, rng)).filter(is_possible).take(4).min_by_key(to_spare)
+    (0..30).map(|_| other_voters(&current, rng)).filter(is_possible).take(12).min_by_key(to_spare)
 }

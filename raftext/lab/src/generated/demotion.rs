@@ -15,7 +15,10 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
         return;
     }
     let held = cluster.hold_messages(|from, to| from == server || to == server);
-    cluster.begin_transfer(leader, server);
+    cluster.world().count_moment(
+        "a transfer begins before a demotion",
+        cluster.begin_transfer(leader, server),
+    );
     cluster.expect_change_to(&others, &[]);
     drop(held);
 

@@ -100,7 +100,9 @@ fn begin(
             cluster.sleep(IN_TRANSIT);
         }
     }
-    cluster.transfer(leader, target);
+    cluster
+        .world()
+        .count_moment("a futile transfer begins", cluster.begin_transfer(leader, target));
     // If the fault has not been injected yet, this short wait may let some of the transfer's messages through first.
     cluster.sleep(Duration::from_millis(2).mul_f64(rng.random()));
     let (links, state) = early.unwrap_or_else(strike);

@@ -67,9 +67,9 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
 fn inherit(cluster: &ExtCluster, leader: ServerId, side: &[ServerId]) {
     cluster.sleep(IN_TRANSIT);
     cluster.reboot(leader);
-    let mute = cluster.lose_requests_of(&cluster.all_but(&[leader]));
-    cluster.heal();
-    cluster.wait_for_leader(&[leader], 2 * TIMEOUT);
+    let mute = cluster.favour(leader);
+    let leads = cluster.wait_for_leader(&[leader], 2 * TIMEOUT).is_some();
+    cluster.world().count_moment("a leader inherits its own change", leads);
     cluster.split_off(side);
     drop(mute);
 
@@ -92,7 +92,7 @@ fn begin_change(
     rng: &mut Rng,
 ) -> Option<Vec<ServerId>> {
     let old = cluster.configuration();
-    let (voters, side) = (0..100).find_map(|_| {
+    let choices = (0..100).filter_map(|_| {
         let voters = other_voters(&old, rng);
         let side: Vec<_> = cluster
             .servers()
@@ -101,8 +101,16 @@ fn begin_change(
             })
             .collect();
         fits(&old, &configuration(&voters, &[]), &side).then_some((voters, side))
-    })?;
-    cluster.split_off(&side);
-    cluster.change_voters(leader, &voters);
-    Some(side)
+    });
+    // A solution may refuse some changes, such as large ones.
+    let mut choices = choices.peekable();
+    choices.peek()?;
+    let begun = choices.find(|(voters, side)| {
+        cluster.split_off(side);
+        cluster.change_voters(leader, voters)
+    });
+    if !cluster.world().count_moment("a change begins on one side", begun.is_some()) {
+        cluster.heal();
+    }
+    begun.map(|(_, side)| side)
 }

@@ -19,7 +19,10 @@ pub(super) fn play(cluster: &ExtCluster, rng: &mut Rng) {
     for _ in 0..rng.random_range(0..12) {
         cluster.propose(old);
     }
-    requests::change_any(cluster, old, rng);
+    cluster.world().count_moment(
+        "an isolated leader begins a change",
+        requests::change_any(cluster, old, rng),
+    );
     for _ in 0..rng.random_range(1..4) {
         cluster.expect_progress_while("only the old leader is isolated");
     }

@@ -18,7 +18,7 @@ pub(super) fn make_any(cluster: &ExtCluster, leader: ServerId, part: Part, rng: 
         1..3 if part == Part::Transfer => _ = cluster.transfer(leader, anybody),
         1 if part >= Part::Reads => cluster.begin_read(anybody),
         2 if part >= Part::Reads => cluster.begin_read(leader),
-        3..7 if part >= Part::Membership => change_any(cluster, leader, rng),
+        3..7 if part >= Part::Membership => _ = change_any(cluster, leader, rng),
         7 if part == Part::Membership => transfer_and_remove(cluster, leader, anybody, rng),
         _ => _ = cluster.propose(leader),
     }
@@ -41,15 +41,16 @@ fn transfer_and_remove(cluster: &ExtCluster, leader: ServerId, server: ServerId,
 }
 
 /// Asks a leader for a random membership change: adding a learner, removing a learner, or changing the voters.
-pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, rng: &mut Rng) {
+/// Returns whether it accepts.
+pub(super) fn change_any(cluster: &ExtCluster, leader: ServerId, rng: &mut Rng) -> bool {
     let configuration = cluster.configuration();
     let server = ServerId(rng.random_range(0..cluster.len()));
     if !configuration.is_member(server) {
-        cluster.change(leader, &add_learner(server));
+        cluster.change(leader, &add_learner(server))
     } else if configuration.learners.contains(&server) && rng.random_bool(0.2) {
-        cluster.change(leader, &Change::RemoveLearner(server));
+        cluster.change(leader, &Change::RemoveLearner(server))
     } else {
-        cluster.change_voters(leader, &other_voters(&configuration, rng));
+        cluster.change_voters(leader, &other_voters(&configuration, rng))
     }
 }
 

@@ -43,6 +43,7 @@ pub(super) fn play(cluster: &ExtCluster, setting: &Setting, rng: &mut Rng) {
             cluster.heal();
             cluster.wait_for_leader(&all, 2 * TIMEOUT)
         });
+        cluster.world().count_moment("a short-lived leader is elected", leader.is_some());
         let Some(leader) = leader else { continue };
         last = reign(cluster, leader, &last, setting.part, rng);
     }

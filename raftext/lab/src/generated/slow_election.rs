@@ -35,7 +35,17 @@ enum Stage {
 
 pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     use Stage::{Candidacy, Poll, Rivalry, Vacancy, Victory};
-    let stage = pick(rng, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (5, Rivalry)]);
+    // Two candidates of one term can both come close to winning only if their majorities share just one voter.
+    let voters = cluster.voters().len();
+    let rivalry = if voters < 3 {
+        0
+    } else if voters % 2 == 1 {
+        12
+    } else {
+        3
+    };
+    let stage =
+        pick(rng, &[(2, Poll), (2, Candidacy), (1, Vacancy), (3, Victory), (rivalry, Rivalry)]);
     let mut old = cluster.expect_calm();
     if part == Part::Transfer {
         // Transfer leadership away and back first, to check that leftover transfer state does not affect the election.
@@ -45,7 +55,9 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
         old = cluster.expect_calm();
     }
     let held = cluster.hold_messages(|_, _| true);
-    if rng.random_bool(0.4) {
+    // With one more entry, the old leader would refuse a vote that the election needs.
+    let needs_its_vote = voters < 3 || stage == Rivalry && voters < 5;
+    if !needs_its_vote && rng.random_bool(0.4) {
         requests::make_any(cluster, old, part.min(Part::Reads), rng);
     }
     let first = wait_for_call(cluster, &cluster.other_voters(old));
@@ -68,6 +80,7 @@ pub(super) fn play(cluster: &ExtCluster, part: Part, rng: &mut Rng) {
     }
 
     let leader = wait_for_working_leader(cluster, &cluster.all_but(outcast.as_slice()));
+    cluster.world().count_moment("late messages reach a working leader", leader.is_some());
     cluster.release(|_| true);
     match (leader, outcast) {
         (Some(leader), None) => {
@@ -108,7 +121,7 @@ fn advance(
             wait_until_given_up(cluster, old);
         }
         Stage::Victory => {
-            let winner = Campaign::draw(cluster, &cluster.voters(), term, rng);
+            let winner = Campaign::draw(cluster, &cluster.voters(), old, term, rng);
             winner.run_until(Campaign::has_begun);
             if rng.random_bool(0.7) {
                 winner.deliver_requests();
@@ -119,7 +132,7 @@ fn advance(
         }
         Stage::Rivalry => {
             early.run_until(Campaign::has_begun);
-            let winner = Campaign::draw(cluster, &cluster.other_voters(first), term, rng);
+            let winner = Campaign::draw(cluster, &cluster.other_voters(first), old, term, rng);
             // A *quick* run advances the other servers' clocks, so that those servers time out before the server
             // `first` times out again. `share` is the probability of a quick run.
             let share = if part == Part::PreVote { 0.8 } else { 0.5 };
@@ -140,6 +153,10 @@ fn advance(
             } else {
                 wait_until_given_up(cluster, winner.server);
             }
+            let is_rival = cluster.term_of(first) == cluster.term_of(winner.server);
+            cluster
+                .world()
+                .count_moment("a rival's requests reach the former leader of its term", is_rival);
             early.deliver_requests();
             while early.deliver_next() && !early.has_won() {}
         }
@@ -151,17 +168,24 @@ struct Campaign<'a> {
     cluster: &'a ExtCluster,
     server: ServerId,
     term: Term,
-    /// The servers whose replies are delivered to the candidate.
+    /// The servers with which the candidate exchanges messages.
     heard: Vec<ServerId>,
 }
 
 impl<'a> Campaign<'a> {
     /// Picks a random candidate from `among`, and decides whose replies the candidate will receive. It hears either
     /// from just enough servers for a majority, or from every other server in `among`.
-    fn draw(cluster: &'a ExtCluster, among: &[ServerId], term: Term, rng: &mut Rng) -> Self {
+    fn draw(
+        cluster: &'a ExtCluster,
+        among: &[ServerId],
+        old: ServerId,
+        term: Term,
+        rng: &mut Rng,
+    ) -> Self {
         let server = among.choose(rng).copied().unwrap_or(ServerId(0));
         let mut heard: Vec<_> = among.iter().copied().filter(|other| *other != server).collect();
         heard.shuffle(rng);
+        heard.sort_by_key(|voter| *voter == old); // the old leader may have a longer log
         if rng.random_bool(0.7) {
             heard.truncate(cluster.quorum().needed() - 1);
         }
@@ -179,6 +203,15 @@ impl<'a> Campaign<'a> {
     /// Delivers the candidate's messages one by one, until `is_reached` returns `true` or two election timeouts have
     /// passed.
     fn run_until(&self, is_reached: fn(&Self) -> bool) {
+        // Replies would keep the old leader in office.
+        if !self.has_begun() {
+            let is_heard = |server| server == self.server || self.cluster.answers_are_calls();
+            for (_, leader) in
+                self.cluster.leaders().into_iter().filter(|(_, leader)| is_heard(*leader))
+            {
+                wait_until_given_up(self.cluster, leader);
+            }
+        }
         let deadline = sim::elapsed() + 2 * TIMEOUT;
         while !is_reached(self) && sim::elapsed() < deadline {
             if self.deliver_next() {
@@ -191,6 +224,9 @@ impl<'a> Campaign<'a> {
                 self.cluster.wait_for(HEARTBEAT, has_called);
             }
         }
+        self.cluster
+            .world()
+            .count_moment("a slow election reaches its next stage", is_reached(self));
     }
 
     /// Delivers the requests that the candidate has sent, but not their replies.
@@ -201,7 +237,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// Delivers the oldest held message of this campaign, or returns `false` if there is none. A campaign's messages
-    /// are the candidate's requests, and the replies to those requests from the servers in `heard`.
+    /// are the candidate's requests to the servers in `heard`, and their replies.
     fn deliver_next(&self) -> bool {
         let mut is_found = false;
         self.cluster.release(|message| {
@@ -216,11 +252,13 @@ impl<'a> Campaign<'a> {
     }
 
     fn is_request(&self, message: &Outgoing<'_>) -> bool {
-        message.kind == MessageKind::Request && message.from == self.cluster.name_of(self.server)
+        message.kind == MessageKind::Request
+            && message.from == self.cluster.name_of(self.server)
+            && self.heard.iter().any(|voter| message.to == self.cluster.name_of(*voter))
     }
 
     fn is_reply(&self, message: &Outgoing<'_>) -> bool {
-        message.kind == MessageKind::Reply
+        (message.kind == MessageKind::Reply || self.cluster.answers_are_calls())
             && message.to == self.cluster.name_of(self.server)
             && self.heard.iter().any(|voter| message.from == self.cluster.name_of(*voter))
     }

@@ -74,15 +74,20 @@ fn transfers_succeed_under_load() {
 fn a_failed_transfer_ends() {
     lab("6B", "a transfer fails").worth(2, &[FUTILE_TRANSFER]).run(|cluster| {
         // Crash the target. The leader cannot know about the crash yet, so it should accept the transfer. It must
-        // eventually abandon the transfer and accept commands again.
-        let leader = cluster.expect_calm();
-        let target = cluster.after(leader, 1);
-        cluster.crash(target);
-        if cluster.begin_transfer(leader, target) {
-            cluster.witness(FUTILE_TRANSFER);
+        // eventually abandon the transfer and accept commands again, even if the target never gets the last entry.
+        for lags in [false, true] {
+            let leader = cluster.expect_calm();
+            let target = cluster.after(leader, 1);
+            cluster.crash(target);
+            if lags {
+                cluster.propose(leader);
+            }
+            if cluster.begin_transfer(leader, target) {
+                cluster.witness(FUTILE_TRANSFER);
+            }
+            cluster.expect_progress_while("the target of a transfer is down");
+            cluster.reboot(target);
         }
-        cluster.expect_progress_while("the target of a transfer is down");
-        cluster.reboot(target);
 
         // This target can be told to campaign, but its vote requests are lost. The cluster must
         // recover from that too.

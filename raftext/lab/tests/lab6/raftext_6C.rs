@@ -187,6 +187,22 @@ fn followers_answer_fresh_reads() {
         cluster.disconnect(follower);
         cluster.expect_agreement_of(2);
         cluster.expect_read_to_return(follower);
+        cluster.connect(follower);
+
+        // The leader becomes a follower with entries that have been replaced. After a second election, the new leader
+        // has to search for the conflict, but gets no replies. A read must not make the follower apply those entries.
+        let stale = cluster.expect_calm();
+        cluster.disconnect(stale);
+        cluster.propose(stale);
+        cluster.expect_progress_while("only the old leader is isolated");
+        cluster.reboot(cluster.expect_calm());
+        let leader = cluster.expect_calm();
+        let _lost = cluster.lose_replies(stale, leader);
+        cluster.connect(stale);
+        let follows = || cluster.term_of(stale) == cluster.term_of(leader);
+        cluster.world().await_moment("a follower with stale entries reads", TIMEOUT, &follows);
+        let _reads = cluster.keep_reading(stale, HEARTBEAT / 3);
+        cluster.sleep(HEARTBEAT);
     });
 }
 

@@ -186,6 +186,22 @@ fn snapshots_keep_the_configuration() {
         cluster.expect_members_to_follow();
         cluster.expect_to_know_the_members(S[0]);
 
+        // A voter gets a snapshot twice. The copy arrives after a change, and must not bring the old members back.
+        let leader = cluster.expect_calm();
+        let voter = cluster.other_voters(leader)[0];
+        cluster.leave_behind(leader, voter);
+        let duplicate_delay = DelayRange::millis(3000, 3000);
+        cluster.set_conditions(Conditions {
+            duplicate: 1.0,
+            duplicate_delay,
+            ..Conditions::reliable()
+        });
+        cluster.expect_members_to_follow();
+        cluster.set_conditions(Conditions::reliable());
+        cluster.expect_members(&[S[0], S[1], S[3]], &[S[2], S[4]]);
+        cluster.deliver_early(Duration::ZERO);
+        cluster.expect_to_know_the_members(voter);
+
         // After a restart, every server must recover the configuration from its own snapshot.
         for server in cluster.servers() {
             cluster.reboot(server);

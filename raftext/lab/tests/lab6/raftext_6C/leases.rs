@@ -126,7 +126,9 @@ fn voters_respect_the_lease() {
 
             // Drop the leader's messages to `voter` too, until `rival` has won its pre-vote and become a candidate.
             let silence = cluster.lose_messages_on(vec![(old_leader, voter)]);
-            cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
+            let campaigns =
+                cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
+            cluster.world().count_moment("a rival campaigns against a lease", campaigns.is_some());
 
             // While the vote request is in flight, the leader reaches `voter` again, which renews the leader's lease.
             // `voter` must now refuse the vote. Otherwise `rival` could commit during that lease.
@@ -188,6 +190,27 @@ fn a_transfer_ends_the_lease() {
         cluster.begin_transfer(old_leader, cluster.after(old_leader, 1));
         cluster.write_behind(old_leader);
         drop(deaf);
+
+        // Two transfers fail: the first target gets its messages late, and the second never catches up. The first
+        // TimeoutNow arrives only after both have ended.
+        let old_leader = cluster.expect_reading_leader();
+        let [first, second] = [1, 2].map(|steps| cluster.after(old_leader, steps));
+        let held = cluster.hold_messages(|from, to| (from, to) == (old_leader, first));
+        cluster.begin_transfer(old_leader, first);
+        cluster.expect_progress_while("the target of a transfer gets its messages late");
+        drop(held);
+        if cluster.wait_until_applied(first, cluster.highest_applied(), TIMEOUT) {
+            let cut = cluster.cut_between(&[(old_leader, second)]);
+            cluster.propose(old_leader);
+            cluster.begin_transfer(old_leader, second);
+            cluster.wait_for(2 * TIMEOUT, || cluster.propose(old_leader));
+            cluster.sleep(HEARTBEAT / 10);
+            let _isolated = (cut, cluster.cut_between(&[(old_leader, first)]));
+            cluster.deliver_early(Duration::ZERO);
+            cluster.write_behind(old_leader);
+        }
+        cluster.deliver_early(Duration::ZERO);
+        cluster.sleep(HEARTBEAT);
 
         // Now delay the leader's requests to the target by 3 s, so that the transfer appears to fail. The third server
         // keeps replying, but the leader must not trust a lease again. The late TimeoutNow can still arrive at any

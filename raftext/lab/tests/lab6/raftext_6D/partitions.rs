@@ -118,6 +118,7 @@ fn change_on_one_side(
         cluster.expect_no_commit_by_a_minority(leader, &side);
     }
     cluster.expect_no_change_by_a_minority(highest, &side);
+    cluster.expect_to_commit_or_refuse(&side, highest);
 
     // Restart the servers on the leader's side of the partition, so that they use their saved configuration. Then
     // submit a command to the leaders on both sides. A minority must still be unable to commit.
@@ -141,18 +142,26 @@ fn change_on_one_side(
 fn an_overwritten_change_is_forgotten() {
     let lab = lab("6D", "a change is overwritten").worth(2, &[NEW_VOTERS_DECIDE]);
     lab.servers(5).snapshot_every(1).run(|cluster| {
-        for restarts in [false, true] {
+        for (restarts, is_sent) in [(false, false), (true, false), (false, true)] {
             let old_leader = cluster.expect_members(&S[..5], &[]);
             let [companion, removed] = [1, 2].map(|steps| cluster.after(old_leader, steps));
 
             // Stall the leader's service, so that it takes its next snapshot only once the membership change below is
             // in the log. The snapshot ends at an earlier index than the change, so it must not include the change.
-            let stall = cluster.stall_service(old_leader);
+            // In the last round, the leader instead has a snapshot already, and sends it while the change is uncommitted.
+            let stall = (!is_sent).then(|| cluster.stall_service(old_leader));
+            if is_sent {
+                cluster.disconnect(companion);
+            }
             cluster.expect_agreement_of(4);
 
             // The change reaches only one follower, so it cannot be committed.
             cluster.split_off(&[old_leader, companion]);
             cluster.change_voters(old_leader, &cluster.all_but(&[removed]));
+            cluster.connect(companion);
+            let is_level =
+                cluster.wait_until_applied(companion, cluster.highest_applied(), TIMEOUT);
+            cluster.world().count_moment("a follower catches up during a change", is_level);
             cluster.sleep(HEARTBEAT);
             drop(stall);
             cluster.sleep(HEARTBEAT);
@@ -184,7 +193,7 @@ fn an_overwritten_change_is_forgotten() {
 
             // These two servers stored the overwritten change. Transfer the leadership to each in turn, and check that
             // its configuration has five voters again.
-            for server in [old_leader, companion] {
+            for server in if is_sent { [companion, old_leader] } else { [old_leader, companion] } {
                 cluster.expect_to_know_the_members(server);
             }
         }
