@@ -171,6 +171,11 @@ fn one_partition() {
                 let _ = client.put("k", "in the minority", Version(2));
             });
             let get = service.client_of(&minority).begin(|client| drop(client.get("k")));
+            service.await_requests(
+                "requests wait in a minority",
+                old_leader,
+                [&put, &get].map(|task| task.client().name()),
+            );
             world.sleep(Duration::from_secs(1));
             expect_waiting(world, &put, "a put");
             expect_waiting(world, &get, "a get");
@@ -504,6 +509,11 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             let lost: Vec<_> =
                 followers.iter().map(|&from| service.lose_replies(from, old_leader)).collect();
             let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
+            service.await_requests(
+                "a put reaches a deaf leader",
+                old_leader,
+                [put.client().name()],
+            );
             world.sleep(Duration::from_millis(150));
             if !put.has_ended() {
                 world.witness(PUT_OUTLIVES_LEADER);
@@ -529,8 +539,15 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             let rival = client_of_majority(service, &service.all_but(&[old_leader]));
             let _ = rival.put("k", "equal", Version(1));
             rival.expect_get("k", Some(("equal", Version(2))));
+            client.client().reach(service.group(), &[old_leader]);
             let put = client.begin(|client| client.put("k", "equal", Version(1)));
+            service.await_requests(
+                "equal requests reach an old leader",
+                old_leader,
+                [put.client().name()],
+            );
             world.sleep(Duration::from_millis(20));
+            put.client().connect();
             service.heal();
             service.settle();
             let _ = put.wait();

@@ -474,6 +474,23 @@ fn a_call_gets_no_other_operations_output() {
                 counters.expect_all_return(&submits, PATIENCE, when);
                 counters.expect_agreement();
             }
+
+            // Finally, the old leader is elected again while its calls wait, and may itself reuse their indexes.
+            for replacing in [5, 1, 2, 1].repeat(2) {
+                let mut submits = Vec::new();
+                counters.lead_twice(
+                    counters.expect_settled_leader(),
+                    replacing,
+                    &mut |server, count| {
+                        submits.extend(counters.submit_many(server, count));
+                    },
+                );
+                counters.heal();
+                // A call may wait until another entry is applied at its index.
+                counters.expect_agreement();
+                counters.offer(4, 0);
+                counters.expect_all_return(&submits, PATIENCE, "on a connected server");
+            }
         });
     });
 }
@@ -490,8 +507,10 @@ fn replace_by_older_entries(counters: &Counters) -> Vec<Submit> {
     let new_leader = counters.expect_one_leader();
     counters.disconnect(new_leader);
     counters.connect(old_leader);
-    // Give the first leader time to learn that its term is over, then submit an operation to whichever server leads.
-    counters.sleep(Duration::from_millis(300));
+    // Once the first leader has learnt that its term is over, submit an operation to whichever server leads.
+    let state = counters.look(old_leader);
+    let has_learnt = || counters.look(old_leader) != state;
+    counters.world().await_moment("an old leader learns of a newer term", PATIENCE, &has_learnt);
     counters.offer(1, 0);
 
     // The second leader, still isolated, accepts calls for the same indexes. When it reconnects, the first leader's

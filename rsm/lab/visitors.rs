@@ -99,6 +99,7 @@ impl Load for Visitors {
         visitor.task = Some(visitor.client.begin(move |client| {
             let _ = client.put(&key, "unanswered", version); // the linearizability check covers the result
         }));
+        self.service.await_requests("a request arrives, but gets no reply", server, [node.name()]);
         world.sleep(Duration::from_millis(30));
         node.reach(self.service.group(), &[]);
     }

@@ -247,6 +247,7 @@ fn wait_in_a_minority(kv: &KvCluster) -> Waiting {
     // The old leader cannot commit, so it must answer neither a put nor a get. Its value is already stale.
     let put = kv.client_of(&minority).begin(|client| client.put("1", "15"));
     let get = kv.client_of(&minority).begin(|client| drop(client.get("1")));
+    kv.await_requests("requests wait in a minority", old_leader, [put.client(), get.client()]);
     kv.sleep(Duration::from_secs(1));
     kv.expect_under_way(&put, "a put");
     kv.expect_under_way(&get, "a get");
@@ -363,10 +364,10 @@ fn a_candidate_sends_clients_away() {
 #[test]
 fn a_request_gets_no_other_requests_result() {
     lab_4a("a leader that leads again").worth(1, &[LEADS_AGAIN, WRITE_IS_RETRIED]).run_kv(|kv| {
-        // In each of eight rounds, an isolated leader accepts four appends. A second leader overwrites their entries,
-        // and then the first is elected again and applies the replacements. Handlers that still wait at those indexes
-        // must not report success for another request's entry: each append must be in the final value exactly once.
-        // In three more rounds, the replacements are equal operations of another client.
+        // In each of twelve rounds, an isolated leader accepts four appends. A second leader overwrites their entries,
+        // usually with fewer. The first is then elected again, and gets another append. Handlers that still wait must
+        // not report success for another request's entry: each append must be in the final value exactly once.
+        // In six more rounds, the replacements are equal operations of another client, or their duplicates.
         kv.hold_a_retry_during(|| kv.expect_no_answer_of_another_term());
         kv.expect_any_majority_to_serve();
     });

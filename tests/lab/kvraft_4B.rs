@@ -299,8 +299,13 @@ fn servers_crash_under_load() {
     let lab = unreliable_4b("single servers crash under load").worth(1, RESTARTS).servers(5);
 
     // Besides the faults of the other campaigns, single servers crash, some right after answering a client. Each must
-    // restart from its own snapshot, and catch up with the servers that kept going.
-    lab.run_kv(|kv| run(kv, Campaign::of(5).rounds(2).crashes().partitions()));
+    // restart from its own snapshot, and catch up with the servers that kept going. Before that, all servers restart
+    // from snapshots that they took while their tasks were being paused.
+    lab.run_kv(|kv| {
+        kv.use_limits_of_go();
+        kv.restart_after_pauses();
+        run(kv, Campaign::of(5).rounds(2).crashes().partitions());
+    });
 }
 
 /// A server that got its state from a snapshot answers like any other, even if it has led before. Its log stays

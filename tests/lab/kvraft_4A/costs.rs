@@ -38,6 +38,7 @@ fn clients_are_served_soon_after_a_partition() {
 
         // Add a get that has only just begun to wait when the partition ends.
         let late = kv.client_of(&minority).begin(|client| drop(client.get("1")));
+        kv.await_requests("requests wait in a minority", minority[0], [late.client()]);
         kv.sleep(Duration::from_millis(400));
 
         // All three must complete within 1.5 s of the healing. No other client is active, so the old leader cannot

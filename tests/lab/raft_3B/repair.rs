@@ -41,14 +41,14 @@ fn a_follower_that_rejects_entries_still_follows() {
     );
 }
 
-/// If only one of three connected servers has all committed entries, the others cannot win an election, and must not
+/// If only one of four connected servers has all committed entries, the others cannot win an election, and must not
 /// keep that server from winning (Raft 5.4.1).
 #[test]
 fn the_only_server_that_can_win_is_elected() {
     let lab =
-        lab_3b("only one server can win the election").worth(1, &[TWO_LEADERS_COMMIT]).servers(5);
+        lab_3b("only one server can win the election").worth(1, &[TWO_LEADERS_COMMIT]).servers(7);
     lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
-        cluster.expect_agreement_of(5);
+        cluster.expect_agreement_of(7);
 
         // The outcome depends on whose timer runs out first, so repeat the situation many times.
         for _ in 0..24 {
@@ -59,22 +59,22 @@ fn the_only_server_that_can_win_is_elected() {
 
 /// Leaves a bare majority in which only one server is up to date, and expects it to be elected.
 fn only_one_can_win(cluster: &Cluster) {
-    // Two followers miss a committed command.
+    // Three followers miss a committed command.
     let leader = cluster.expect_one_leader();
-    let [_winner, up_to_date, lagging_1, lagging_2] =
-        [1, 2, 3, 4].map(|steps| cluster.after(leader, steps));
-    cluster.disconnect_each(&[lagging_1, lagging_2]);
-    cluster.expect_agreement_of(3);
+    let [up_to_date, lagging] =
+        [[0, 1, 2], [3, 4, 5]].map(|steps| steps.map(|steps| cluster.after(leader, steps)));
+    cluster.disconnect_each(&lagging);
+    cluster.expect_agreement_of(4);
 
     // Bring them back, and take away all but one of the servers that have the command. That server must refuse to vote
-    // for them, and needs both their votes. It must get to campaign and win, however often they campaign.
-    cluster.disconnect_each(&[leader, up_to_date]);
-    cluster.connect_each(&[lagging_1, lagging_2]);
+    // for them, and needs all their votes. It must get to campaign and win, however often they campaign.
+    cluster.disconnect_each(&up_to_date);
+    cluster.connect_each(&lagging);
     cluster.expect_one_leader();
 
     // Reunite the cluster for the next round.
-    cluster.connect_each(&[leader, up_to_date]);
-    cluster.expect_agreement_of(5);
+    cluster.connect_each(&up_to_date);
+    cluster.expect_agreement_of(7);
 }
 
 /// An old leader returns with many entries that no other server has, and receives heartbeats from a new leader that

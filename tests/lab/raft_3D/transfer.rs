@@ -8,8 +8,9 @@ use labtester::choices::ScenarioFault;
 use labtester::cluster::UNRELIABLE;
 use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{ENTRIES_DISCARDED, SNAPSHOT_INSTALLED};
-use labtester::text::span;
-use labtester::{Cluster, Purpose, Resource, takes_snapshot_at};
+use labtester::task::poll;
+use labtester::text::{at, span};
+use labtester::{Cluster, Failure, Purpose, Resource, takes_snapshot_at};
 use raftapi::ServerId;
 
 use super::{
@@ -370,26 +371,58 @@ fn a_snapshot_counts_as_a_heartbeat() {
 
         // A follower falls just behind the leader's snapshot, by a crash or by a disconnection. When it returns, the
         // snapshots that it receives must reset its election timer.
-        for _ in 0..3 {
-            follow_snapshots(cluster, Cluster::crash, restart_and_connect);
-            follow_snapshots(cluster, Cluster::disconnect, Cluster::connect);
+        for steps in [1, 2, 1] {
+            follow_snapshots(cluster, steps, Cluster::crash, restart_and_connect);
+            follow_snapshots(cluster, steps, Cluster::disconnect, Cluster::connect);
         }
     });
+}
+
+/// Checks that a leader keeps calling its other follower while `absent` needs a snapshot.
+fn expect_heartbeats_without(cluster: &Cluster, absent: ServerId) {
+    let Some((term, leader)) = cluster.leader_now() else { return };
+    let other = cluster.all_but(&[leader, absent])[0];
+    cluster.sleep(ELECTION_TIMEOUT / 20);
+
+    // An election would hide the leader's silence.
+    let _mute = cluster.lose_requests_of(&[other]);
+    let (sent, since) = (cluster.bytes_sent(leader, other), sim::elapsed());
+    let is_silent =
+        || cluster.bytes_sent(leader, other) == sent && cluster.look(leader) == Some((term, true));
+    poll(3 * ELECTION_TIMEOUT, ELECTION_TIMEOUT / 50, || !is_silent());
+    if is_silent() {
+        Failure::liveness("a leader sends a follower no heartbeats")
+            .servers([leader, other])
+            .expected("a leader sends heartbeats to every follower, whatever the others need (Raft 5.2)")
+            .observed(format!(
+                "{leader} leads {term}, and {absent} is down. For {}, starting {}, {leader} sent {other} no request",
+                span(3 * ELECTION_TIMEOUT),
+                at(since)
+            ))
+            .hint("whether a follower that needs a snapshot ends or blocks the loop over the followers")
+            .raise();
+    }
 }
 
 /// Makes a follower miss the last entry of a snapshot, and return to a leader that gets none of its replies.
 fn follow_snapshots(
     cluster: &Cluster,
+    steps: usize,
     leave: fn(&Cluster, ServerId),
     come_back: fn(&Cluster, ServerId),
 ) {
     let leader = cluster.expect_settled_leader();
-    let follower = cluster.after(leader, 1);
+    let follower = cluster.after(leader, steps);
 
     // The follower misses the entry that completes the leader's next snapshot.
     while !takes_snapshot_at(leader, agree(cluster, 3).next()) {}
     leave(cluster, follower);
-    agree(cluster, 2);
+    if cluster.is_up(follower) {
+        agree(cluster, 2);
+    } else {
+        agree(cluster, 1);
+        expect_heartbeats_without(cluster, follower);
+    }
 
     // It returns, but its replies are lost, so the leader may keep sending that snapshot instead of heartbeats. The
     // follower must not start an election soon after it has answered one.

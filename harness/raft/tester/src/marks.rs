@@ -1,8 +1,8 @@
 //! Commands that can be recognized inside messages and saved state, whatever format a solution uses.
 //!
 //! Each such command contains a number, its *mark*. A scenario uses marks only to make decisions, such as which message
-//! to delay or which crash to try. No verdict depends on marks, so a solution that compresses its commands is not
-//! penalized.
+//! to delay or which crash to try. No run fails because its marks cannot be recognized, so a solution that compresses
+//! its commands is not penalized.
 
 use labgob::Bytes;
 

@@ -253,6 +253,11 @@ impl Load for Clients {
         }
         worker.is_busy.store(true, Ordering::Relaxed);
         let _ = worker.orders.send(operations);
+        self.kv.await_requests(
+            "a request arrives, but gets no reply",
+            server,
+            [worker.task.client()],
+        );
         self.kv.sleep(Duration::from_millis(30));
         worker.task.reach(&[]);
     }

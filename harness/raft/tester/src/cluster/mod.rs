@@ -398,8 +398,10 @@ impl Cluster {
             return;
         }
         // The run may have ended before the tester had time to work out which RPC carries heartbeats. That is not
-        // caused by the solution's design, so do not report it.
+        // caused by the solution's design, so do not report it. Neither is the confusion that a paused task causes by
+        // sending the first heartbeat after its server has been deposed.
         let is_undecided = self.purposes().has_pending();
+        let is_undecided = is_undecided || self.relaxes_deadlines();
         if !is_undecided && !self.purposes().knows(Purpose::Append) {
             self.not_checked(
                 "that followers start no needless elections: the tester could not tell which RPC \

@@ -7,8 +7,8 @@ use labrt::time::Duration;
 use raftapi::{LogIndex, ServerId, Term};
 
 use super::{PROGRESS, describe};
-use crate::applied::Applied;
 use crate::cluster::Cluster;
+use crate::marks;
 use crate::report::Failure;
 use crate::text::{at, list, seconds, span};
 
@@ -50,15 +50,14 @@ impl Cluster {
     ///
     /// Other entries need not be applied, because a leader cannot commit them without an entry from its own term (Raft
     /// 5.4.2). That includes entries which the leader got only in a snapshot, since Figure 13 does not raise
-    /// `commitIndex`: this method waits for the followers to apply them, but does not fail if they never do.
+    /// `commitIndex`: this method waits for the followers to apply them, but excuses a follower that stores them.
     pub fn expect_quiet_recovery(&self) -> ServerId {
         let _checking = self.recorder().check("recovery without a command");
         let (began, patience) = (sim::elapsed(), PROGRESS + self.repairs());
         loop {
             let states = self.states();
             let is_late = sim::elapsed() >= began + patience;
-            let goal = if is_late { Applied::last_command } else { Applied::delivered };
-            match self.leader_at_rest(&states, goal) {
+            match self.leader_at_rest(&states, is_late) {
                 Ok(leader) => return leader,
                 Err(_) if !is_late => self.sleep(LOOK),
                 Err(unrest) => self.not_at_rest(&unrest, &states, began, patience).raise(),
@@ -66,11 +65,10 @@ impl Cluster {
         }
     }
 
-    /// `goal` returns the index up to which the followers of a leader must have applied the log.
     fn leader_at_rest(
         &self,
         states: &[(ServerId, Term, bool)],
-        goal: fn(&Applied, ServerId) -> LogIndex,
+        is_late: bool,
     ) -> Result<ServerId, Unrest> {
         let leaders = states.iter().filter(|(.., leads)| *leads);
         let &(leader, term, _) =
@@ -78,9 +76,11 @@ impl Cluster {
         if let Some(&(server, ..)) = states.iter().find(|(_, own, _)| *own != term) {
             return Err(Unrest::OtherTerm { server, leader });
         }
+        let saved = |server| self.persister(server).read_raft_state();
+        let disks: Vec<_> = self.servers().filter(|_| is_late).map(saved).collect();
         self.checker().ask(|history| {
             let applied = &history.applied;
-            let index = goal(applied, leader);
+            let index = applied.delivered(leader);
             // A leader may restart and remain leader in the same term. Its snapshot may then cover commands accepted
             // before the restart. Those commands never appear on the new apply channel, so count them as applied.
             let done = applied.known_progress(leader).unwrap_or(applied.highest());
@@ -88,6 +88,9 @@ impl Cluster {
                 return Err(Unrest::Uncommitted { leader, term, index: accepted });
             }
             for &(server, ..) in states {
+                let is_excused = is_late
+                    && !applied.at(index).is_some_and(|command| lacks(&disks, server, command));
+                let index = if is_excused { applied.last_command(leader) } else { index };
                 if let Some(has) = applied.known_progress(server).filter(|has| *has < index) {
                     return Err(Unrest::Behind { server, has, leader, index });
                 }
@@ -162,4 +165,11 @@ impl Cluster {
             None => String::new(),
         }
     }
+}
+
+/// Returns `true` if a server's saved state certainly lacks a command. A solution may encode commands in any way, so this
+/// is known only if another disk shows the command, and it is too long to occur there by chance.
+fn lacks(disks: &[Vec<u8>], server: ServerId, command: &[u8]) -> bool {
+    let has = |disk: &Vec<u8>| marks::contains(disk, command);
+    command.len() >= 3 && !has(&disks[server.0]) && disks.iter().any(has)
 }

@@ -11,6 +11,7 @@
 //! - [`premises`] defines the coverage conditions: events that must occur for a pass to count.
 //! - `scenarios/` contains complete scenarios, and the final checks of the graded tests.
 
+mod arrivals;
 mod campaign;
 mod client;
 mod faults;
@@ -45,7 +46,7 @@ pub use labworld::names::is_client;
 #[doc(hidden)]
 pub use rewrites::rewrites;
 pub use scenarios::Incarnations;
-use sizes::Sizes;
+use {arrivals::Arrivals, sizes::Sizes};
 
 /// A cluster of key/value servers.
 ///
@@ -68,6 +69,7 @@ struct Shared {
     history: Recorder,
     sizes: Arc<Mutex<Sizes>>,
     requests: Arc<AtomicU64>,
+    arrivals: Arc<Arrivals>,
     /// `true` once the scenario has ended and the test's final checks have started.
     scenario_is_over: AtomicBool,
 }
@@ -78,15 +80,18 @@ impl KvCluster {
         let is_kv = matches!(cluster.setup().service, ServiceKind::Kv { .. });
         assert!(is_kv, "`run_kv` needs a test declared with `Lab::kv`");
         let requests = Arc::new(AtomicU64::new(0));
-        let count = Arc::clone(&requests);
+        let arrivals = Arc::new(Arrivals::default());
+        let (count, arrived) = (Arc::clone(&requests), Arc::clone(&arrivals));
         cluster.network().observe(move |event| {
             if event.kind == NetEventKind::RequestSent && is_client(event.from) {
                 count.fetch_add(1, Ordering::Relaxed);
+            } else if event.kind == NetEventKind::RequestDelivered && is_client(event.from) {
+                arrived.on_request(event);
             }
         });
         let sizes = sizes::watch(cluster);
         let (history, scenario_is_over) = (Recorder::default(), AtomicBool::new(false));
-        let shared = Arc::new(Shared { history, sizes, requests, scenario_is_over });
+        let shared = Arc::new(Shared { history, sizes, requests, arrivals, scenario_is_over });
         let kv = KvCluster { cluster: cluster.clone(), shared };
         let checked = kv.clone();
         kv.world().before_failing(move || checked.expect_linearizable());

@@ -9,7 +9,7 @@ use labtester::coverage::Situation;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
-use crate::generated::setting::{Cuts, Payload, pick};
+use crate::generated::setting::{Cuts, Part, Payload, pick};
 use crate::generated::stage::{Stage, TIMEOUT};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -129,6 +129,13 @@ fn go_on_without_it(stage: &mut Stage, others: &[ServerId], extra: Duration, rng
         Payload::Many(count) if !stage.injector.shared.is_over() => count,
         _ => pick(rng, &[(1, 0), (2, 1), (2, 2), (3, 5), (3, 12), (1, 25)]),
     };
+    // The absent server may learn of this operation only from a snapshot, and must still recognize its retry.
+    if stage.setting.part == Part::CompactService
+        && missed >= 5
+        && let Some(leader) = stage.wait_for_leader(others, TIMEOUT)
+    {
+        stage.load.lose_reply(leader, rng);
+    }
     stage.write(others, missed, rng);
     // Restart the others, so that the next leader does not know which entries the absent server lacks.
     if rng.random_bool(0.25) {

@@ -1,11 +1,11 @@
-//! Scenarios in which clients contact deposed leaders, reelected leaders, and candidates that cannot win.
+//! Scenarios in which clients contact deposed leaders, and candidates that cannot win.
 //!
 //! These clients must get correct results, and must not wait long for them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use labrpc::{DelayRange, NetEvent, NetEventKind};
+use labrpc::{DelayRange, NetEventKind};
 use labrt::rand::Rng;
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
@@ -18,7 +18,7 @@ use raftapi::{ApplyMsg, ServerId};
 use rand::RngExt as _;
 
 use crate::cluster::LinkConditions;
-use crate::kv::premises::{CANDIDATE_ASKED, LEADS_AGAIN, OLD_LEADER_ASKED, SERVICE_HELD_UP};
+use crate::kv::premises::{CANDIDATE_ASKED, OLD_LEADER_ASKED, SERVICE_HELD_UP};
 use crate::kv::{Begun, Client, KvCluster};
 use crate::report::Failure;
 use crate::service::Hooks;
@@ -26,10 +26,7 @@ use crate::text::{at, span};
 
 /// The timeout for an operation when the majority may first have to elect a new leader. This leaves time for one
 /// election and little more.
-const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
-
-/// How long to wait for a majority to elect a leader. This is usually enough even if only one of its servers can win.
-const ELECTED_BY_THEN: Duration = Duration::from_secs(3);
+pub(super) const WITH_AN_ELECTION: Duration = Duration::from_secs(5);
 
 /// The longest delay of replies to the old leader. A new leader has usually been elected by then.
 const LATE: Duration = Duration::from_secs(3);
@@ -40,9 +37,6 @@ const LONGEST_KEPT: Duration = Duration::from_secs(2);
 
 /// Half the length of the leader's pause. The pause is centred on the moment when the leader would abandon a request.
 const AROUND: Duration = Duration::from_millis(8);
-
-/// How long a clerk may take to try every server, even if it retries the unreachable ones several times.
-const ONE_TOUR: Duration = Duration::from_secs(3);
 
 /// The time allowed for a get to reach an old leader and be answered.
 const A_MOMENT: Duration = Duration::from_millis(100);
@@ -58,12 +52,18 @@ impl KvCluster {
         let mut client = self.client_with(&ends);
         client.put("candidate", "with the leader");
         client.reach(&[candidate]);
+        let state = self.look(candidate);
+        let began = sim::elapsed();
         self.partition(|server| match server {
             server if server == leader => 1,
             server if server == candidate => 2,
             _ => 0,
         });
-        self.sleep(Duration::from_millis(1500)); // by now it is a candidate
+        // With pre-vote, its calls are the only sign.
+        let campaigns =
+            || self.look(candidate) != state || self.has_called_since(candidate, began + A_MOMENT);
+        self.world().await_moment("an isolated server campaigns", WITH_AN_ELECTION, &campaigns);
+        self.other_leader(leader);
         let append = self.begin_at(candidate, client, CANDIDATE_ASKED, |client| {
             client.append("candidate", ", and past a candidate");
         });
@@ -142,89 +142,6 @@ impl KvCluster {
         }
     }
 
-    /// Checks that a waiting request is not answered with the result of a different entry at the same index.
-    ///
-    /// Disconnects a leader that has requests waiting. A second leader overwrites their entries, and then fails. The
-    /// first server becomes leader again, and applies the new entries while the old requests are still waiting.
-    /// Further rounds send both leaders equal operations, from different clients.
-    pub fn expect_no_answer_of_another_term(&self) {
-        const ROUNDS: usize = 8;
-        let mut pieces = Vec::new();
-        for round in 0..ROUNDS {
-            self.lead_twice(round, &mut pieces);
-        }
-        let value = self.client().get("twice");
-        for piece in pieces {
-            self.expect_once_and_in_order(&value, std::iter::once(piece));
-        }
-        let rng = &mut self.rng("equal operations");
-        self.repeat_at_an_old_leader(|client| client.append("equal", "x"), rng);
-        self.repeat_at_an_old_leader(|client| client.put("equal", "before"), rng);
-        self.repeat_at_an_old_leader(|client| drop(client.get("equal")), rng);
-    }
-
-    /// Lets a new leader execute `operation` and then overwrite its key. Other clients then send the same operation to
-    /// the old leader, which appends it at the same indexes just before it is reconnected.
-    fn repeat_at_an_old_leader(&self, operation: fn(&mut Client), rng: &mut Rng) {
-        let old = self.expect_settled_leader();
-        let minority = self.minority_with(old, rng);
-        let mut writer = self.client().with_promise(2 * WITH_AN_ELECTION);
-        writer.put("equal", "before");
-        let clients: Vec<_> = (0..rng.random_range(1..4)).map(|_| self.client_at(old)).collect();
-        self.split_off(&minority);
-        writer.reach(&self.all_but(&minority));
-        for _ in &clients {
-            operation(&mut writer);
-        }
-        writer.put("equal", "after");
-        let waiting = clients.into_iter().map(|client| client.begin(operation)).collect();
-        self.sleep(Duration::from_millis(20));
-        self.serve_all(waiting);
-        self.client().get("equal");
-    }
-
-    fn lead_twice(&self, round: usize, pieces: &mut Vec<String>) {
-        /// The number of entries that each leader appends. The test needs both leaders to put a request at the same
-        /// index. One entry per leader would not ensure this, as the second leader's entries may start at any index.
-        const ENTRIES: usize = 4;
-        let first = self.expect_settled_leader();
-        self.split_off(&[first]);
-        let Some(second) = self.other_leader(first) else {
-            self.heal();
-            self.settle();
-            return;
-        };
-        let mut append = |to: ServerId, whose: &str| -> Vec<Begun<()>> {
-            let begin = |n| {
-                let piece = format!("{whose}.{round}.{n} ");
-                pieces.push(piece.clone());
-                self.client_of(&[to]).begin(move |client| client.append("twice", &piece))
-            };
-            (0..ENTRIES).map(begin).collect()
-        };
-        let mut waiting = append(first, "first");
-        self.sleep(Duration::from_millis(5));
-        // Cut `first` and `second` off from the rest, so that `second` can send its new entries only to `first`.
-        self.split_off(&[first, second]);
-        waiting.extend(append(second, "second"));
-        self.sleep(Duration::from_millis(150));
-        // Form a majority that includes `first` but not `second`. Only `first` can win an election there, because the
-        // other members lack its entries.
-        let companions = self.all_but(&[first, second]);
-        let majority: Vec<ServerId> =
-            [&[first], &companions[..self.quorum().needed() - 1]].concat();
-        self.split_off(&majority);
-        let piece = format!("third.{round} ");
-        pieces.push(piece.clone());
-        let last = self.client_of(&majority).begin(move |client| client.append("twice", &piece));
-        poll(ELECTED_BY_THEN, Duration::from_millis(10), || last.has_ended());
-        if last.has_ended() && self.leader_now().is_some_and(|(_, leader)| leader == first) {
-            self.world().witness(LEADS_AGAIN);
-        }
-        waiting.push(last);
-        self.serve_all(waiting);
-    }
-
     /// Checks that servers keep working when the leader repeatedly abandons a request just as the request's entry is
     /// applied.
     ///
@@ -280,11 +197,13 @@ impl KvCluster {
         let node = self.node(leader);
         let clients: Vec<Client> = (0..CLIENTS).map(|_| self.client_at(leader)).collect();
         self.disturb();
-        *delay.0.lock() = Some((leader, Instant::now() + kept));
+        *delay.0.lock() = Some((leader, kept));
         let put = |(n, client): (usize, Client)| {
             client.begin(move |client| client.put("abandoned", &n.to_string()))
         };
         let puts = clients.into_iter().enumerate().map(put).collect();
+        let is_held = || delay.0.lock().is_none();
+        self.world().await_moment("a service is slow while requests wait", LATE, &is_held);
         self.sleep(kept.saturating_sub(AROUND));
         if node.is_alive()
             && self.world().injects(
@@ -398,21 +317,28 @@ impl KvCluster {
         let client = before.name().to_owned();
         let (asked, sent, enough) =
             (AtomicBool::new(false), AtomicUsize::new(0), self.quorum().needed() - 1);
-        let last_copy = Awaited::message(self, move |event| {
+        let is_paused = Arc::new(AtomicBool::new(false));
+        let has_paused = Arc::clone(&is_paused);
+        self.network().observe(move |event| {
             if event.kind == NetEventKind::RequestDelivered && event.from == client {
                 asked.store(true, Ordering::Relaxed);
             }
-            let is_last = event.kind == NetEventKind::RequestSent
+            if event.kind == NetEventKind::RequestSent
                 && event.from == name
                 && asked.load(Ordering::Relaxed)
-                && sent.fetch_add(1, Ordering::Relaxed) + 1 == enough;
-            if is_last {
+                && sent.fetch_add(1, Ordering::Relaxed) + 1 == enough
+            {
+                has_paused.store(true, Ordering::Relaxed);
                 paused.pause();
             }
-            is_last
         });
         let begun = before.begin(|client| client.append("sleep", ", sent"));
-        last_copy.wait(WITH_AN_ELECTION);
+        let is_paused = || is_paused.load(Ordering::Relaxed);
+        self.world().await_moment(
+            "a leader is paused as it replicates",
+            WITH_AN_ELECTION,
+            &is_paused,
+        );
 
         let mut writer = self.client_of(&others).with_promise(WITH_AN_ELECTION);
         writer.append("sleep", ", after");
@@ -436,12 +362,12 @@ impl KvCluster {
         premise: Premise,
         operation: impl FnOnce(&mut Client) + Send + 'static,
     ) -> Begun<()> {
-        let (from, to) = (client.name().to_owned(), self.name_of(server).to_owned());
-        let arrival = Awaited::message(self, move |event| {
-            event.kind == NetEventKind::RequestDelivered && event.from == from && event.to == to
-        });
         let begun = client.begin(operation);
-        if arrival.wait(ONE_TOUR) {
+        if self.await_requests(
+            "a request reaches a server that must refuse it",
+            server,
+            [begun.client()],
+        ) {
             self.world().witness(premise);
         }
         begun
@@ -454,7 +380,7 @@ impl KvCluster {
         others.map(|other| self.delay_replies(other, leader, by)).collect()
     }
 
-    fn serve_all(&self, begun: Vec<Begun<()>>) {
+    pub(super) fn serve_all(&self, begun: Vec<Begun<()>>) {
         self.heal();
         self.settle();
         let all: Vec<ServerId> = self.servers().collect();
@@ -464,7 +390,7 @@ impl KvCluster {
         begun.into_iter().for_each(Begun::wait);
     }
 
-    fn other_leader(&self, than: ServerId) -> Option<ServerId> {
+    pub(super) fn other_leader(&self, than: ServerId) -> Option<ServerId> {
         let deadline = Instant::now() + WITH_AN_ELECTION;
         while Instant::now() < deadline {
             if let Some((_, leader)) = self.leader_now().filter(|(_, leader)| *leader != than) {
@@ -476,40 +402,16 @@ impl KvCluster {
     }
 }
 
-/// A message that a scenario waits for. Create it before the action that causes the message, so that the message cannot
-/// be missed.
-struct Awaited(Arc<AtomicBool>);
-
-impl Awaited {
-    fn message(
-        kv: &KvCluster,
-        matches: impl Fn(&NetEvent<'_>) -> bool + Send + Sync + 'static,
-    ) -> Awaited {
-        let has_come = Arc::new(AtomicBool::new(false));
-        let awaited = Awaited(Arc::clone(&has_come));
-        kv.network().observe(move |event| _ = has_come.fetch_or(matches(event), Ordering::Relaxed));
-        awaited
-    }
-
-    /// Waits up to `patience`, and returns whether the message was seen. This polls a flag, so that the network
-    /// observer does not have to wake a task.
-    fn wait(&self, patience: Duration) -> bool {
-        let has_come = || self.0.load(Ordering::Relaxed);
-        poll(patience, Duration::from_millis(1), has_come);
-        has_come()
-    }
-}
-
-/// Makes one server's service wait until the given instant before it applies its next command.
+/// Makes one server's service wait for the given time before it applies its next command.
 #[derive(Default)]
-struct ApplyDelay(Mutex<Option<(ServerId, Instant)>>);
+struct ApplyDelay(Mutex<Option<(ServerId, Duration)>>);
 
 impl Hooks for Arc<ApplyDelay> {
     fn on_message(&self, server: ServerId, message: &ApplyMsg) {
         let is_command = matches!(message, ApplyMsg::Command { .. });
         let kept = self.0.lock().take_if(|(whom, _)| is_command && *whom == server);
-        if let Some((_, until)) = kept {
-            time::sleep_until(until);
+        if let Some((_, length)) = kept {
+            time::sleep(length);
         }
     }
 }

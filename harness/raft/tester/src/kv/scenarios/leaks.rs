@@ -85,6 +85,7 @@ impl KvCluster {
         // The clients can also reach one follower, which would serve them if it became leader. Drop the requests that
         // this follower sends, so that it cannot be elected.
         let mute = self.lose_requests_of(&asked[1..]);
+        self.await_requests("requests wait in a minority", leader, puts.iter().map(Begun::client));
         self.sleep(ISOLATION);
         drop(mute);
         self.heal();

@@ -7,6 +7,8 @@ mod compaction;
 mod ending;
 mod leadership;
 mod leaks;
+mod overwrites;
+mod pauses;
 mod race;
 mod retry;
 mod speed;

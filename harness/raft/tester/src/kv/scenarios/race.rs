@@ -2,7 +2,6 @@
 
 use labrpc::DelayRange;
 use labrt::time::Duration;
-use labworld::task::poll;
 use raftapi::ServerId;
 
 use crate::kv::KvCluster;
@@ -28,7 +27,7 @@ impl KvCluster {
             let size = || self.persister(leader).raft_state_size();
             let before = size();
             let write = begin(&servers);
-            poll(TURN, Duration::from_millis(2), || size() != before);
+            self.world().await_moment("racing writes reach the log", TURN, &|| size() != before);
             write
         });
         drop(late);

@@ -263,18 +263,35 @@ pub(super) fn overtaken_requests(
     let network = &director.network;
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
+    // The first request may have all of the snapshot's entries, and commit more. Nothing else then has to overtake it.
+    let is_covered = context.path == Snapshot && director.chance(0.35);
+    if is_covered {
+        director.start(leader, director.draw(1..3))?;
+    }
     let entry = director.commit(leader, &others)?;
     network.lose(|_| true);
     let mut late = vec![director.delay_request(link, Content::Entry(entry), Others::Arrive)?];
     network.abandon(&late[0]);
     if context.path == Snapshot && late[0].is_sent() {
-        director.start(leader, director.draw(1..3))?;
-        director.commit(leader, &others)?;
+        if !is_covered {
+            director.start(leader, director.draw(1..3))?;
+            director.commit(leader, &others)?;
+        }
         // Leave an entry for the leader's next snapshot. With a task paused, it may be unable to commit another.
         director.compact_before(leader, 1);
         network.lose(|_| true);
         late.push(director.delay_request(link, Content::Snapshot, Others::Arrive)?);
         network.abandon(&late[1]);
+        if is_covered && late[1].is_sent() {
+            network.release(late.remove(0));
+            director.cluster.sleep(MOMENT);
+            match director.draw(0..6) {
+                0 => director.compact(&[pivot]),
+                1 => _ = director.elect(pivot, &others),
+                _ => {}
+            }
+            return release_late(director, context, pivot, late);
+        }
     }
     // The pivot would ignore a request that is both wrong and outdated, so an unsent one is seldom overtaken.
     let is_overtaken = late.iter().all(Delayed::is_sent) || director.chance(0.2);
@@ -287,8 +304,12 @@ pub(super) fn overtaken_requests(
         director.compact_for(link);
     }
     if is_overtaken {
-        if director.chance(0.3) {
+        // Another leader has not compacted its log, so it sends entries instead of a newer snapshot.
+        let mut leader = leader;
+        if director.chance(0.4) {
+            leader = others[director.draw(0..others.len())];
             director.elect(leader, &others);
+            director.commit(leader, &others);
         }
         director.catch_up(leader, &[pivot]);
         if director.chance(0.4) {
@@ -298,8 +319,18 @@ pub(super) fn overtaken_requests(
             director.compact(&[pivot]);
         }
     }
+    release_late(director, context, pivot, late)
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it ends a scenario")]
+fn release_late(
+    director: &Director<'_>,
+    context: Context,
+    pivot: ServerId,
+    late: Vec<Delayed>,
+) -> Option<()> {
     for delayed in late {
-        network.release(delayed);
+        director.network.release(delayed);
     }
     director.cluster.sleep(MOMENT);
     if context.has(Restart) {
@@ -351,8 +382,11 @@ pub(super) fn lost_replies(
     leader: ServerId,
 ) -> Option<()> {
     let cast = Cast::new(director, leader, Side::Near);
-    let [pivot, leader, _] = cast.heads();
-    let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
+    let [pivot, leader, straggler] = cast.heads();
+    // With five servers, a second one can miss the entry. The pivot must then pass on what it has been sent.
+    let passes_on = director.cluster.len() >= 5;
+    let absent = if passes_on { &[pivot, straggler][..] } else { &[pivot] };
+    let (link, others) = ((leader, pivot), director.all_but(absent));
 
     let entry = director.commit(leader, &others)?;
     if context.has(EarlierTerm) {
@@ -368,6 +402,13 @@ pub(super) fn lost_replies(
     director.deliver(&[leader], &[pivot])?;
     director.lose_answers(&[pivot], leader);
     context.compact_and_restart(director, &[pivot]);
+    if passes_on {
+        director.elect(pivot, &others)?;
+        if director.catch_up(pivot, &[straggler]).is_none() {
+            director.network.unhold(|| director.cluster.expect_quiet_recovery());
+        }
+        return Some(());
+    }
     // The server under test, `pivot`, has the entries, but its reply was lost. In most runs, the leader learns this
     // from the reply to a resent request. In the other runs, it may learn it from the reply to a heartbeat.
     if director.chance(0.7) && director.await_request(link, content, Others::AreLost).is_some() {
