@@ -48,8 +48,11 @@ fn general_advice_is_that_of_the_book() {
     for line in page.lines() {
         section = anchor(line).unwrap_or(section);
         let Some((titles, text)) = entry(line) else { continue };
-        let text = text.replace('*', "");
-        lines.extend(titles.iter().map(|title| format!("{title}\t{section}\t{text}\n")));
+        for piece in text.replace('*', "").split("<br>") {
+            let (text, when) =
+                piece.trim_end_matches(" -->").split_once(" <!-- if ").unwrap_or((piece, ""));
+            lines.push(format!("{}\t{when}\t{section}\t{text}\n", titles.join("|")));
+        }
     }
     if env::var("SNAPSHOTS").is_ok_and(|value| value == "overwrite") {
         fs::write(path(TABLE), lines.concat()).unwrap();
@@ -63,7 +66,7 @@ fn advice_names_existing_tests_and_sections() {
     let tests: String = files.filter_map(|file| fs::read_to_string(file.path()).ok()).collect();
     for line in read("harness/core/record/src/advice/tests.tsv").lines().skip(1) {
         let cells: Vec<&str> = line.split('\t').collect();
-        let [test, link, _] = cells[..] else { panic!("expected three cells: {line}") };
+        let [test, _, link, _] = cells[..] else { panic!("expected four cells: {line}") };
         assert!(tests.contains(&format!("fn {test}()")), "no test is called {test}");
         let (page, section) = link.split_once('#').unwrap();
         assert!(

@@ -4,6 +4,14 @@
 //! Some tests check a single rule, and `tests.tsv` describes those tests. `symptoms.tsv` lists the usual causes of each
 //! failure. To change `symptoms.tsv`, edit the book's "Bugs by symptom", and then regenerate the file with
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
+//!
+//! Each piece of advice lists its conditions, which the book has in a comment such as `<!-- if 4B snapshot -->`:
+//!
+//! | condition | the advice is given only if |
+//! | --- | --- |
+//! | `3`, `4B`, ... | the test belongs to one of the listed labs or parts |
+//! | `snapshot`, `restart` | the run had one |
+//! | `no-wrong-result` | the failure is not about safety |
 
 use self::Exclusion::{InEnding, NoRestart, NoSnapshot};
 use crate::record::Record;
@@ -50,16 +58,6 @@ impl Exclusion {
             record.coverage.extend(holds(exclusion).then(|| (exclusion.counter().to_owned(), 1)));
         }
     }
-
-    /// Returns `true` if a text from the tables is about what did not happen.
-    fn concerns(self, text: &str) -> bool {
-        let words: &[&str] = match self {
-            NoSnapshot => &["snapshot", "Snapshot", "trimmed"],
-            NoRestart => &["restart", "crash"],
-            InEnding => &[],
-        };
-        words.iter().any(|word| text.contains(word))
-    }
 }
 
 /// Returns general advice for a graded test whose failure report has no hint. The last line of the advice links to a
@@ -69,54 +67,68 @@ pub(crate) fn of(record: &RunRecord) -> Option<String> {
         record.report.as_ref().filter(|report| report.hint.is_empty() && record.points > 0)?;
     let mut excluded = Exclusion::ALL.to_vec();
     excluded.retain(|exclusion| record.coverage.contains_key(exclusion.counter()));
-    // A missing snapshot may be the very reason that a log is too large.
-    excluded.retain(|exclusion| (*exclusion, record.verdict) != (NoSnapshot, Verdict::Budget));
-    let advice = purpose(&record.part, &record.test, record.verdict, &excluded)
-        .or_else(|| usual_causes(&record.part, &report.title, &excluded));
+    let run = Circumstances { part: &record.part, verdict: record.verdict, excluded: &excluded };
+    let advice = run.purpose(&record.test).or_else(|| run.usual_causes(&report.title));
     Some(advice.unwrap_or_else(|| METHOD.to_owned()))
 }
 
+/// One piece of advice.
 struct Row {
-    /// A test name in `tests.tsv`, or a failure title in `symptoms.tsv`.
+    /// A test name in `tests.tsv`, or failure titles in `symptoms.tsv`, separated by `|`.
     key: &'static str,
+    conditions: &'static str,
     section: &'static str,
     text: &'static str,
 }
 
 fn rows(table: &'static str) -> impl Iterator<Item = Row> {
     table.lines().filter_map(|line| {
-        let mut cells = line.split('\t');
-        Some(Row { key: cells.next()?, section: cells.next()?, text: cells.next()? })
-    })
-}
-
-fn purpose(part: &str, test: &str, verdict: Verdict, excluded: &[Exclusion]) -> Option<String> {
-    let name = test.rsplit("::").next()?;
-    let Row { section, text, .. } = rows(TESTS).find(|row| row.key == name)?;
-    let applies = match part {
-        "3A" | "3B" | "3C" | "3D" => true,
-        // The rows for 4A and 4B are about time and space, and say nothing about a wrong result.
-        "4A" | "4B" => verdict != Verdict::Safety,
-        // `tests.tsv` does not cover other parts, so the matching row describes a different test with the same name.
-        _ => false,
-    };
-    let is_excluded = excluded.iter().any(|fact| *fact == InEnding || fact.concerns(text));
-    (applies && !is_excluded).then(|| format!("this test checks that {text}\n{section}"))
-}
-
-fn usual_causes(part: &str, title: &str, excluded: &[Exclusion]) -> Option<String> {
-    const QUESTIONS: usize = 3;
-    sections(part).iter().chain(&["in-every-lab"]).find_map(|section| {
-        let row = rows(SYMPTOMS).find(|row| row.section == *section && matches(row.key, title))?;
-        // A failure that is itself about a missing snapshot, or about a restart that was only tried, keeps its advice.
-        let is_possible = |question: &&str| {
-            excluded.iter().all(|absent| !absent.concerns(question) || absent.concerns(row.key))
+        let [key, conditions, section, text] = Vec::from_iter(line.split('\t'))[..] else {
+            return None;
         };
-        let questions: Vec<_> =
-            row.text.split("<br>").filter(is_possible).take(QUESTIONS).collect();
-        let text = Some(questions.join(" ")).filter(|text| !text.is_empty())?;
-        Some(format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
+        Some(Row { key, conditions, section, text })
     })
+}
+
+struct Circumstances<'a> {
+    part: &'a str,
+    verdict: Verdict,
+    excluded: &'a [Exclusion],
+}
+
+impl Circumstances<'_> {
+    fn allow(&self, row: &Row) -> bool {
+        let mut parts = Vec::new();
+        let holds = row.conditions.split_whitespace().all(|condition| match condition {
+            "snapshot" => !self.excluded.contains(&NoSnapshot),
+            "restart" => !self.excluded.contains(&NoRestart),
+            "no-wrong-result" => self.verdict != Verdict::Safety,
+            part => {
+                parts.push(part);
+                true
+            }
+        });
+        holds && (parts.is_empty() || parts.iter().any(|part| self.part.starts_with(part)))
+    }
+
+    fn purpose(&self, test: &str) -> Option<String> {
+        let name = test.rsplit("::").next().filter(|_| !self.excluded.contains(&InEnding))?;
+        let Row { section, text, .. } =
+            rows(TESTS).find(|row| row.key == name && self.allow(row))?;
+        Some(format!("this test checks that {text}\n{section}"))
+    }
+
+    fn usual_causes(&self, title: &str) -> Option<String> {
+        const QUESTIONS: usize = 3;
+        let applies =
+            |row: &Row| row.key.split('|').any(|key| matches(key, title)) && self.allow(row);
+        sections(self.part).iter().chain(&["in-every-lab"]).find_map(|section| {
+            let own = rows(SYMPTOMS).filter(|row| row.section == *section).filter(applies);
+            let text = Vec::from_iter(own.map(|row| row.text).take(QUESTIONS)).join(" ");
+            (!text.is_empty())
+                .then(|| format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
+        })
+    }
 }
 
 /// Returns `true` if a failure title matches a `pattern` from the book. A pattern may have `...` in place of a number,
@@ -147,7 +159,7 @@ fn sections(part: &str) -> &'static [&'static str] {
         [b'3', ..] => &[ELECTIONS, LOG, VIEW, CRASHES, SNAPSHOTS],
         b"4C" | b"4D" => &[RSM, VERSIONS, SERVICE, ELECTIONS, LOG, CRASHES, SNAPSHOTS],
         [b'4', ..] => &[SERVICE, ELECTIONS, LOG, CRASHES, SNAPSHOTS],
-        [b'5', ..] => &["shards-and-controllers-lab-5", VERSIONS, RSM, SERVICE, ELECTIONS, LOG],
+        [b'5', ..] => &["shards-and-controllers-lab-5", VERSIONS, ELECTIONS, LOG],
         [b'6', ..] => &["rafts-extensions-lab-6", ELECTIONS, LOG, CRASHES, SNAPSHOTS, VIEW],
         _ => &[],
     }
@@ -157,45 +169,59 @@ fn sections(part: &str) -> &'static [&'static str] {
 mod tests {
     use super::*;
 
+    fn run<'a>(part: &'a str, excluded: &'a [Exclusion]) -> Circumstances<'a> {
+        Circumstances { part, verdict: Verdict::Budget, excluded }
+    }
+
     #[test]
     fn the_causes_of_a_title_depend_on_the_part() {
         for (part, title, section) in [
             ("3B", "no agreement", "#the-log"),
             ("3D", "no agreement", "#snapshots"),
             ("4B", "what clients saw is not linearizable", "#the-service-4a-4b"),
+            ("5A", "the service stops when a minority is away", "#shards-and-controllers-lab-5"),
             ("6C", "too many milliseconds for 9 reads in a row", "#rafts-extensions-lab-6"),
             ("7A", "this never happened: a client is served", "#in-every-lab"),
         ] {
-            let advice = usual_causes(part, title, &[]).unwrap();
+            let advice = run(part, &[]).usual_causes(title).unwrap();
             assert!(advice.starts_with("general") && advice.ends_with(section), "{advice}");
         }
-        assert_eq!(usual_causes("1A", "no agreement", &[]), None);
+        assert_eq!(run("1A", &[]).usual_causes("no agreement"), None);
     }
 
     #[test]
     fn what_the_run_excludes_is_not_advised() {
-        let advice = |part, title| usual_causes(part, title, &[NoSnapshot]).unwrap();
+        let advice = |part, title| run(part, &[NoSnapshot]).usual_causes(title).unwrap();
         assert!(advice("3D", "no agreement").ends_with("#the-log"));
         assert!(!advice("4B", "what clients saw is not linearizable").contains("snapshot"));
         assert!(advice("3D", "a snapshot was not saved").contains("snapshot"));
         for fact in Exclusion::ALL {
             let test = "a_vote_survives_beside_a_snapshot";
-            assert_eq!(purpose("3D", test, Verdict::Liveness, &[fact]), None);
+            assert_eq!(run("3D", &[fact]).purpose(test), None);
         }
     }
 
     #[test]
-    fn every_section_belongs_to_a_part() {
-        let parts = ["1A", "3A", "4C", "5A", "6A"];
-        for Row { section, .. } in rows(SYMPTOMS).filter(|row| row.section != "in-every-lab") {
-            assert!(parts.iter().any(|part| sections(part).contains(&section)), "{section}");
+    fn every_piece_can_be_given() {
+        for row in rows(SYMPTOMS).chain(rows(TESTS)) {
+            let is_listed = |part| {
+                sections(part).contains(&row.section)
+                    || row.section == "in-every-lab"
+                    || row.section.contains('#')
+            };
+            let parts = ["1A", "3A", "4A", "4B", "4C", "5A", "6A"];
+            assert!(
+                parts.iter().any(|part| is_listed(part) && run(part, &[]).allow(&row)),
+                "{}",
+                row.text
+            );
         }
     }
 
     #[test]
     fn a_single_purpose_test_says_how_to_pass_it() {
         let test = "raft_3D::transfer::a_snapshot_replaces_stale_entries";
-        assert!(purpose("3D", test, Verdict::Budget, &[]).unwrap().contains("lastIncludedTerm"));
-        assert_eq!(purpose("4D", "kvrsm_4D::snapshot_size", Verdict::Budget, &[]), None);
+        assert!(run("3D", &[]).purpose(test).unwrap().contains("lastIncludedTerm"));
+        assert_eq!(run("4D", &[]).purpose("kvrsm_4D::snapshot_size"), None);
     }
 }
