@@ -78,7 +78,10 @@ impl Finding {
 #[derive(Debug)]
 pub struct Choice<'a> {
     hints: Vec<&'a Finding>,
-    pub(crate) earlier: Option<&'a Finding>,
+    /// The finding whose hint was inferred from the run.
+    pub cause: Option<&'a Finding>,
+    /// The finding for the `earlier` line.
+    pub earlier: Option<&'a Finding>,
     stop: Option<&'a Stop>,
 }
 
@@ -117,7 +120,7 @@ pub fn choose(findings: &[Finding]) -> Choice<'_> {
     let step = earlier.filter(|found| found.source != Exit || cause.is_none());
     let mut stops = step.into_iter().chain(cause).chain(given.iter().copied());
     let stop = stops.find_map(|found| found.stop.as_ref());
-    Choice { hints: kept.chain(cause).collect(), earlier, stop }
+    Choice { hints: kept.chain(cause).collect(), cause, earlier, stop }
 }
 
 impl Choice<'_> {

@@ -4,15 +4,17 @@
 //! apply different commands, and an unsaved vote does no harm without a crash. Each violation is therefore compared
 //! with the kind of failure, and the report names the first one that could have caused it.
 
+use labpage::happened;
 use labrecord::Verdict;
-use labrecord::finding::{Finding as Reported, Source};
+use labrecord::finding::{Finding as Reported, Source, choose};
 
-use crate::Diagnosis;
 use crate::cause::Cause;
 use crate::diagnosis::waiting_since;
+use crate::messages::is_partial;
 use crate::model::{EventKind, FailureReport, Micros, Resource, Run};
 use crate::rules::{Act, Finding, Rule, findings};
 use crate::symptom::Symptom;
+use crate::{Diagnosis, Raft};
 
 /// The interval within which two events count as the same step. A violation this close to the failure is the step that
 /// the tester detected, not an earlier cause.
@@ -50,7 +52,7 @@ impl Explanation {
         let causes: Vec<&Finding> = before().filter(|found| failure.can_follow(found)).collect();
         let cause = failure.closest(&causes);
         let unrelated = before().find(|found| cause.is_none() && is_about_safety(found)).cloned();
-        let lock = failure.blocking_lock(cause);
+        let lock = failure.blocking_lock();
 
         // The report already shows the failing step, so do not repeat it as an earlier one.
         let is_failure = |found: &&Finding| {
@@ -58,7 +60,12 @@ impl Explanation {
                 && found.at + SAME_STEP > verdict.at
         };
         let earlier = cause.filter(|found| !is_failure(found)).cloned();
-        Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated }
+        let mut all =
+            Explanation { violation: cause.cloned(), earlier, diagnosis, lock, unrelated };
+        if all.cause() != Some(Cause::Locks.hint()) {
+            all.lock = None;
+        }
+        all
     }
 
     /// Returns the [`cause`](Self::cause) of a failure, if it is already visible in a recording that ends before the
@@ -84,11 +91,11 @@ impl Explanation {
 
     /// Returns the rule that is most likely broken.
     pub fn cause(&self) -> Option<&'static str> {
-        // The failing step itself is not evidence for any particular cause, so only an earlier violation is used.
-        let violation =
-            self.earlier.as_ref().map(|found| found.hint).filter(|hint| !hint.is_empty());
-        let lock = self.lock.as_ref().map(|_| Cause::Locks.hint());
-        lock.or(violation).or(self.diagnosis.as_ref().map(|found| found.hint.text))
+        match choose(&self.findings(&Run::default(), "")).cause?.source {
+            Source::Lock => Some(Cause::Locks.hint()),
+            Source::Violation => self.earlier.as_ref().map(|found| found.hint),
+            _ => self.diagnosis.as_ref().map(|found| found.hint.text),
+        }
     }
 
     /// Converts this explanation into findings for the report. `group` names the group of `run` that it is about, and
@@ -124,6 +131,16 @@ impl Explanation {
         });
         [lock, violation, pattern].into_iter().flatten().collect()
     }
+}
+
+/// Returns what every analysis finds about the failure of a single Raft cluster, for `choose` to rank.
+#[doc(hidden)]
+pub fn all_findings(run: &Run) -> Vec<Reported> {
+    let violations = if is_partial(run) { Vec::new() } else { findings(run) };
+    let mut all = happened::findings(run);
+    all.extend(happened::progress(run, &Raft).and_then(|progress| progress.finding));
+    all.extend(Explanation::of(run, &violations).findings(run, ""));
+    all
 }
 
 /// Returns `true` if the violation concerns who may vote or become leader.
@@ -243,9 +260,8 @@ impl Failure<'_> {
         Some(closest.unwrap_or(first))
     }
 
-    /// Returns a description of the lock that blocked a task, if that lock could explain the failure. `cause` is the
-    /// violation that was blamed for the failure, if any. The lock must be able to explain that violation too.
-    fn blocking_lock(&self, cause: Option<&Finding>) -> Option<String> {
+    /// Returns a description of the lock that blocked a task, if that lock could explain the failure.
+    fn blocking_lock(&self) -> Option<String> {
         let lock = self.run.blocking_lock.as_ref()?;
         let is_slow = match self.verdict.kind {
             Verdict::Liveness | Verdict::Deadlock => true,
@@ -253,12 +269,6 @@ impl Failure<'_> {
             _ => false,
         };
         let is_recent = lock.until + LASTS >= waiting_since(self.run, self.verdict.at);
-        // A held lock can make a server silent, but cannot make it send a wrong request or reply.
-        let is_silence = match (cause, self.diagnosis) {
-            (Some(found), _) => found.rule.is_about_timing(),
-            (None, Some(diagnosis)) => diagnosis.hint.cause.is_about_timing(),
-            (None, None) => true,
-        };
-        (is_slow && is_recent && is_silence).then(|| lock.text.clone())
+        (is_slow && is_recent).then(|| lock.text.clone())
     }
 }

@@ -59,7 +59,7 @@ pub mod why;
 pub use compat::words;
 pub use derive::add_derived_states;
 pub use diagnosis::Diagnosis;
-pub use explanation::Explanation;
+pub use explanation::{Explanation, all_findings};
 pub use labpage::STYLE;
 pub use labrecord::model;
 #[doc(inline)]

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
+use labrecord::finding::choose;
 use labrecord::labelled_line;
 use timeline::why::Postmortem;
-use timeline::{Explanation, Run};
+use timeline::{Run, all_findings};
 
 const USAGE: &str = "\
 Render, explain or compare recorded runs
@@ -97,19 +98,21 @@ fn is_in_the_way(path: &Path, format: &str) -> bool {
 /// the run.
 fn cause(run: &Run) -> String {
     let Some(verdict) = &run.verdict else { return PASSED.to_owned() };
-    let explanation = if run.is_raft() {
-        Explanation::of(run, &Postmortem::of(run).findings)
-    } else {
-        Explanation::default()
-    };
+    let findings =
+        if run.is_raft() && run.groups.is_empty() { all_findings(run) } else { Vec::new() };
+    let choice = choose(&findings);
+    let cause = choice.cause;
+    // The report may have had more to go on, such as the start of a long run.
+    let hint = cause.map_or(&verdict.hint, |found| &found.hint);
     let lines = [
         ("observed", verdict.observed.lines().next()),
-        ("", explanation.diagnosis.as_ref().map(|diagnosis| diagnosis.seen.as_str())),
-        ("", explanation.lock.as_deref()),
-        ("earlier", explanation.earlier.as_ref().map(|found| found.text.as_str())),
-        ("check", explanation.cause()),
+        ("", cause.filter(|_| cause != choice.earlier).map(|found| &*found.evidence)),
+        ("earlier", choice.earlier.map(|found| &*found.evidence)),
+        ("check", Some(hint.trim_start_matches("check "))),
     ];
-    let lines = lines.map(|(label, text)| text.map(|text| labelled_line(label, text) + "\n"));
+    let lines = lines.map(|(label, text)| {
+        text.filter(|text| !text.is_empty()).map(|text| labelled_line(label, text) + "\n")
+    });
     format!("{}\n{}", verdict.title, lines.into_iter().flatten().collect::<String>())
 }
 

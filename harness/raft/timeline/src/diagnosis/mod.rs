@@ -65,7 +65,11 @@ impl Diagnosis {
         Diagnosis::find(run).filter(|found| {
             matches!(
                 found.hint.cause,
-                Cause::BacksUp | Cause::Conflicts | Cause::Advances | Cause::BeforeSnapshot
+                Cause::BacksUp
+                    | Cause::Conflicts
+                    | Cause::Advances
+                    | Cause::BeforeSnapshot
+                    | Cause::LeaderCommits
             )
         })
     }

@@ -588,9 +588,14 @@ impl InferredServer {
         }
         // Check that the candidate's log is at least as up-to-date as the voter's. Skip a voter that has a snapshot.
         // Such a voter may have discarded too many entries when it trimmed its log, including `held.entry`.
+        // An entry of the vote's own term came from the winner, so a voter that holds one may only be confirming its vote.
         if let (Some(last_entry), Some(held)) =
             (message.request.last(), self.log.last_before(message.came()))
             && held.entry > last_entry
+            && (held.entry.term < term
+                || self
+                    .announced_vote
+                    .is_some_and(|vote| vote.term == term && vote.candidate != message.other))
             && self.snapshot.0 == 0
         {
             let Message { server, other, .. } = *message;

@@ -146,8 +146,10 @@ fn results(run: &Run) -> Vec<String> {
     if let Some(Diagnosis { seen, hint }) = &diagnosis {
         results.push(format!("{:?}: {seen} => {}", hint.act, hint.text));
     }
-    results.extend(explanation.cause().map(|hint| format!("hint: {hint}")));
-    results.extend(explanation.earlier.iter().map(|finding| format!("earlier: {}", finding.text)));
+    let all = timeline::all_findings(run);
+    let choice = labrecord::finding::choose(&all);
+    results.extend(choice.cause.map(|found| found.hint.replacen("check", "hint:", 1)));
+    results.extend(choice.earlier.map(|found| format!("earlier: {}", found.evidence)));
     if let Some(progress) = labpage::happened::progress(run, &timeline::Raft) {
         let steps: Vec<_> = progress.steps.into_iter().map(|step| step.text).collect();
         let hint = progress.finding.map_or("no hint".to_owned(), |found| found.hint);
