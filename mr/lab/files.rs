@@ -1,17 +1,15 @@
-//! Tracks the last file that each worker used and the last change to each file, to explain why a worker failed.
+//! Tracks the last file that each worker used, and which files have changed, to judge why a worker failed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use labfs::Operation;
-use labrt::sim;
 use labworld::ServerId;
-use labworld::text::at;
 
 #[derive(Default)]
 pub(crate) struct Files {
     used: BTreeMap<ServerId, PathBuf>,
-    changes: BTreeMap<PathBuf, String>,
+    changed: BTreeSet<PathBuf>,
 }
 
 impl Files {
@@ -19,24 +17,12 @@ impl Files {
         self.used.insert(server, operation.path.to_owned());
     }
 
-    pub(crate) fn has_changed(&mut self, server: ServerId, operation: Operation<'_>) {
-        for path in operation.to.into_iter().chain([operation.path]) {
-            self.changes
-                .insert(path.to_owned(), format!("{server} {operation}, {}", at(sim::elapsed())));
-        }
+    pub(crate) fn has_changed(&mut self, operation: Operation<'_>) {
+        self.changed.extend(operation.to.into_iter().chain([operation.path]).map(PathBuf::from));
     }
 
-    /// Returns `true` if the worker's most recently used file has been written or removed during this job.
-    pub(crate) fn last_has_changed(&self, worker: ServerId) -> bool {
-        self.used.get(&worker).is_some_and(|path| self.changes.contains_key(path))
-    }
-
-    /// Returns a sentence for the report about the file that a worker last used.
-    pub(crate) fn last_of(&self, worker: ServerId) -> String {
-        let Some(path) = self.used.get(&worker) else {
-            return "It has used no file".to_owned();
-        };
-        let change = self.changes.get(path).map_or("none in this job", String::as_str);
-        format!("It last used {}. The last change under that name: {change}", path.display())
+    /// Returns the file that a worker last used, and whether it has been written or removed during this job.
+    pub(crate) fn last_of(&self, worker: ServerId) -> Option<(PathBuf, bool)> {
+        self.used.get(&worker).map(|path| (path.clone(), self.changed.contains(path)))
     }
 }

@@ -289,7 +289,7 @@ impl Job {
         if matches!(operation.action, Action::Open | Action::Read | Action::Sync) {
             return;
         }
-        self.files.lock().has_changed(server, operation);
+        self.files.lock().has_changed(operation);
         if self.is_done() {
             let event = format!("{server} {operation}");
             self.expect_output(&event, server);

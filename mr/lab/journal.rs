@@ -2,10 +2,11 @@
 //! row that shows its events. Failure reports quote these rows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use labfs::{Action, Operation};
-use labrecord::model::{Run, micros};
+use labrecord::model::{Micros, Run, micros};
 use labrecord::words::{clip, list};
 use labrt::sim;
 use labworld::{ServerId, World};
@@ -17,8 +18,13 @@ use crate::calls::{Call, Phase};
 /// because the file's name does not reveal which task should have written it.
 pub(crate) const ATTEMPTS: &str = "map attempts";
 
+/// The name of the timeline row that shows the history of the file on which a worker failed.
+pub(crate) const FILE: &str = "failed file";
+
 pub(crate) struct Journal {
     rows: Arc<Mutex<Run>>,
+    /// What has happened under each file name. Consecutive equal operations are listed once.
+    histories: Mutex<BTreeMap<PathBuf, Vec<(Micros, String)>>>,
     /// The task that each worker is running, according to its latest call to `map` or `reduce`. The entry is removed
     /// when the worker next sends a request or crashes.
     tasks: Mutex<BTreeMap<ServerId, (Phase, String)>>,
@@ -41,6 +47,7 @@ impl Journal {
         });
         Some(Journal {
             rows,
+            histories: Mutex::default(),
             tasks: Mutex::default(),
             made: Mutex::default(),
             remarked: Mutex::default(),
@@ -76,6 +83,13 @@ impl Journal {
         operation: Operation<'_>,
         output: Option<String>,
     ) {
+        for path in operation.to.into_iter().chain([operation.path]) {
+            let (mut histories, text) = (self.histories.lock(), format!("{node} {operation}"));
+            let history = histories.entry(path.to_owned()).or_default();
+            if history.last().is_none_or(|(_, last)| *last != text) {
+                history.push((micros(sim::elapsed()), text));
+            }
+        }
         let task = self.tasks.lock().get(&node).map(|(_, task)| task.clone());
         if let (Some(task), Action::Create | Action::Rename) = (task.clone(), operation.action) {
             let mut made = self.made.lock();
@@ -113,6 +127,14 @@ impl Journal {
         rows.track(&task).mark(now, format!("{worker} {what}; it has made {made}"));
         if phase == Phase::Map {
             rows.track(ATTEMPTS).mark(now, format!("{task}: {worker} {what}; it has made {made}"));
+        }
+    }
+
+    /// Draws a file's history in the row [`FILE`].
+    pub(crate) fn show_file(&self, path: &Path) {
+        let history = self.histories.lock().remove(path).unwrap_or_default();
+        for (at, text) in history {
+            self.rows.lock().track(FILE).mark(at, text);
         }
     }
 

@@ -45,7 +45,13 @@ impl<T> Sender<T> {
     #[track_caller]
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
         task::preemption_point();
-        self.try_put(message)
+        let sent = self.try_put(message);
+        // Failure reports quote this line. A message without contents is a wake-up call, which is dropped by design.
+        if size_of::<T>() > 0 && matches!(sent, Err(TrySendError::Full(_))) {
+            let at = std::panic::Location::caller();
+            tracing::debug!(target: "channel full", "try_send fails at {}:{}: the channel has no room", at.file(), at.line());
+        }
+        sent
     }
 
     pub(super) fn try_put(&self, message: T) -> Result<(), TrySendError<T>> {

@@ -10,7 +10,7 @@ use labworld::text::{at, span};
 use labworld::{Failure, ServerId};
 
 use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
-use crate::journal::{ATTEMPTS, Journal};
+use crate::journal::{ATTEMPTS, FILE, Journal};
 use crate::output::{Difference, Flaw};
 
 /// How long a job may be idle before it counts as stuck. A job is idle when no `map` call, `reduce` call or fault is in
@@ -69,9 +69,9 @@ impl Job {
         // task's input files may be deleted.
         let is_missing =
             result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
-        let is_outdated = is_missing
-            && self.faults.lock().has_paused
-            && self.files.lock().last_has_changed(worker);
+        let last = self.files.lock().last_of(worker);
+        let is_outdated =
+            is_missing && self.faults.lock().has_paused && matches!(last, Some((_, true)));
         let is_hit = self.faults.lock().hit.contains(&worker) || is_outdated;
         // Once the output is complete, returning an error is an acceptable way to exit. Until then, the job may still
         // need the worker.
@@ -80,13 +80,25 @@ impl Job {
             return self.expect_output(&event, worker);
         };
         if !is_hit {
-            let last = self.files.lock().last_of(worker);
-            let mut failure = Failure::safety("a worker fails");
-            if error.kind() == io::ErrorKind::NotFound {
-                self.journal.iter().for_each(Journal::end_all);
-                failure = failure.about(ATTEMPTS);
-            }
-            failure
+            let (row, last) = match last {
+                Some((path, true)) => {
+                    self.journal.iter().for_each(|journal| journal.show_file(&path));
+                    (FILE, format!("It last used {}", path.display()))
+                }
+                Some((path, false)) => {
+                    self.journal.iter().for_each(Journal::end_all);
+                    (
+                        ATTEMPTS,
+                        format!(
+                            "It last used {}, which nobody has written in this job",
+                            path.display()
+                        ),
+                    )
+                }
+                None => ("", "It has used no file".to_owned()),
+            };
+            Failure::safety("a worker fails")
+                .about(row)
                 .expected("the files that a healthy worker needs exist and are complete")
                 .observed(format!(
                     "{worker} returned an error {}: {error}. {last}",

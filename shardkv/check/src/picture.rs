@@ -116,6 +116,9 @@ fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
             micros(proposed),
             format!("{num} is proposed, in which {shard} belongs to {}", step.to),
         );
+        if let Some(at) = published {
+            track.mark(micros(at), format!("{num} is published"));
+        }
         let during = micros(proposed)..=published.map_or(Micros::MAX, micros);
         let first = |action: &str, group: GroupId| {
             let fits = |step: &&&Step| {
@@ -215,6 +218,9 @@ fn read_step(
         _ => format!("{controller}'s {method}"),
     };
     let answer = reply.map(|reply| format!(" → {}", clip(&short(reply)))).unwrap_or_default();
+    let is_lost =
+        call.reply.as_ref().is_some_and(|reply| matches!(reply.fate, Fate::Lost | Fate::NoPath));
+    let lost = if is_lost { " (reply lost)" } else { "" };
     let is_acknowledged = named.is_some()
         && call.from == original.from
         && reply.is_some_and(|reply| !reply.starts_with("{\"Err\""));
@@ -237,7 +243,7 @@ fn read_step(
         shards,
         keys,
         acknowledged: is_acknowledged.then(|| method.to_lowercase()),
-        text: format!("{name} gets {what}: {shown}{answer}{lacking}{doubt}"),
+        text: format!("{name} gets {what}: {shown}{answer}{lost}{lacking}{doubt}"),
     })
 }
 

@@ -192,9 +192,12 @@ impl Wire {
                 node.pause();
             }
         } else if self.loses_reply_to(client) {
-            self.journal
-                .lock()
-                .note_call(client, &format!("loses the reply to {method} from {server}"));
+            // A shard's track shows the fate of a group's reply with its request.
+            if group.is_none() {
+                self.journal
+                    .lock()
+                    .note_call(client, &format!("loses the reply to {method} from {server}"));
+            }
             return Decision::Lost;
         }
         Decision::Default

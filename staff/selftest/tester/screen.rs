@@ -119,9 +119,9 @@ fn many_long_failures_end_with_one_report() {
 fn what_does_not_fit_on_the_last_screen_stands_above_it() {
     let text = screen(many("one", &[]));
     assert_eq!(text.matches(" ... ok\n").count(), TESTS - 1, "{text}");
-    let (evidence, conclusion) = ending(&text).rsplit_once("\n\n").unwrap();
-    assert_eq!(evidence.matches("a fact of y").count(), 60, "{text}");
-    assert!(conclusion.contains("a fact of y\n             ... (in full above)"), "{text}");
+    let (_, conclusion) = ending(&text).rsplit_once("\n\n").unwrap();
+    assert_eq!(ending(&text).matches("a fact of y").count(), 60, "{text}");
+    assert!(conclusion.contains("a fact of y\n             ... (see `more` above)"), "{text}");
 }
 
 #[test]

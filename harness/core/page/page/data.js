@@ -39,7 +39,7 @@ function joinGroups(whole, story = { findings: [], steps: [], subject: { servers
     run.calls = run.calls.concat(part.calls.map((call) => ({
       ...call, from: numbers[call.from], to: numbers[call.to], method: run.methods.length + call.method, request: leg(call.request), reply: leg(call.reply),
     })));
-    run.events = run.events.concat(events);
+    run.events = run.events.concat(events.filter(({ what }) => !(group && what.fault))); // each group has a copy of every fault
     for (const list of ["methods", "contents"]) run[list] = run[list].concat(part[list]);
     for (const list of ["waiting", "tracks"]) run[list].push(...(part[list] ?? []).map(moved));
     run.derived.push(...(part.derived ?? []).map((s) => numbers[s]));

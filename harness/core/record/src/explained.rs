@@ -15,10 +15,13 @@ use crate::{SHRINK_MORE, advice, shell};
 
 const NOTATION: &str = "T3:i5 is the entry of term 3 at log index 5";
 
-const IN_FULL: &str = "... (in full above)";
+const MORE: &str = "... (see `more` above)";
 
 /// This many of an operation's last steps always stay in the conclusion.
 const LAST_STEPS: usize = 2;
+
+/// `observed` is not cut below this many lines to make room for steps.
+const OBSERVED: usize = 7;
 
 /// Options for rendering a report, including details that the run's record does not contain.
 #[derive(Debug, Clone, Copy, Default)]
@@ -60,11 +63,13 @@ impl RunRecord {
         };
         let rows = options.rows.unwrap_or(usize::MAX);
         let mut conclusion = Conclusion::of(self, report, options.replay);
+        let mut happened = lines(self.happened.as_deref());
 
         // If the run reached a `todo!`, the report needs no evidence or rerun command. The hint lists the code that
         // the student must write, so the hint takes priority when space is short.
         if self.is_unwritten() {
             evidence.clear();
+            happened.clear();
             conclusion.report.rerun.clear();
             if conclusion.height() > rows {
                 conclusion.report.expected.clear();
@@ -72,9 +77,9 @@ impl RunRecord {
             }
         }
         if !self.part.is_empty() {
-            evidence.extend(notation(&(text(&evidence) + &conclusion.text())));
+            evidence.extend(notation(&(text(&evidence) + &text(&happened) + &conclusion.text())));
         }
-        evidence.extend(conclusion.fit(rows));
+        evidence.extend(conclusion.fit(rows, &happened));
         Rendered { evidence: text(&evidence), conclusion: conclusion.text() }
     }
 
@@ -92,12 +97,12 @@ impl RunRecord {
             // The report normally describes the shrunk run, and so has the same `observed` text as `shrunk`. If
             // shrinking was interrupted, the report still has the original run's text.
             let scope = if shrunk.observed == report.observed {
-                "This report describes the shrunk run (`replay`), not the original one (`rerun`)"
+                "This report describes the shrunk run"
             } else {
-                "This report describes the original run (`rerun`), not the shrunk one (`replay`)"
+                "This report describes the original run"
             };
             let more = if shrunk.minimal { "" } else { SHRINK_MORE };
-            lines.push(labelled_line("shrunk", &format!("{shrunk}\n{scope}\n{more}")));
+            lines.push(labelled_line("shrunk", &format!("{shrunk}. {scope}\n{more}")));
         }
         lines.extend(self.warning_lines());
         lines.extend(self.artefacts.iter().map(|(what, path)| labelled_line(what, path)));
@@ -106,7 +111,6 @@ impl RunRecord {
             lines.push(command_line("debug", &command));
         }
 
-        lines.extend(events("happened", self.happened.as_deref().unwrap_or_default().lines()));
         lines.extend(self.spec.iter().map(|refusal| labelled_line("spec", refusal)));
         lines.extend(self.lost.iter().map(|lost| labelled_line("lost", lost)));
         lines
@@ -185,13 +189,7 @@ impl Conclusion {
             // Files and users' kits supply the hint as text.
             conclusion.report.hint = stored::without_quotation(&hint, &earlier.text);
         }
-        conclusion.progress = record
-            .details
-            .progress
-            .iter()
-            .flat_map(|steps| steps.lines())
-            .map(String::from)
-            .collect();
+        conclusion.progress = lines(record.details.progress.as_deref());
         conclusion.routine_steps.clone_from(&record.details.routine_steps);
         conclusion.advice = advice::of(record).map(|advice| labelled_line("advice", &advice));
         conclusion.replay = replay.map(|replay| command_line("replay", replay));
@@ -209,7 +207,7 @@ impl Conclusion {
         // location, and the problem matcher in `.vscode/tasks.json` expects them on adjacent lines.
         lines.extend(field("hint", hint));
         lines.extend(self.earlier.clone());
-        lines.extend(events("progress", self.progress.iter().map(String::as_str)));
+        lines.extend(events("progress", &self.progress));
         lines.extend(self.advice.clone());
         lines.extend(self.replay.clone());
         lines.extend((!rerun.is_empty()).then(|| command_line("rerun", rerun)));
@@ -221,60 +219,57 @@ impl Conclusion {
     }
 
     /// Removes lines, least important first, to fit the conclusion into `rows` rows. Returns the displaced text, which
-    /// should be printed above the conclusion.
-    fn fit(&mut self, rows: usize) -> Vec<String> {
+    /// should be printed above the conclusion, together with the events that `happened`.
+    fn fit(&mut self, rows: usize, happened: &[String]) -> Vec<String> {
         let mut overflow = Vec::new();
         if self.height() > rows {
             overflow.extend(self.replay.take());
         }
-        overflow.extend(self.shorten(rows, |report| &mut report.observed));
-        if self.height() > rows && !self.progress.is_empty() {
-            overflow.push(labelled_line("expected", &std::mem::take(&mut self.report.expected)));
-        }
         if self.height() > rows && !self.progress.is_empty() {
             overflow.extend(self.advice.take());
         }
-        if self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
-            overflow.extend(events("in full", self.progress.iter().map(String::as_str)));
-            self.progress.insert(0, IN_FULL.to_owned());
-            while self.height() > rows && self.progress.len() > LAST_STEPS + 1 {
-                let routine = self.routine_steps.pop().filter(|n| *n < self.progress.len() - 1);
-                self.progress.remove(1 + routine.unwrap_or(0));
-            }
+        let spare =
+            labelled_line("", &self.report.observed).lines().count().saturating_sub(OBSERVED);
+        let mut steps = self.progress.clone();
+        while self.height().saturating_sub(spare) > rows && self.progress.len() > LAST_STEPS {
+            let routine = self.routine_steps.pop().filter(|n| *n < self.progress.len());
+            self.progress.remove(routine.unwrap_or(0));
         }
+        steps.retain(|step| !self.progress.contains(step));
+        overflow.extend(self.shorten(rows, |report| &mut report.observed));
         overflow.extend(self.shorten(rows, |report| &mut report.expected));
         overflow.extend(self.shorten(rows, |report| &mut report.hint));
         if self.height() > rows {
             overflow.extend(self.advice.take());
         }
+        // The events come last, so that the latest ones are on the screen too.
+        overflow.extend(events("happened", happened).chain(events("steps", &steps)));
         overflow
     }
 
+    /// Cuts off the end of a field, and returns it. Returns `None` if that is unnecessary or would save nothing.
     fn shorten(&mut self, rows: usize, field: fn(&mut Report) -> &mut String) -> Option<String> {
+        const LEAST: usize = 2;
         let excess = self.height().saturating_sub(rows);
-        let whole = field(&mut self.report);
-        let shorter = shortened(whole, excess)?;
-        Some(labelled_line("in full", &std::mem::replace(whole, shorter)))
+        let wrapped = labelled_line("", field(&mut self.report));
+        let lines: Vec<&str> = wrapped.lines().map(str::trim_start).collect();
+        if excess == 0 || lines.len() <= LEAST + 1 {
+            return None;
+        }
+        let (kept, rest) = lines.split_at(lines.len().saturating_sub(excess + 1).max(LEAST));
+        *field(&mut self.report) = [kept, &[MORE]].concat().join("\n");
+        Some(labelled_line("more", &rest.join("\n")))
     }
 }
 
-fn events<'a>(label: &str, events: impl Iterator<Item = &'a str>) -> impl Iterator<Item = String> {
+fn lines(text: Option<&str>) -> Vec<String> {
+    text.unwrap_or_default().lines().map(String::from).collect()
+}
+
+fn events(label: &str, events: &[String]) -> impl Iterator<Item = String> {
     // Each event starts with its time, so indent continuation lines past the time column.
     let labels = [label].into_iter().chain(std::iter::repeat(""));
     labels.zip(events).map(|(label, event)| wrap(&format!("  {label:<10} {event}"), 24))
-}
-
-/// Truncates text to save up to `excess` lines on screen. Returns `None` if that would save nothing.
-fn shortened(whole: &str, excess: usize) -> Option<String> {
-    const LEAST: usize = 2;
-    let wrapped = labelled_line("", whole);
-    let mut lines: Vec<&str> = wrapped.lines().map(str::trim_start).collect();
-    if excess == 0 || lines.len() <= LEAST + 1 {
-        return None;
-    }
-    lines.truncate(lines.len().saturating_sub(excess + 1).max(LEAST));
-    lines.push(IN_FULL);
-    Some(lines.join("\n"))
 }
 
 /// Returns a line that explains the `T3:i5` notation, or `None` if the report does not mention any log entry.
@@ -332,6 +327,21 @@ mod tests {
             shown.contains("cause") && shown.contains("answer") && !shown.contains("usual"),
             "{shown}"
         );
+    }
+
+    #[test]
+    fn every_line_is_printed_once_on_any_screen() {
+        let facts: Vec<_> = (0..20).map(|n| format!("{n}.000 s  fact {n}.")).collect();
+        let mut record = failed(&facts[..9].join("\n"), "a hint");
+        record.details.progress = Some(facts[9..18].join("\n"));
+        record.happened = Some(facts[18..].join("\n"));
+        for rows in 0..30 {
+            let Rendered { evidence, conclusion } =
+                record.render(RenderOptions { rows: Some(rows), ..RenderOptions::default() });
+            assert!(conclusion.starts_with("a title\n  expected"), "{conclusion}");
+            let all = evidence + &conclusion;
+            assert!(facts.iter().all(|fact| all.matches(fact).count() == 1), "{all}");
+        }
     }
 
     #[test]

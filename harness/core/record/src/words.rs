@@ -29,7 +29,7 @@ pub fn list(items: impl IntoIterator<Item: ToString>) -> String {
 /// Truncates text to `longest` characters, and appends `...` if anything was removed.
 pub fn clip(text: &str, longest: usize) -> String {
     match text.char_indices().nth(longest) {
-        Some((end, _)) => format!("{}...", &text[..end]),
+        Some((end, _)) => format!("{}...", text[..end].trim_end_matches(['.', ' '])),
         None => text.to_owned(),
     }
 }

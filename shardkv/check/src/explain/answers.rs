@@ -58,6 +58,7 @@ pub(crate) fn went_back(
     };
     Failure::safety(title)
         .about(&after.visit.client)
+        .about(&before.visit.client)
         .expected("an operation sees every write that returned before it, wherever its shard is")
         .observed(format!(
             "{operation} {} showed {key:?} at {} ({}); then a get by {} {found} ({}).\n{}",
@@ -99,9 +100,14 @@ pub(crate) fn violation(
     let key = &history[mistake.culprit].op.key;
     let mut lines = vec![failure.observed.clone()];
     let involved = mistake.witness.into_iter().chain([mistake.culprit]).map(|id| &history[id]);
-    for visit in involved.filter(|operation| operation.returned.is_some()).map(visit_of) {
-        lines.push(format!("{} returned {}.", visit.client, ending(journal, &visit)));
-    }
+    let visits = involved.filter(|operation| operation.returned.is_some()).map(visit_of);
+    let sources: Vec<_> = visits
+        .map(|visit| match journal.answered_by(&visit) {
+            Some(group) => format!("{}'s last reply came from {group}.", visit.client),
+            None => format!("{} got no reply from any group.", visit.client),
+        })
+        .collect();
+    lines.push(sources.join(" "));
     let end = visit_of(&history[mistake.culprit]).to;
     lines.push(whereabouts(journal, key, end));
     failure.observed(lines.join("\n")).about(&Shard::of(key).to_string())

@@ -93,8 +93,10 @@ impl Log {
                 ends && self.has(at, "fault", if verb == "more" { "" } else { verb })
             }
             [from, "to", to, ..] => self.confirms_call(at, [from, to], text),
-            [to, "gets", ..] => self.confirms_arrival(at, to, text),
-            ["since", ..] => self.confirms_counts(at, text)?,
+            // A line about a whole group, such as `G1`, comes from a track.
+            [to, "gets", ..] if !to.starts_with('G') || to.contains('.') => {
+                self.confirms_arrival(at, to, text)
+            }
             // The tester logs a leader when it next asks, so the log has only a bound.
             [server, "is", "seen", "to", "lead", term, ..] => {
                 let known = format!("test {server} leads {term}");
@@ -146,27 +148,6 @@ impl Log {
             "gets" if text.contains("'s reply ") => has_message("from", " gets "),
             _ => has_message("from", " receives "),
         }
-    }
-
-    /// Checks how many requests the servers or the client of a summary have sent.
-    fn confirms_counts(&self, until: u64, text: &str) -> Option<bool> {
-        let since = time_after(text, "since ")?;
-        let (nodes, rest) = text.split_once(" s, ")?.1.split_once(" sent ")?;
-        let words: Vec<&str> = rest.split("; received").next()?.split(' ').collect();
-        let count_of_method =
-            |words: &[&str]| words[0].parse::<usize>().ok().filter(|_| words[2].starts_with('('));
-        let claimed: usize = words.windows(3).filter_map(count_of_method).sum();
-
-        let mut nodes = nodes.split([' ', ',']).filter(|word| word.starts_with(char::is_uppercase));
-        Some(nodes.all(|node| {
-            let start = format!("rpc {node} ");
-            let begins_a_call = |line: &&Line| {
-                self.of_the_call(line).first().is_some_and(|first| std::ptr::eq(*first, *line))
-            };
-            let sent = |from, to| self.find(from, to, &start, " to ").filter(begins_a_call).count();
-            // Times are cut to milliseconds, so the calls in the first and the last one may not count.
-            (sent(since + 1, until.saturating_sub(1))..=sent(since, until)).contains(&claimed)
-        }))
     }
 
     fn of_the_call(&self, line: &Line) -> Vec<&Line> {
@@ -254,14 +235,11 @@ mod tests {
             "2.000 s  S1 to S2: Vote T4; 3 such calls until 2.000 s",
             "3.000 s  S1 gets a late reply {granted:false} from S2, to its Vote T4 of 1.999 s",
             "3.000 s  S1 gets a late reply {granted:false} from S2, to its Vote T4 of 2.000 s; then S1 leads",
-            "3.000 s  since 1.000 s, S1 and S2 each sent no request; received no request",
-            "3.000 s  since 1.000 s, S1 sent 3 Vote (3 answered) to S2 and S3",
             "2.000 s  test: crash S1",
         ] {
             assert_eq!(log.confirms(wrong), Some(false), "{wrong}");
         }
         for right in [
-            "3.000 s  since 1.000 s, S1 sent 2 Vote (2 answered) to S2 and S3",
             "1.000 s  S3 is seen to lead T4",
             "2.000 s  S1 to S2: Vote T4; reply {granted:false} (arrives at 3.000 s)",
             "3.000 s  S1 gets a late reply {granted:false} from S2, to its Vote T4 of 2.000 s",

@@ -6,6 +6,7 @@ use labrecord::model::{Micros, Operation, Resource, seconds};
 use labrecord::words::list;
 
 use super::exchange::{Exchange, Outcome};
+use super::replies::{Meaning, meaning};
 use super::{Step, Subject, Weight};
 
 /// Maximum number of distinct calls quoted per operation.
@@ -27,7 +28,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     for client in &subject.clients {
         for period in subject.periods_of(client) {
             let meanwhile = all.iter().filter(|exchange| period.contains(&exchange.sent()));
-            steps.extend(attempts(subject, meanwhile.filter(|sent| sent.caller() == *client)));
+            steps.extend(attempts(meanwhile.filter(|sent| sent.caller() == *client)));
         }
     }
     steps.extend(subject.operations.iter().filter_map(|op| follow_up(subject, op, &all)));
@@ -41,7 +42,11 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     }
 
     if subject.is_gradual() {
-        steps.extend(refusals(recent));
+        // The clients' own attempts are already quoted, and other clients' do not matter.
+        let of_servers = recent
+            .iter()
+            .filter(|sent| sent.call.from < sent.group.run.servers || !subject.is_about_clients());
+        steps.extend(refusals(of_servers));
     } else if let Some(group) = subject.groups.iter().find(|group| group.run.verdict.is_some())
         && let Some(&server) = subject.verdict.subject.servers.last()
     {
@@ -74,7 +79,7 @@ fn link<'a>(exchange: &Exchange<'a>) -> impl Ord + use<'a> {
 }
 
 /// Quotes the first of several similar calls, with a remark that gives the number of calls.
-fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
+pub(super) fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
     let step = alike[0].quote(weight);
     let [_, .., last] = alike else { return step };
     let callees: BTreeSet<String> = alike.iter().map(Exchange::callee).collect();
@@ -83,7 +88,7 @@ fn repeated(alike: &[Exchange<'_>], weight: Weight) -> Step {
 }
 
 /// Quotes a client's last calls. Calls with the same request and the same outcome are merged into one `Step`.
-fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
+fn attempts<'a>(own: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let mut kinds = grouped(own, Exchange::likeness);
     kinds.sort_by_key(|alike| alike.last().map(Exchange::sent));
     let mut steps = Vec::new();
@@ -93,7 +98,7 @@ fn attempts<'a>(subject: &Subject<'_>, own: impl Iterator<Item = &'a Exchange<'a
         let is_in_doubt = matches!(alike[0].outcome(), Outcome::Unanswered | Outcome::ReplyMissing);
         let weight = if steps.is_empty() {
             Weight::Decisive
-        } else if is_in_doubt && subject.tracks.is_empty() {
+        } else if is_in_doubt && meaning(&alike[0]) != Meaning::Error {
             Weight::History
         } else {
             Weight::Holder
@@ -115,9 +120,9 @@ fn follow_up(subject: &Subject<'_>, operation: &Operation, all: &[Exchange<'_>])
 
 /// Quotes the longest streak of identical refusals between one caller and callee. The first and last calls of the
 /// streak show whether the caller is making progress.
-fn refusals(recent: &[Exchange<'_>]) -> Vec<Step> {
+fn refusals<'a>(recent: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     let is_answered = |sent: &&Exchange<'_>| matches!(sent.outcome(), Outcome::Answered(_));
-    let links = grouped(recent.iter().filter(is_answered), link);
+    let links = grouped(recent.filter(is_answered), link);
     let streaks = links.iter().flat_map(|calls| calls.chunk_by(|a, b| a.outcome() == b.outcome()));
     let refused = streaks.filter_map(|streak| match streak[0].outcome() {
         Outcome::Answered(gist) if !gist.agrees && !gist.text.is_empty() => Some((streak, gist)),

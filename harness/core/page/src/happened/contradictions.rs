@@ -5,23 +5,14 @@
 //! operations. It infers a reply's meaning from the name of the reply's enum variant or flag. If the name is ambiguous,
 //! it infers nothing.
 
-use std::cmp::Reverse;
-
 use labrecord::Verdict;
 use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Operation, Run, seconds};
-use labrecord::words::list;
 
 use super::calls::grouped;
 use super::exchange::Exchange;
-use super::replies::{
-    ERRORS, Meaning, WRONG_GROUP, answer, has_arrived, has_name, meaning, replied, request,
-};
-use super::{RECENTLY, Subject, UNAPPLIED};
-
-/// A shard's owner must reply "wrong group" at least this many times before the replies count as a contradiction. A
-/// leader change cannot explain so many.
-const MANY: usize = 8;
+use super::replies::{ERRORS, Meaning, answer, has_arrived, has_name, meaning, replied, request};
+use super::{Subject, UNAPPLIED};
 
 fn contradiction(node: String, at: Micros, text: String, hint: &str) -> Finding {
     Finding::shown(Source::Contradiction, hint, text).on(node, at)
@@ -52,10 +43,7 @@ pub(super) fn first(run: &Run) -> Option<Finding> {
     };
 
     let mut found = Vec::from_iter(unapplied_write(&subject, &all));
-    let wrong = subject.operations.first();
-    if let Some(pending) = wrong.filter(|op| op.to.is_none()) {
-        found.extend(refused_by_owner(&subject, pending, &attempts(pending)));
-    } else if let Some(wrong) = wrong {
+    if let Some(wrong) = subject.operations.first().filter(|op| op.to.is_some()) {
         let marked =
             subject.operations.iter().copied().filter(has_result).filter(|op| op.mark.is_some());
         found.extend(marked.filter_map(|put| two_answers(put, &attempts(put))));
@@ -97,8 +85,8 @@ fn two_answers(put: &Operation, attempts: &[Exchange<'_>]) -> Option<Finding> {
              first answer, even if that was an error"
         }
         (Meaning::Success, Meaning::Rejection) => {
-            "what happens when a put is resent after it took effect: either the clerk returns Maybe, or a duplicate \
-             table repeats the first answer, on every server that the retry may reach"
+            "what a resent put returns if it is rejected: Maybe, if any earlier attempt may have taken effect, \
+             wherever that attempt was sent"
         }
         _ => return None,
     };
@@ -125,44 +113,4 @@ fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Optio
     let hint = "when the clerk returns: after an error or a call without a reply, it must send the request again, \
         however often that happens";
     Some(contradiction(client.clone(), (*to)?, text, hint))
-}
-
-/// Finds a replica group that keeps answering a pending operation with "wrong group", although the tester's failure
-/// names that group as the owner of the operation's key.
-fn refused_by_owner(
-    subject: &Subject<'_>,
-    operation: &Operation,
-    attempts: &[Exchange<'_>],
-) -> Option<Finding> {
-    let is_owners = |exchange: &&Exchange<'_>| {
-        subject.names.contains(&exchange.group.name) && has_arrived(exchange)
-    };
-    let refusals: Vec<&Exchange<'_>> = attempts.iter().filter(is_owners).collect();
-    // Count only "wrong group" replies. A follower refuses because it is not the leader, which says nothing about who
-    // owns the shard.
-    let mut of_shard = refusals.iter().filter(|refusal| has_name(&answer(refusal), &WRONG_GROUP));
-    let is_lasting = of_shard.clone().count() >= MANY;
-    let last =
-        of_shard.next_back().filter(|last| is_lasting && replied(last) + RECENTLY > subject.end)?;
-    if refusals
-        .iter()
-        .any(|exchange| matches!(meaning(exchange), Meaning::Success | Meaning::Rejection))
-    {
-        return None;
-    }
-
-    let mut kinds = grouped(refusals.iter().copied(), answer);
-    kinds.sort_by_key(|alike| Reverse(alike.len()));
-    let counts = kinds.iter().map(|alike| format!("{} with {}", alike.len(), answer(&alike[0])));
-    let text = format!(
-        "{} owns the shard, but refused {}'s {} in every reply: {}",
-        last.group.name,
-        operation.client,
-        operation.call,
-        list(counts)
-    );
-    let hint = "what that group was last told about the shard. A controller must install a shard before it \
-        publishes the move, and must leave a shard alone if its owner stays the same. If it does both, check how the \
-        group handles these requests, and what its snapshot keeps";
-    Some(contradiction(last.callee(), replied(last), text, hint))
 }

@@ -1,10 +1,12 @@
 //! Selects the steps to quote from client operations, timeline tracks, and the log output of the servers involved.
 
+use std::collections::BTreeMap;
+
 use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
 use labrecord::words::{STALLS, SUBJECT, clip};
 
 use super::subject::whole_tracks;
-use super::{EXITED, Group, Step, Subject, UNAPPLIED, Weight};
+use super::{EXITED, FULL, Group, Step, Subject, UNAPPLIED, Weight};
 
 /// The last `RECENT` steps of a timeline track count as recent. Older steps may get the lowest priority in the report.
 const RECENT: usize = 11;
@@ -16,6 +18,16 @@ const FEW_TRACKS: usize = 4;
 pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = operations(subject);
     steps.extend(tracks(subject));
+    for group in &subject.groups {
+        let unsent =
+            group.logged(FULL).filter(|(event, _)| group.holds(event) && event.at <= subject.end);
+        // One line for each place in the code, so that a channel that is often full does not hide another.
+        let last: BTreeMap<_, _> = unsent.map(|(event, text)| (text, event)).collect();
+        steps.extend(last.into_iter().filter_map(|(text, event)| {
+            let text = format!("on {}, {text}", group.peer(event.server?));
+            Some(group.step(event.server?, event.at, Weight::History, text))
+        }));
+    }
     if !subject.is_about_clients() && subject.tracks.is_empty() {
         for group in &subject.groups {
             let own = subject.events(group.run).rev().filter(|event| group.holds(event));
@@ -64,7 +76,7 @@ fn quote(run: &Run, operation: &Operation, weight: Weight) -> Step {
 fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for track in &subject.tracks {
-        let mut own = entries(track, Weight::History);
+        let mut own = entries(track, Weight::History, true);
         // Give old steps the lowest priority, `Context`. There are two cases:
         // - A wrong answer contradicts other operations. Steps before the earliest operation involved did no harm.
         // - For any other failure, steps long before the end of the track were probably harmless.
@@ -79,23 +91,28 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     }
     if subject.tracks.is_empty() && whole_tracks(subject.run).count() <= FEW_TRACKS {
         for track in whole_tracks(subject.run) {
-            steps.extend(entries(track, Weight::History).into_iter().rev().take(4));
+            steps.extend(entries(track, Weight::History, false).into_iter().rev().take(4));
         }
     }
     let weight = if subject.tracks.is_empty() { Weight::Holder } else { Weight::Context };
     for track in subject.run.tracks.iter().filter(|track| track.name != STALLS) {
         if track.server.is_some_and(|server| subject.verdict.subject.servers.contains(&server)) {
-            steps.extend(entries(track, weight).into_iter().rev().take(2));
+            steps.extend(entries(track, weight, false).into_iter().rev().take(2));
         }
     }
     steps
 }
 
 /// Returns a step for each of a track's markers, or for each span if it has no markers. If several markers have the
-/// same text, only the first two are kept.
-fn entries(track: &Track, weight: Weight) -> Vec<Step> {
+/// same text, only the first two are kept. The markers of a track that the failure is about do not repeat its name.
+pub(super) fn entries(track: &Track, weight: Weight, is_subject: bool) -> Vec<Step> {
     let server = track.server.map(|server| format!(" of S{server}")).unwrap_or_default();
-    let step = |at, text: &str| Step::new(at, weight, format!("[{}{server}] {text}", track.name));
+    let name = if is_subject && !track.markers.is_empty() {
+        ""
+    } else {
+        &format!("[{}{server}] ", track.name)
+    };
+    let step = |at, text: &str| Step::new(at, weight, format!("{name}{text}"));
     let mut steps: Vec<Step> = Vec::new();
     for next in track.markers.iter().map(|marker| step(marker.at, &marker.text)) {
         if steps.iter().filter(|known| known.text == next.text).count() < 2 {
@@ -114,7 +131,7 @@ fn entries(track: &Track, weight: Weight) -> Vec<Step> {
 fn logged(group: &Group<'_>, event: &Event) -> Option<Step> {
     let EventKind::Log { topic, text } = &event.what else { return None };
     let text = format!("logged on {}: [{topic}] {}", group.peer(event.server?), clip(text, 90));
-    (![SUBJECT, EXITED, UNAPPLIED, "process"].contains(&&**topic)).then_some(Step::new(
+    (![SUBJECT, EXITED, FULL, UNAPPLIED, "process"].contains(&&**topic)).then_some(Step::new(
         event.at,
         Weight::Context,
         text,

@@ -2,6 +2,7 @@
 //! servers that are involved in the failure (the *holders*).
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::ptr;
 
 use labrecord::model::{Call, Event, EventKind, Micros, Run, seconds};
@@ -86,6 +87,27 @@ impl<'a> Group<'a> {
     /// Lists the source lines at which a server's tasks are waiting, except for idle loops.
     pub fn waits(&self, server: usize) -> String {
         super::activity::waits(self, server)
+    }
+
+    /// Names a server's last restart and the last snapshot that its service got, within a period.
+    pub fn reloads(&self, server: usize, period: &RangeInclusive<Micros>) -> Vec<Step> {
+        let own = self.run.events.iter().filter(|event| event.server == Some(server));
+        let born = own.clone().find(|event| event.what == EventKind::Started).map(|first| first.at);
+        let (peer, mut steps) = (self.peer(server), Vec::new());
+        for event in own.rev().filter(|event| period.contains(&event.at) && event.at <= self.end) {
+            let text = match event.what {
+                EventKind::Started if Some(event.at) > born => format!("{peer} restarts"),
+                EventKind::Installed { index, .. } if steps.is_empty() => {
+                    format!("Raft delivers a snapshot up to i{index} to {peer}'s service")
+                }
+                _ => continue,
+            };
+            steps.push(Step::new(event.at, Weight::Decisive, text));
+            if event.what == EventKind::Started {
+                break;
+            }
+        }
+        steps
     }
 
     /// Creates a step taken by `peer`, which is a server or a client.

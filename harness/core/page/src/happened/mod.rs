@@ -11,8 +11,9 @@
 //! - `subject` finds what the failure is about, and `group` finds the servers involved in it (the *holders*).
 //! - `events` selects client operations and entries from timeline tracks, `faults` selects faults, and `calls` selects
 //!   messages. A [`Protocol`] adds protocol-specific steps.
-//! - `activity` summarizes what each server did and did not do before a liveness or budget failure.
+//! - `activity` says what the servers were not doing at a liveness or budget failure.
 //! - `attempts` lists an operation's requests, which a [`Protocol`] follows for the report's `progress` block.
+//!   If a shard's owner refuses the operation, `refused` fills that block with the shard's history instead.
 //! - `exchange` describes a call in words, and `content` shortens its messages.
 //! - `contradictions` and `exits` find the step that a report shows on its `earlier` line. Both use `replies` to
 //!   interpret a service's replies.
@@ -27,6 +28,7 @@ mod exchange;
 mod exits;
 mod faults;
 mod group;
+mod refused;
 mod replies;
 mod stop;
 mod subject;
@@ -59,13 +61,16 @@ pub const EXITED: &str = "task exit";
 /// The log topic for a write that the service acknowledged before any server had applied it.
 pub const UNAPPLIED: &str = "not applied";
 
+/// The log topic on which `labrt` reports a message that did not fit into a channel.
+const FULL: &str = "channel full";
+
 /// The suffix that a recording appends to the description of a wait that has no timeout.
 pub const NO_TIMEOUT: &str = " without a timeout";
 
 /// A clerk or server counts as still active if it made a call at most this long before the failure.
 const RECENTLY: Micros = 2_000_000;
 
-/// The maximum number of terminal rows that the steps in a report's `happened` block may take.
+/// The maximum number of terminal rows that the steps in a report's `happened` and `progress` blocks may take.
 const ROWS: usize = 20;
 
 /// Maximum number of terminal rows for steps with `Weight::Context`. These count towards `ROWS`.
@@ -154,6 +159,10 @@ impl Step {
         Step { text: format!("{}; {remark}", self.text), ..self }
     }
 
+    fn rows(&self) -> usize {
+        self.text.chars().count().div_ceil(ROW)
+    }
+
     /// Returns `true` if both steps describe the same event. Two steps about the same call can differ in their text,
     /// because each may have its own remark appended.
     fn repeats(&self, other: &Step) -> bool {
@@ -164,6 +173,11 @@ impl Step {
 
 /// Returns the steps to quote for a run's failure, in order.
 pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
+    beside(run, protocol, None)
+}
+
+/// Like [`of`], for a report that also shows `progress`. The two share their rows, and have no step in common.
+pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -> Vec<Step> {
     let Some(subject) = Subject::of(run, protocol) else { return Vec::new() };
     let mut steps = events::of(&subject);
     for group in subject.groups.iter().filter(|group| !group.holders.is_empty()) {
@@ -171,6 +185,11 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     }
     let own = steps.iter().filter(|step| step.weight <= Weight::History);
     let birth = own.map(|step| step.at).min().unwrap_or(subject.since);
+
+    let shown = progress.map_or(&[][..], |progress| &progress.steps);
+    let is_followed =
+        |step: &Step| !shown.is_empty() && subject.operations.iter().any(|op| op.from == step.at);
+    steps.retain(|step| !is_followed(step) && shown.iter().all(|known| known.at != step.at));
 
     let injected = faults::injected(&subject, protocol);
     // A restart must come before the step that shows the restarted server's first state, but the two have the same
@@ -182,24 +201,26 @@ pub fn of(run: &Run, protocol: &dyn Protocol) -> Vec<Step> {
     steps.extend(faults::stalls(&subject));
     steps.extend(faults::of_messages(&subject));
     steps.extend(calls::of(&subject));
-    steps.retain(|step| step.at <= subject.end);
+    steps.retain(|step| step.at <= subject.end && !shown.iter().any(|known| known.repeats(step)));
     for step in steps.iter_mut().filter(|step| step.weight == Weight::Holder && step.at < birth) {
         step.weight = Weight::Context;
     }
 
-    let mut steps = cut(&steps);
+    // If an operation's own steps show where it got stuck, the other servers are beside the point.
+    let is_explained = progress.is_some_and(|progress| progress.finding.is_some());
+    let activity = if is_explained { Vec::new() } else { activity::of(&subject) };
+    let taken = shown.iter().chain(&activity).map(Step::rows).sum();
+    let mut steps = cut(&steps, ROWS.saturating_sub(taken).max(ROWS / 3));
     steps.extend(faults::left_out(injected, &steps));
     steps.sort_by_key(|step| step.at);
-    // If an operation's own steps show where it got stuck, the servers' traffic is beside the point.
-    if protocol.follow(&subject).is_none_or(|progress| progress.finding.is_none()) {
-        steps.extend(activity::of(&subject));
-    }
+    steps.extend(activity);
     steps
 }
 
 /// Follows the operation that a run's failure is about.
 pub fn progress(run: &Run, protocol: &dyn Protocol) -> Option<Progress> {
-    protocol.follow(&Subject::of(run, protocol)?)
+    let subject = Subject::of(run, protocol)?;
+    refused::follow(&subject).or_else(|| protocol.follow(&subject))
 }
 
 /// Returns the findings that apply to any lab. They assume that clients behave as the labs require.
@@ -229,13 +250,13 @@ pub fn lines(steps: &[Step]) -> Option<String> {
 ///
 /// Among steps of equal weight, the middle ones are dropped first: the cause is usually in the first steps of a
 /// history, and the effect in the last.
-fn cut(steps: &[Step]) -> Vec<Step> {
+fn cut(steps: &[Step], rows: usize) -> Vec<Step> {
     let mut positions: Vec<usize> = (0..steps.len()).collect();
     positions.sort_by_key(|&position| (steps[position].weight, steps[position].at));
 
     let mut kept: Vec<usize> = Vec::new();
     // Reserve one row for the note about omitted faults.
-    let mut free_rows = ROWS - 1;
+    let mut free_rows = rows - 1;
     for equals in positions.chunk_by(|&a, &b| steps[a].weight == steps[b].weight) {
         let is_context = steps[equals[0]].weight == Weight::Context;
         if is_context {
@@ -246,7 +267,7 @@ fn cut(steps: &[Step]) -> Vec<Step> {
         while let Some(position) = if takes_first { left.pop_front() } else { left.pop_back() } {
             takes_first = !takes_first && !is_context;
             let step = &steps[position];
-            let rows = step.text.chars().count().div_ceil(ROW);
+            let rows = step.rows();
             if rows <= free_rows && !kept.iter().any(|&known| steps[known].repeats(step)) {
                 free_rows -= rows;
                 kept.push(position);

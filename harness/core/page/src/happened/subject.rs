@@ -8,7 +8,7 @@ use labrecord::model::{Event, EventKind, FailureReport, Mark, Micros, Operation,
 use labrecord::words::{SCENARIO, STALLS, SUBJECT, is_client};
 
 use super::exchange::Exchange;
-use super::{Group, PARTIAL, Protocol};
+use super::{Group, PARTIAL, Protocol, Step, Weight, events};
 
 /// How long the test is assumed to have waited before it failed, if the recording does not show when the wait began.
 const WAIT: Micros = 2_000_000;
@@ -100,6 +100,15 @@ impl<'a> Subject<'a> {
         self.run.gaps.iter().any(|gap| gap == PARTIAL)
     }
 
+    /// Returns the steps on the tracks that the failed check named, in order.
+    pub fn markers(&self) -> Vec<Step> {
+        let marked = self.tracks.iter().filter(|track| !track.markers.is_empty());
+        let mut steps: Vec<_> =
+            marked.flat_map(|track| events::entries(track, Weight::Decisive, true)).collect();
+        steps.sort_by_key(|step| step.at);
+        steps
+    }
+
     /// Returns the events of a run up to the failure.
     pub fn events(&self, run: &'a Run) -> impl DoubleEndedIterator<Item = &'a Event> + Clone {
         let end = self.end;
@@ -173,9 +182,12 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
     let Some(wrong) = named.or(unnamed) else { return Vec::new() };
 
     // If a read went wrong, also list the last write before it. The read should have returned that write's value.
+    // If the check names the writer, its report is about that client's write.
     let is_before = |op: &&Operation| op.to.is_some_and(|to| to <= wrong.from);
     let writes = run.operations.iter().filter(|op| op.key == wrong.key && !op.reads);
-    let last_write = writes.filter(is_before).max_by_key(|op| op.to);
+    let last_write = writes
+        .filter(is_before)
+        .max_by_key(|op| (op.client != wrong.client && is_named(op), op.to));
     let is_wrong_read = wrong.reads && verdict.kind == Verdict::Safety;
     [wrong].into_iter().chain(last_write.filter(|_| is_wrong_read)).collect()
 }

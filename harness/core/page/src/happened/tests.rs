@@ -92,7 +92,7 @@ fn a_subject_that_the_check_names_counts_more_than_its_words() {
     run.verdict.as_mut().unwrap().observed = "the door is open".to_owned();
     run.track("door").mark(0, "opens");
     run.track("window").mark(0, "breaks");
-    assert_eq!(quoted(&run).unwrap(), "0.000 s  [window] breaks");
+    assert_eq!(quoted(&run).unwrap(), "0.000 s  breaks");
 }
 
 #[test]
@@ -102,7 +102,6 @@ fn a_budget_failure_quotes_the_calls_that_exhausted_it() {
     run.verdict.as_mut().unwrap().subject.resource = Some(labrecord::model::Resource::Bytes);
     let text = quoted(&run).unwrap();
     assert!(text.contains(r#"C1 to S0: Put {key:"a"}; reply Ok; 901 bytes"#), "{text}");
-    assert!(text.contains("received 3 Put (3 answered Ok, 905 bytes)"), "{text}");
 }
 
 #[test]
@@ -159,7 +158,7 @@ fn equal_calls_are_counted_and_named_by_their_group() {
     run.track("shard 1").mark(1_000_000, "is frozen");
     run.track("shard 10").mark(2_000_000, "is installed");
     let expected = r#"1.000 s  C12 to G2.S0: Put {key:"a"}; reply Ok; 4 such calls until 4.000 s
-2.000 s  [shard 10] is installed"#;
+2.000 s  is installed"#;
     assert_eq!(quoted(&run).unwrap(), expected);
 }
 
@@ -175,27 +174,24 @@ fn a_run_without_progress_shows_silence_and_where_tasks_wait() {
     let wait = |task, at| json!({ "server": 1, "task": task, "what": "a mutex", "at": at });
     let waits = json!([wait("a", "x.rs:1"), wait("b", "x.rs:1"), wait("Kv.Put", "x.rs:2")]);
     let run = Run { waiting: serde_json::from_value(waits).unwrap(), ..stalled(vec![call(1, 1)]) };
-    let expected = "9.000 s  since 7.000 s, S0 and S1 each sent no request; received no request\n\
-        9.000 s  on S1, a task waits for a mutex at x.rs:2 in the handler of Kv.Put; \
-        another for a mutex at x.rs:1 (with 1 more)";
+    let expected = "9.000 s  on S1, a task waits for a mutex at x.rs:2 in the handler of Kv.Put; \
+        another for a mutex at x.rs:1 (with 1 more)\n\
+        9.000 s  S0 and S1 sent each other no request after 7.000 s";
     assert_eq!(quoted(&run).unwrap(), expected);
 }
 
 #[test]
-fn refusals_are_counted_and_an_unused_method_is_named() {
+fn refusals_are_counted() {
     let mut run = stalled(vec![call(8, 1); 20]);
     run.contents[1] = r#"{"term":3,"ok":false}"#.to_owned();
-    run.methods.push("Kv.Vote".to_owned());
-    run.calls.insert(0, Call { method: 1, ..call(1, 1) });
     let text = quoted(&run).unwrap();
     assert!(text.contains("the last of 20 replies in a row with ok:false"), "{text}");
-    assert!(text.contains("S1 sent 20 Put (20 answered ok:false) to S0, and no Vote"), "{text}");
 }
 
 #[test]
 fn silence_is_not_claimed_for_a_time_that_was_not_recorded() {
     let run = Run { gaps: vec![PARTIAL.to_owned()], ..stalled(vec![call(8, 1)]) };
-    assert!(quoted(&run).unwrap().contains("since 8.000 s, S1 sent 1 Put"));
+    assert!(quoted(&run).unwrap().contains("no request after 8.000 s"));
 }
 
 #[test]
@@ -360,15 +356,40 @@ fn only_the_refusals_of_the_owner_are_a_contradiction() {
         let operations = own.operations.clone();
         let groups = vec![Group { name: "G2".to_owned(), run: Run { verdict: None, ..own } }];
         let run = Run { servers: 0, groups, operations, ..failed(&["C1", owner]) };
-        contradictions::first(&run).map(|found| found.evidence)
+        progress(&run, &()).and_then(|progress| lines(&progress.steps))
     };
     let refused = r#"{"Ok":{"Err":"WrongGroup"}}"#;
-    let text = "G2 owns the shard, but refused C1's put in every reply: 8 with Ok(Err(WrongGroup))";
+    let text = r#"1.000 s  C1 to G2.S0: Put {key:"a"}; reply Ok(Err(WrongGroup)); 8 such calls until 8.000 s"#;
     assert_eq!(found("G2", &[refused; 8]), Some(text.to_owned()));
     assert_eq!(found("G1", &[refused; 8]), None);
     assert_eq!(found("G2", &[r#""NotLeader""#; 8]), None, "it may have no leader");
     assert_eq!(found("G2", &[&[r#""NotLeader""#; 7][..], &[refused]].concat()), None);
     assert_eq!(found("G2", &[&[refused; 8][..], &[r#""Ok""#]].concat()), None);
+}
+
+#[test]
+fn a_refusal_is_put_down_to_what_happened_since_the_key_was_last_served() {
+    let hint = |moved: u64, restarted| {
+        let pending = json!({ "client": "C1", "key": "a", "call": "put", "from": 2_000_000 });
+        let mut own = answered(pending, &[&[r#""Ok""#][..], &[r#""WrongGroup""#; 8]].concat());
+        own.events =
+            [0, restarted].map(|at| Event { at, ..event(0, Some(0), EventKind::Started) }).into();
+        let served =
+            json!({ "client": "C1", "key": "a", "call": "get", "from": 0, "to": 1_000_001 });
+        let operations = vec![serde_json::from_value(served).unwrap(), own.operations[0].clone()];
+        let groups = vec![Group { name: "G2".to_owned(), run: own }];
+        let mut run = Run { servers: 0, groups, operations, ..failed(&["C1", "shard 0"]) };
+        run.track("shard 0").mark(moved, "is frozen");
+        let progress = progress(&run, &()).unwrap();
+        let all = [beside(&run, &(), Some(&progress)), progress.steps].concat();
+        assert_eq!(all.iter().filter(|step| step.text == "is frozen").count(), 1);
+        let hint = progress.finding.unwrap().hint;
+        (hint.contains("install"), hint.contains("rebuilds"))
+    };
+    assert_eq!(hint(500_000, 1_500_000), (false, true));
+    assert_eq!(hint(1_500_000, 500_000), (true, false));
+    assert_eq!(hint(1_400_000, 1_500_000), (true, true));
+    assert_eq!(hint(400_000, 500_000), (false, false));
 }
 
 #[test]

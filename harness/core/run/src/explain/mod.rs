@@ -170,11 +170,14 @@ impl TestCase {
         let mut recording = logged.unwrap_or_else(|| record_run(&RunOptions { muted, ..recorded }));
 
         let is_same = is_faithful(&recording);
+        let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
+        let protocol = self.test.kit.protocol();
+        let progress = has_lab_rules.then(|| happened::progress(&recording, protocol)).flatten();
         if is_same {
             record.warnings.extend(muted.map(|_| NO_LINES.to_owned()));
-            let steps = happened::of(&recording, self.test.kit.protocol());
-            record.happened = happened::lines(&steps);
-            for step in steps {
+            record.happened =
+                happened::lines(&happened::beside(&recording, protocol, progress.as_ref()));
+            for step in happened::of(&recording, protocol) {
                 recording.track(happened::TRACK).mark(step.at, step.text);
             }
         } else if self.run(seed, &options.repeating(run)).report.trace_hash != trace {
@@ -188,12 +191,9 @@ impl TestCase {
             ));
         }
 
-        let has_lab_rules = is_same && self.test.is_lab() && !run.is_vacuous;
         let mut findings = if has_lab_rules { happened::findings(&recording) } else { Vec::new() };
 
-        if has_lab_rules
-            && let Some(progress) = happened::progress(&recording, self.test.kit.protocol())
-        {
+        if let Some(progress) = progress {
             record.details.progress = happened::lines(&progress.steps);
             let is_routine = |n: &usize| progress.steps[*n].weight > happened::Weight::Decisive;
             record.details.routine_steps = (0..progress.steps.len()).filter(is_routine).collect();

@@ -264,29 +264,8 @@ impl<'a> Trail<'a> {
         self.say(at, format!("{} leads T{term}", self.group.peer(server)));
     }
 
-    /// Names a server's last restart and the last snapshot that its service got, within a period.
     pub(super) fn say_reloads(&mut self, server: usize, period: &RangeInclusive<Micros>) {
-        let (peer, mut has_snapshot) = (self.group.peer(server), false);
-        let born = self
-            .events(server)
-            .find(|event| event.what == EventKind::Started)
-            .map(|first| first.at);
-        for event in self.events(server).rev().filter(|event| period.contains(&event.at)) {
-            match event.what {
-                EventKind::Started if Some(event.at) > born => {
-                    return self.say(event.at, format!("{peer} restarts"));
-                }
-                EventKind::Installed { index, .. }
-                    if !std::mem::replace(&mut has_snapshot, true) =>
-                {
-                    self.say(
-                        event.at,
-                        format!("Raft delivers a snapshot up to i{index} to {peer}'s service"),
-                    );
-                }
-                _ => {}
-            }
-        }
+        self.steps.extend(self.group.reloads(server, period));
     }
 
     pub(super) fn say_answer(&mut self, attempt: &Attempt) {

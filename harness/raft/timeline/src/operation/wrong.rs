@@ -201,7 +201,26 @@ fn follow_write<'a>(
         .to
         .map(|to| format!(", which returns{result} at {}", seconds(to)))
         .unwrap_or_default();
-    trail.say(write.from, format!("{} calls {}{returns}", write.client, clip(&write.call, 40)));
+    // If `observed` names another operation, say how this write is related to it.
+    let named =
+        trail.subject.operations.get(1).filter(|_| !trail.subject.operations.contains(&write));
+    let relation = named.map(|op| {
+        format!(
+            "; it {} {}'s {}",
+            if op.value.is_some() { "replaces" } else { "is seen by" },
+            op.client,
+            clip(&op.call, 24)
+        )
+    });
+    trail.say(
+        write.from,
+        format!(
+            "{} calls {}{returns}{}",
+            write.client,
+            clip(&write.call, 40),
+            relation.unwrap_or_default()
+        ),
+    );
 
     let mut other = other?;
     let has_moved = !std::ptr::eq(other.group, trail.group);
@@ -267,9 +286,7 @@ fn follow_write<'a>(
 /// Quotes what the lab's track says about the key between a write and a read, such as the steps that move its shard.
 /// Returns `false` if it says nothing.
 fn say_moves(trail: &mut Trail<'_>, period: &RangeInclusive<Micros>, has_moved: bool) -> bool {
-    let mut markers: Vec<_> =
-        trail.subject.tracks.iter().flat_map(|track| &track.markers).collect();
-    markers.sort_by_key(|marker| marker.at);
+    let markers = trail.subject.markers();
     let [first, end] =
         [period.start(), period.end()].map(|at| markers.partition_point(|marker| marker.at < *at));
     // A move loses a write at its first steps, or had begun before it. Otherwise, suspect the latest requests.
@@ -279,19 +296,12 @@ fn say_moves(trail: &mut Trail<'_>, period: &RangeInclusive<Micros>, has_moved: 
         first.max(end.saturating_sub(2))..end
     };
     for marker in markers.get(quoted).unwrap_or_default() {
-        // A remark at the end qualifies the whole line, so it must survive.
-        let remark = marker.text.rfind(" (").filter(|_| marker.text.ends_with(')'));
-        let (text, remark) = marker.text.split_at(remark.unwrap_or(marker.text.len()));
         let weight = if has_moved && marker.at > *period.start() {
             Weight::History
         } else {
             Weight::Decisive
         };
-        trail.steps.push(Step::new(
-            marker.at,
-            weight,
-            clip(text, 92 - remark.len().min(40)) + remark,
-        ));
+        trail.steps.push(Step { weight, ..marker.clone() });
     }
     first < end
 }
