@@ -211,7 +211,7 @@ fn the_advice_of_every_lab_cites_pages_of_its_folder() {
     let labs = Folder::scratch("student/all-labs");
     for (table, page) in [("tests", ""), ("symptoms", "book/en/src/debugging/symptoms.md#")] {
         let advice = labs.read(&format!("harness/core/record/src/advice/{table}.tsv"));
-        for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(1)) {
+        for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(2)) {
             check_files(&labs, &format!("{page}{section}"));
         }
     }
