@@ -67,6 +67,8 @@
 //! # Node lifecycle
 //!
 //! - A task belongs to the node it was spawned on, and so do any tasks it spawns.
+//! - The tasks of a [`thread::scope`] are killed with the task that waits for them, and unwind before it leaves the
+//!   scope. If one of them is abandoned (see below), so is the waiting task.
 //! - [`Node::kill`](node::Node::kill) simulates a crash. It terminates all of the node's tasks before it returns
 //!   or, if called from an [`event`], right after that event. The node cannot ignore or delay the kill, and none of
 //!   its code runs afterwards.

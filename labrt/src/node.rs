@@ -8,7 +8,7 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::kernel::{self, NodeId};
+use crate::kernel::{self, Kill, NodeId};
 use crate::mode::{Mode, act, ask, mode};
 use crate::real;
 use crate::sim::TaskInfo;
@@ -171,7 +171,7 @@ impl Node {
             return real::kill(self.id);
         }
         if self.is_alive() {
-            kernel::with(|kernel| kernel.kill_requests.push(self.id));
+            kernel::with(|kernel| kernel.kill_requests.push(Kill::Node(self.id)));
             task::yield_now();
         }
     }

@@ -75,6 +75,11 @@ impl<T> Receiver<T> {
         self.slot.lock().is_closed
     }
 
+    /// Blocks a task of the real engine until the channel is closed, even if the task is killed or unwinding.
+    pub(crate) fn block_thread(&self) {
+        let _disconnected = self.ended.as_ref().expect("a channel of the real engine").recv();
+    }
+
     /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first, or if the
     /// calling task is unwinding.
     ///
@@ -112,7 +117,7 @@ impl<T> Receiver<T> {
 
     #[inline]
     #[track_caller]
-    fn try_wait_for(&self, what: &'static str) -> Result<Option<T>, Unwinding> {
+    pub(crate) fn try_wait_for(&self, what: &'static str) -> Result<Option<T>, Unwinding> {
         if let Some(ended) = &self.ended {
             real::wait_for_end(ended);
             return Ok(self.slot.lock().value.take());

@@ -6,7 +6,7 @@ use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::atomic::Ordering::Relaxed;
 
 use crate::backend::{Fiber, Fibers, Job, Signal, Step};
-use crate::kernel::{self, EventFn, Kernel, MAIN_NODE, Runnable, State};
+use crate::kernel::{self, EventFn, Kernel, Kill, MAIN_NODE, Runnable, State};
 use crate::sim::FailureKind;
 use crate::task;
 
@@ -81,8 +81,7 @@ impl Scheduler {
             }
             kernel::with(|kernel| kernel.remove_task(slot));
         }
-        self.end_step();
-        step
+        self.end_step().unwrap_or(step)
     }
 
     /// Creates the fiber for a new task. Fails the run if the OS cannot allocate a stack.
@@ -114,22 +113,32 @@ impl Scheduler {
     }
 
     #[inline]
-    fn end_step(&mut self) {
-        if kernel::with(Kernel::end_step) {
-            self.kill();
-        }
+    fn end_step(&mut self) -> Option<Step> {
+        if kernel::with(Kernel::end_step) { self.kill() } else { None }
     }
 
-    /// Kills the nodes for which a kill was requested during the last step, and unwinds every task running on them.
+    /// Carries out the kills that were requested during the last step. If that step's task cancelled a scope, it then
+    /// continues immediately, and the outcome of its new step is returned.
     #[cold]
-    fn kill(&mut self) {
-        for node in kernel::with(|kernel| mem::take(&mut kernel.kill_requests)) {
-            let killed = kernel::with(|kernel| {
-                kernel.mark_dead(node);
-                kernel.mark_for_unwind(node)
-            });
-            self.unwind(killed);
+    fn kill(&mut self) -> Option<Step> {
+        let mut step = None;
+        for request in kernel::with(|kernel| mem::take(&mut kernel.kill_requests)) {
+            match request {
+                Kill::Node(node) => self.unwind(kernel::with(|kernel| {
+                    kernel.mark_dead(node);
+                    kernel.mark_for_unwind(node)
+                })),
+                Kill::Scope(tasks, (serial, owner)) => {
+                    self.unwind(tasks);
+                    // A destructor may have killed the owner's node, which resumes the owner.
+                    if is_alive(serial, owner) && is_stuck(owner) {
+                        kernel::with(|kernel| kernel.begin_step(owner));
+                        step = Some(self.step(owner, Signal::Run));
+                    }
+                }
+            }
         }
+        step
     }
 
     /// Unwinds all remaining tasks, and drops pending timers and events.
@@ -184,9 +193,7 @@ impl Scheduler {
             Step::Finished => false,
             // A task can suspend here for two reasons. It may be stuck waiting for a lock. Or it may have entered the
             // killed node through `Node::run`, unwound out of that call, and continued normally.
-            Step::Suspended => {
-                kernel::with(|kernel| kernel.task(slot).state == State::StuckUnwinding)
-            }
+            Step::Suspended => is_stuck(slot),
         }
     }
 
@@ -203,6 +210,10 @@ impl Scheduler {
             kernel.remove_task(slot);
         });
     }
+}
+
+fn is_stuck(slot: u32) -> bool {
+    kernel::with(|kernel| kernel.task(slot).state == State::StuckUnwinding)
 }
 
 fn is_alive(serial: u64, slot: u32) -> bool {

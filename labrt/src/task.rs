@@ -11,7 +11,7 @@ use std::thread;
 use crate::backend::{self, Job, Signal};
 use crate::gap;
 use crate::guard::IN_SOLUTION;
-use crate::kernel::{self, Interruption, Kernel, Key, NodeId, State};
+use crate::kernel::{self, Interruption, Kernel, Key, Kill, NodeId, State};
 use crate::mode::{Mode, mode};
 use crate::node::Killed;
 use crate::observe::{self, ObserveError};
@@ -229,6 +229,28 @@ pub(crate) fn wait_while_unwinding() -> bool {
         backend::suspend();
     }
     waits
+}
+
+pub(crate) fn is_killed() -> bool {
+    kernel::with(|kernel| kernel.current_mut().is_some_and(|task| task.unwind_to.is_some()))
+}
+
+/// Unwinds the tasks of a scope that the running task owns. No other task runs in the meantime, so if the owner has
+/// panicked, that is still the run's first failure.
+pub(crate) fn cancel_scope(scope: Key) {
+    let panics = kernel::with(|kernel| {
+        let mut tasks = kernel.live_tasks();
+        tasks.retain(|&(_, slot)| kernel.task(slot).scopes.contains(&scope));
+        for &(_, slot) in &tasks {
+            kernel.task_mut(slot).unwind_to = Some(0);
+        }
+        let owner = kernel.current.expect("only a task can own a scope");
+        kernel.task_mut(owner).state = State::StuckUnwinding;
+        kernel.kill_requests.push(Kill::Scope(tasks, (kernel.task(owner).serial, owner)));
+        std::mem::take(&mut kernel.panics) // the end of the step would clear them
+    });
+    backend::suspend();
+    kernel::with(|kernel| kernel.panics = panics);
 }
 
 /// Returns an error if the running task has been killed. A killed task must unwind again, even if lab code caught its

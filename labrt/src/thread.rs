@@ -4,6 +4,8 @@
 //! what a `std` thread gets. Keep large arrays on the heap, and avoid deep recursion. In a simulation, a stack
 //! overflow aborts the whole process with a message that identifies the task, the run and the seed.
 
+mod scope;
+
 use std::any::Any;
 use std::fmt;
 use std::io;
@@ -19,6 +21,7 @@ use crate::real;
 use crate::task;
 
 pub use crate::time::sleep;
+pub use scope::{Scope, ScopedJoinHandle, scope};
 
 /// The result of [`JoinHandle::join`]: the task's return value, or the reason why it ended early.
 pub type Result<T> = std::result::Result<T, Box<dyn Any + Send>>;

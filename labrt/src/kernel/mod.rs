@@ -126,6 +126,12 @@ pub(crate) enum Runnable {
     Event(EventFn),
 }
 
+pub(crate) enum Kill {
+    Node(NodeId),
+    /// The tasks of a scope, and the owner that waits for them to unwind. Each is a serial number and a slot.
+    Scope(Vec<(u64, u32)>, (u64, u32)),
+}
+
 /// A reason to interrupt the running task before it performs a lock or channel operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interruption {
@@ -208,8 +214,8 @@ pub(crate) struct Kernel {
     pub(crate) fatal_panic: Option<(Panic, Option<TaskInfo>)>,
     /// Where the harness wants a copy of the fatal panic.
     pub(crate) panic_slot: Arc<OnceLock<Panic>>,
-    /// Nodes that the running task or event has asked to kill.
-    pub(crate) kill_requests: Vec<NodeId>,
+    /// The nodes and scopes that the running task or event has asked to kill.
+    pub(crate) kill_requests: Vec<Kill>,
     pub(crate) warnings: BTreeSet<String>,
     locked_calls: BTreeSet<String>,
     blocking_lock: Option<(Duration, String)>,

@@ -18,7 +18,7 @@ pub(crate) enum State {
     Running,
     /// The task is blocked until one of its keys is notified or its timer fires.
     Parked,
-    /// The task is unwinding, and one of its destructors is waiting for a lock.
+    /// The task is unwinding, and waits for its scoped tasks or for a lock that a destructor needs.
     StuckUnwinding,
 }
 
@@ -56,10 +56,12 @@ pub(crate) struct Task {
     pub(crate) name: Option<Arc<str>>,
     pub(crate) spawned_at: &'static Location<'static>,
     /// The node that the task was spawned on, followed by the nodes that it has entered with `Node::run`, innermost
-    /// last.
+    /// last. A scoped task starts with all the nodes of its owner.
     pub(crate) nodes: Vec<NodeId>,
     /// The last element of `nodes`, cached because every step and every clock jump needs it.
     node: NodeId,
+    /// The [scopes](crate::thread::scope) that the task belongs to, directly or through its owner.
+    pub(crate) scopes: Vec<Key>,
     pub(crate) wait: Waiting,
     pub(crate) timed_out: bool,
     /// Set if the task was woken by a notification, and has not run since.
@@ -97,6 +99,7 @@ impl Task {
             spawned_at,
             nodes: Vec::new(),
             node: MAIN_NODE,
+            scopes: Vec::new(),
             wait: Waiting::default(),
             timed_out: false,
             notified: false,
@@ -153,6 +156,7 @@ impl Kernel {
         let task = &mut self.tasks[slot as usize];
         (task.serial, task.name, task.spawned_at) = (serial, name, spawned_at);
         (task.state, task.job, task.priority) = (State::Ready, Some(job), self.chooser.priority());
+        task.scopes.clear();
         task.nodes.clear();
         task.enter(node);
         if self.trace.is_some() {
@@ -164,6 +168,13 @@ impl Kernel {
             self.fail_too_many_tasks();
         }
         self.live <= self.config.max_tasks
+    }
+
+    /// Makes the task that was just added end with any of `nodes` and `scopes`.
+    pub(crate) fn bind_new_task(&mut self, nodes: &[NodeId], scopes: &[Key]) {
+        let Some(&Runnable::Task(slot)) = self.queue.last() else { unreachable!("it is queued") };
+        nodes.clone_into(&mut self.task_mut(slot).nodes);
+        scopes.clone_into(&mut self.task_mut(slot).scopes);
     }
 
     /// Removes a task that has finished, or will never continue.

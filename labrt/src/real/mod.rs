@@ -224,6 +224,27 @@ pub(crate) fn visit(id: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed>
     }
 }
 
+/// The nodes of a [scope](crate::thread::scope)'s owner, preceded by an unlisted node that stands for the scope itself.
+#[derive(Debug)]
+pub(crate) struct Lineage(Vec<Arc<Node>>);
+
+impl Lineage {
+    pub(crate) fn of_new_scope() -> Self {
+        let scope = Node::new(0, current_node(), "scope".into(), 0);
+        with(|context| Lineage([&[scope], &context.nodes[..]].concat()))
+    }
+
+    /// Makes this task, which has just started, end with any of the nodes.
+    pub(crate) fn inherit(&self) {
+        with(|context| context.nodes.clone_from(&self.0));
+        checkpoint();
+    }
+
+    pub(crate) fn cancel(&self) {
+        self.0[0].mark_dead();
+    }
+}
+
 /// Starts a task. Does nothing if the node is dead.
 pub(crate) fn spawn(
     node: NodeId,

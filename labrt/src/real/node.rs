@@ -16,6 +16,7 @@ use crate::rand::{Rng, node_stream};
 pub(crate) enum Never {}
 
 /// One incarnation of a node.
+#[derive(Debug)]
 pub(crate) struct Node {
     pub(super) id: NodeId,
     pub(crate) name: Arc<str>,

@@ -8,6 +8,7 @@ mod hash_order;
 mod nodes;
 mod process;
 mod rwlock;
+mod scope;
 mod sync;
 mod timer;
 

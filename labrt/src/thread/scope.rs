@@ -1,0 +1,203 @@
+//! Scoped tasks, which borrow from their *owner*: the task that called [`scope`].
+//!
+//! Soundness rests on one rule: the owner neither returns nor unwinds from `scope` while a task's closure exists. If
+//! the scheduler abandons a scoped task, it thus abandons the owner too, and the borrowed data is never dropped.
+//!
+//! An unwinding owner must not wait for long, so its tasks unwind too. They inherit all the nodes that the owner is on,
+//! so that any kill that reaches the owner also reaches them. If the owner panics, it cancels them.
+
+use std::marker::PhantomData;
+use std::mem;
+use std::panic::{self, AssertUnwindSafe, Location};
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Weak};
+
+use super::{JoinHandle, Result, Thread, here};
+use crate::backend::Job;
+use crate::guard::Guarded;
+use crate::kernel::{self, Key, Kind, NodeId};
+use crate::mode::{Mode, act, mode};
+use crate::{oneshot, real, task};
+
+/// Runs `f` with a [`Scope`] for spawning tasks that borrow local variables, then waits for all of those tasks.
+///
+/// The tasks run on the caller's node. If the caller is killed or `f` panics, they are killed before anything that they
+/// borrow is dropped. (After a panic, `std` would wait for them instead.) If one of them panics, the whole run fails.
+///
+/// ```
+/// # labrt::simulate(|| {
+/// let mut votes = [false; 3];
+/// labrt::thread::scope(|scope| {
+///     for vote in &mut votes {
+///         scope.spawn(move || *vote = true);
+///     }
+/// });
+/// assert_eq!(votes, [true; 3]);
+/// # });
+/// ```
+///
+/// # Panics
+///
+/// Panics if `f` panics, or if called from a simulated [event](crate::event), which must not block.
+#[track_caller]
+pub fn scope<'env, F, T>(f: F) -> T
+where
+    F: for<'scope> FnOnce(&'scope Scope<'scope, 'env>) -> T,
+{
+    let (open, closed) = oneshot::channel();
+    let open = Arc::new(open);
+    let key = Key::of(Arc::as_ptr(&open), Kind::Receive);
+    let lineage = act(
+        || Lineage::Real(real::Lineage::of_new_scope()),
+        |kernel| {
+            let owner = kernel.current_mut().expect("an event must not wait for a scope");
+            let scopes = [&owner.scopes[..], &[key]].concat();
+            Lineage::Simulated { nodes: owner.nodes.clone(), scopes }
+        },
+    );
+    let (node, unfinished) = (here(), AtomicUsize::new(0));
+    let scope = Scope { open: Arc::downgrade(&open), node, lineage, unfinished, life: PhantomData };
+
+    let result = panic::catch_unwind(AssertUnwindSafe(|| f(&scope)));
+    drop(open);
+    let ending = Ending { lineage: &scope.lineage, key, closed };
+    let waited =
+        if result.is_ok() { ending.closed.try_wait_for("its scoped tasks") } else { Ok(None) };
+    drop(ending);
+
+    let value = result.unwrap_or_else(|payload| panic::resume_unwind(payload));
+    task::or_unwind(waited);
+    if scope.unfinished.load(SeqCst) > 0 {
+        await_kill();
+    }
+    value
+}
+
+/// A scope in which to spawn tasks; see [`scope`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Scope<'scope, 'env: 'scope> {
+    /// The owner's closure and each task keep this sender alive, so its channel closes when all of them have ended.
+    open: Weak<oneshot::Sender<()>>,
+    node: NodeId,
+    lineage: Lineage,
+    /// The number of tasks that have not returned normally.
+    unfinished: AtomicUsize,
+    /// Both lifetimes are invariant. If `'scope` could shrink, a task could borrow data that the scope outlives.
+    life: PhantomData<(&'scope mut &'scope (), &'env mut &'env ())>,
+}
+
+/// The nodes and scopes whose end also ends a scope's tasks.
+#[derive(Debug)]
+enum Lineage {
+    Simulated { nodes: Vec<NodeId>, scopes: Vec<Key> },
+    Real(real::Lineage),
+}
+
+impl<'scope> Scope<'scope, '_> {
+    /// Spawns a task that may borrow anything that outlives the scope.
+    #[track_caller]
+    pub fn spawn<F, T>(&'scope self, f: F) -> ScopedJoinHandle<'scope, T>
+    where
+        F: FnOnce() -> T + Send + 'scope,
+        T: Send + 'scope,
+    {
+        self.spawn_named(None, f)
+    }
+
+    #[track_caller]
+    #[expect(unsafe_code, reason = "the scheduler takes only `'static` jobs")]
+    pub(super) fn spawn_named<T: Send + 'scope>(
+        &'scope self,
+        name: Option<Arc<str>>,
+        f: impl FnOnce() -> T + Send + 'scope,
+    ) -> ScopedJoinHandle<'scope, T> {
+        let open = self.open.upgrade().expect("the caller keeps the scope open");
+        let (send, end) = oneshot::channel();
+        let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
+        self.unfinished.fetch_add(1, SeqCst);
+        let body = Guarded::of_caller(move || {
+            if let Lineage::Real(lineage) = &self.lineage {
+                lineage.inherit();
+            }
+            send.send(f());
+            self.unfinished.fetch_sub(1, SeqCst);
+        });
+        let body: Box<dyn FnOnce() + Send + 'scope> = Box::new(move || body.run_task());
+        // SAFETY: only the lifetime changes. `Ending` keeps the owner inside `scope` until `open` is dropped, and that
+        // happens after `body` is gone: the call consumes it, and a tuple that is never used drops its fields in order.
+        let parts = (unsafe { mem::transmute::<Box<dyn FnOnce() + Send + '_>, Job>(body) }, open);
+        let job = Box::new(move || {
+            let whole = parts; // otherwise the closure would capture only the first field
+            whole.0();
+        });
+        match &self.lineage {
+            Lineage::Real(_) => real::spawn(self.node, name, Location::caller(), job),
+            // A task that a killed task's destructor spawned would miss the kill.
+            Lineage::Simulated { .. } if task::is_killed() => drop(job),
+            Lineage::Simulated { nodes, scopes } => {
+                task::spawn_detached(self.node, name, Location::caller(), job);
+                kernel::with(|kernel| kernel.bind_new_task(nodes, scopes));
+            }
+        }
+        task::preemption_point();
+        ScopedJoinHandle(handle, PhantomData)
+    }
+}
+
+/// When dropped, kills a scope's remaining tasks and waits until they are gone. Nothing interrupts this wait.
+struct Ending<'a> {
+    lineage: &'a Lineage,
+    key: Key,
+    closed: oneshot::Receiver<()>,
+}
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        if let Lineage::Real(lineage) = self.lineage {
+            lineage.cancel();
+            return self.closed.block_thread();
+        }
+        if !self.closed.is_closed() && !task::is_killed() {
+            task::cancel_scope(self.key);
+        }
+        while !self.closed.is_closed() {
+            task::wait_while_unwinding();
+        }
+    }
+}
+
+/// Keeps the caller from using partial results. A scoped task ends early only if its owner is killed or the run fails,
+/// but on the real engine, the caller may see the task end first.
+fn await_kill() {
+    if mode() == Mode::Real {
+        real::wait_until(None);
+    }
+}
+
+/// An owned permission to join a scoped task. The scope waits for the task even if this is dropped.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ScopedJoinHandle<'scope, T>(JoinHandle<T>, PhantomData<&'scope ()>);
+
+impl<T> ScopedJoinHandle<'_, T> {
+    /// Waits for the task to finish, and returns its result.
+    ///
+    /// # Errors
+    ///
+    /// Fails only if the calling task is unwinding.
+    #[track_caller]
+    pub fn join(self) -> Result<T> {
+        self.0.join().inspect_err(|_| await_kill())
+    }
+
+    /// Returns `true` if the task has finished.
+    pub fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+
+    /// Returns a handle to the task.
+    pub fn thread(&self) -> &Thread {
+        self.0.thread()
+    }
+}
