@@ -49,6 +49,7 @@
 //! - [`thread`] and [`time`] follow `std`, and add a Go-style [`time::Timer`].
 //! - [`sync`] provides locks and condition variables, and follows `parking_lot`.
 //! - [`channel`] follows `crossbeam_channel`, including [`channel::select!`].
+//! - [`ext`] adds a few less common methods to their types.
 //! - [`rand`] provides a seeded random number generator for each node, and named random streams.
 //! - [`collections`] provides std's hash maps and sets with a deterministic iteration order. Create them with
 //!   `HashMap::default()`.
@@ -95,6 +96,7 @@ mod config;
 #[doc(hidden)]
 pub mod debugger;
 pub mod event;
+pub mod ext;
 mod foreign;
 mod gap;
 #[doc(hidden)]

@@ -80,6 +80,16 @@ impl Builder {
     }
 }
 
+impl crate::ext::BuilderExt for Builder {
+    fn spawn_scoped<'scope, T: Send + 'scope>(
+        self,
+        scope: &'scope Scope<'scope, '_>,
+        f: impl FnOnce() -> T + Send + 'scope,
+    ) -> io::Result<ScopedJoinHandle<'scope, T>> {
+        Ok(scope.spawn_named(self.name, f))
+    }
+}
+
 #[track_caller]
 fn here() -> NodeId {
     ask(real::current_node, |kernel| kernel.node)

@@ -108,7 +108,7 @@ impl<T> From<T> for Mutex<T> {
 #[must_use = "the lock is released as soon as the guard is dropped"]
 pub struct MutexGuard<'a, T: ?Sized> {
     lock: &'a Mutex<T>,
-    /// The underlying guard. It is `None` only while the lock is released for a wait on a condition variable.
+    /// The underlying guard. It is `None` only while the lock is released by a condition variable or `unlocked`.
     inner: Option<parking_lot::MutexGuard<'a, T>>,
 }
 
@@ -131,6 +131,15 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     #[track_caller]
     pub(super) fn relock(&mut self) {
         self.inner = Some(self.lock.take(Waiting::RELOCK));
+    }
+}
+
+impl<T: ?Sized> crate::ext::MutexGuardExt for MutexGuard<'_, T> {
+    fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U {
+        drop(MutexGuard { lock: guard.lock, inner: guard.inner.take() });
+        let value = f();
+        *guard = guard.lock.lock();
+        value
     }
 }
 

@@ -3,11 +3,12 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
 
+use labrt::ext::{BuilderExt, MutexGuardExt};
 use labrt::node::Node;
 use labrt::rand::random_range;
 use labrt::sim::{Backend, Config, Engine, run};
-use labrt::sync::Mutex;
-use labrt::thread::scope;
+use labrt::sync::{Mutex, MutexGuard};
+use labrt::thread::{Builder, scope};
 use labrt::time::sleep;
 
 use crate::{LONG, MS, OnDrop, on_both_engines};
@@ -107,4 +108,19 @@ fn the_owner_of_an_abandoned_task_keeps_its_data() {
         });
         assert_eq!((outcome.report.warnings.len(), Arc::strong_count(&data)), (2, 2));
     }
+}
+
+#[test]
+fn a_named_task_takes_a_lock_that_is_released_for_a_while() {
+    on_both_engines(|| {
+        let count = Mutex::new(0);
+        let mut guard = count.lock();
+        scope(|tasks| {
+            let builder = Builder::new().name("adder".into());
+            let task = builder.spawn_scoped(tasks, || *count.lock() += 1).unwrap();
+            assert_eq!(task.thread().name(), Some("adder"));
+            MutexGuard::unlocked(&mut guard, || task.join().unwrap());
+        });
+        assert_eq!((*guard, count.is_locked()), (1, true));
+    });
 }

@@ -173,7 +173,7 @@ fn harmless_habits_pass() {
         "use std::{dbg, println as say}; fn f() { ::std::print!(); std::panic!(); std::line!(); }",
         "use std::io::{self, Write}; fn f() { writeln!(io::stderr()); io::stdout().flush(); }",
         "macro_rules! at { ($level:ident) => { tracing::$level!(); $level!(); $crate::f() } }",
-        "use labrt::{sync::*, channel::*, time::*, thread::*, rand::*}; fn f() { Instant::now() }",
+        "use labrt::{ext::*, sync::*, channel::*, time::*, thread::*, rand::*}; fn f() { Instant::now() }",
         "use labrt::thread::{self, Scope}; fn f() { thread::scope(|s: &Scope| s.spawn(g).join()) }",
         "use {labrt::*, labrpc::*, labgob::*, serde::*, tracing::*, log::*}; fn f(node: u8, event: u8) {}",
         "use std::time::*; use labrt::time::Instant; fn f() { Instant::now() + Duration::ZERO }",

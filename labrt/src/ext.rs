@@ -1,0 +1,29 @@
+//! More methods from `std` and `parking_lot`. To call them, write `use labrt::ext::*`.
+//!
+//! They need this import so that they cannot conflict with a solution's own extension traits.
+
+use std::io;
+
+use crate::thread::{Scope, ScopedJoinHandle};
+
+/// Extends [`Builder`](crate::thread::Builder).
+pub trait BuilderExt {
+    /// Spawns a task, like [`Scope::spawn`].
+    ///
+    /// # Errors
+    ///
+    /// Never fails. It returns a `Result` only to match `std`.
+    #[track_caller]
+    fn spawn_scoped<'scope, T: Send + 'scope>(
+        self,
+        scope: &'scope Scope<'scope, '_>,
+        f: impl FnOnce() -> T + Send + 'scope,
+    ) -> io::Result<ScopedJoinHandle<'scope, T>>;
+}
+
+/// Extends [`MutexGuard`](crate::sync::MutexGuard).
+pub trait MutexGuardExt {
+    /// Releases the lock, calls `f`, and reacquires the lock. If `f` unwinds, the lock stays released.
+    #[track_caller]
+    fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U;
+}
