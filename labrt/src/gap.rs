@@ -198,6 +198,12 @@ pub(crate) fn offer_start() {
 pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
         let Hook { folder, points, .. } = *kernel.gap_hook.as_ref()?;
+        let inside = |at: &Location<'_>| place::is_in(at, folder);
+        // A return from another layer, such as a service's Raft, counts as a wake-up.
+        kernel
+            .current_mut()?
+            .released
+            .take_if(|after| points == Points::All && inside(before) && !inside(after));
         let slot = kernel.current.filter(|&slot| match points {
             Points::All => {
                 (kernel.task(slot).released.is_some() || kernel.holds_only_private_locks(slot))
@@ -205,7 +211,6 @@ pub(crate) fn offer(before: &'static Location<'static>) {
             }
             _ => !kernel.holds_a_lock(slot),
         })?;
-        let inside = |at: &Location<'_>| place::is_in(at, folder);
         let task = kernel.task_mut(slot);
         let has_woken =
             points >= Points::Wakeups && task.released.is_none() && task.nodes.len() == 1;
