@@ -111,7 +111,7 @@ impl Cluster {
     /// Runs a client program, which gets a [`Peer`] for each server, and returns its result.
     ///
     /// raftlab's threads, time, random numbers and `Peer`s work only inside `client` and the tasks that it spawns. Those
-    /// tasks end when it returns, once its one-way messages have been delivered or have timed out.
+    /// tasks end when it returns, after waiting up to `call_timeout` for its one-way messages to be delivered.
     /// A server that cannot be reached causes [`NoReply`], and a warning that says why.
     ///
     /// # Errors
