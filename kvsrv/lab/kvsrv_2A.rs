@@ -232,7 +232,7 @@ fn generated_runs() {
         faults::interrupt_at(world, labworld::Gaps::PausePoints("kvsrv/src"));
 
         // One to five clients send gets and puts for about two seconds, with unusual keys, values and versions. The
-        // tester pauses a handler whenever it has released a lock and is about to take a lock again.
+        // tester pauses handlers at their pause points.
         let mut rng = world.rng("setting");
         let load = Load::generate(&mut rng, Duration::from_millis(100));
         let end = Instant::now() + Duration::from_millis(2200);

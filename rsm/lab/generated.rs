@@ -88,8 +88,7 @@ pub(crate) fn has_held_up_since(world: &World, since: Duration) -> bool {
     *world.singleton(Arc::<HeldUntil>::default).0.lock() > since
 }
 
-/// Pauses the tasks of `rsm` and `kvrsm` whenever they hold no lock and are about to use a lock or a channel. `length`
-/// chooses the duration of each pause.
+/// Pauses the tasks of `rsm` and `kvrsm` at their pause points. `length` chooses the duration of each pause.
 pub(crate) fn hold_up_tasks(
     world: &World,
     mut length: impl FnMut(&mut Rng) -> Duration + Send + 'static,
@@ -104,7 +103,7 @@ pub(crate) fn hold_up_tasks(
         }
         (!length.is_zero()).then_some(length)
     };
-    world.hold_up("tasks", Gaps::BeforeSteps(SOURCES), Box::new(length));
+    world.hold_up("tasks", Gaps::PausePoints(SOURCES), Box::new(length));
 }
 
 /// Lets the scenes pause tasks at a few of their pause points, and crash a server once a paused task has saved.

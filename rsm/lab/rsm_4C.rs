@@ -384,8 +384,16 @@ fn fall_behind_repeatedly(counters: &Counters) {
         counters.disconnect(slow_follower);
         counters.offer(8, LIMIT / 3);
         counters.connect(slow_follower);
+        let snapshot = || counters.persister(slow_follower).read_snapshot();
+        let before = snapshot();
         counters.offer(2, 0);
-        counters.sleep(Duration::from_millis(600));
+        let has_another = || snapshot() != before;
+        counters.world().await_moment(
+            "a stalled follower gets a snapshot",
+            Duration::from_secs(2),
+            &has_another,
+        );
+        counters.sleep(Duration::from_millis(200));
     }
 }
 
@@ -408,6 +416,16 @@ fn a_server_restores_before_it_applies() {
                 counters.start_again(counters.after(counters.expect_one_leader(), 1));
                 counters.expect_agreement();
             }
+
+            // Let entries overtake the tasks that take snapshots. Each snapshot must still match its index.
+            generated::hold_up_tasks(world, |rng| {
+                Duration::from_millis(if rng.random_bool(0.3) { 8 } else { 0 })
+            });
+            for _ in 0..6 {
+                counters.offer(5, LIMIT / 4);
+                counters.restart_all();
+                counters.expect_agreement();
+            }
         });
     });
 }
@@ -418,7 +436,7 @@ fn an_entry_may_be_applied_before_submit_waits() {
     let lab = lab_4c("tasks that are held up").worth(2, &[SUBMIT_SUCCEEDS]).virtual_time_only();
     lab.run(|world| {
         Counters::play(world, THREE, |counters| {
-            // Pause the solution's tasks at random, just before they use a lock or a channel. An entry can then be
+            // Pause the solution's tasks at random pause points. An entry can then be
             // applied after Raft's `start` returns but before `submit` waits for it.
             generated::hold_up_tasks(world, |rng| {
                 // A 3 ms pause is long enough for an entry to commit in the meantime.

@@ -459,6 +459,7 @@ fn a_put_is_resent_to_the_new_owner() {
         // G1 executes the put, but the clerk never gets a reply.
         service.set_reply_loss(G1, &clerk, true);
         let put = service.begin_write(&clerk, shard);
+        put.give_a_chance();
         world.sleep(Duration::from_secs(1));
 
         // The shard moves to G2, with the put already applied. G2 rejects the clerk's retry, because the put itself has
@@ -510,6 +511,7 @@ fn a_replaced_leader_answers_nothing_stale() {
         // return stale values. If a clerk's get is rejected, the clerk must try another server.
         let get = service.begin_read(&reader, shard);
         let other_get = service.begin_read(&other_reader, staying);
+        get.give_a_chance();
         world.sleep(Duration::from_secs(1));
         other_get.expect_end_or_silence();
 
@@ -596,11 +598,17 @@ fn old_requests_change_nothing() {
 
         // Move two shards back and forth. The replayed requests then refer to shards that a group once gave away and
         // now owns again.
-        for owner in [G1, G2, G1] {
+        let move_to = |owner| {
             service.change_to(&service.with_moved(&shards, owner));
             service.verify_shards(shards.to_vec());
+        };
+        for owner in [G1, G2] {
+            move_to(owner);
             resend_all();
         }
+        // The next leader has missed a round trip, and knows of it only from a snapshot.
+        service.without_followers(&[G2], || [G1, G2].into_iter().for_each(move_to));
+        resend_all();
 
         // A group must still recognize old requests after restarting from a snapshot.
         for group in [G1, G2] {

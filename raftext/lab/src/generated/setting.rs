@@ -176,7 +176,7 @@ fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
     let calm = |scenes: &'static [Scene]| (scenes, false);
     let mix: &[_] = match part {
         Part::PreVote => &[
-            (8, calm(&[Links, SlowElection, SlowElection])),
+            (8, calm(&[Links, SlowElection, SlowElection, SlowElection])),
             (2, rough(&[RandomFaults])),
             (1, rough(&[Rivals])),
         ],
@@ -195,7 +195,7 @@ fn draw_scenes(part: Part, rng: &mut impl rand::Rng) -> (Vec<Scene>, bool) {
             (3, rough(&[RandomFaults])),
             (1, rough(&[Rivals, Coup])),
             (2, rough(&[Rivals])),
-            (3, calm(&[LostChange, Demotion, Changes])),
+            (3, calm(&[LostChange, Demotion, Changes, Changes])),
             (3, calm(&[LostChange, SlowElection, HalfChange])),
         ],
         Part::Rivals => &[(1, calm(&[Rivals]))],

@@ -112,7 +112,13 @@ fn advance(
     rng: &mut Rng,
 ) {
     let term = cluster.term_of(old);
-    let early = Campaign { cluster, server: first, term, heard: cluster.other_voters(first) };
+    let early = Campaign {
+        cluster,
+        server: first,
+        term,
+        heard: cluster.other_voters(first),
+        asks_all: false,
+    };
     match stage {
         Stage::Poll => early.deliver_requests(),
         Stage::Candidacy => early.run_until(Campaign::has_begun),
@@ -121,7 +127,8 @@ fn advance(
             wait_until_given_up(cluster, old);
         }
         Stage::Victory => {
-            let winner = Campaign::draw(cluster, &cluster.voters(), old, term, rng);
+            let mut winner = Campaign::draw(cluster, &cluster.voters(), old, term, rng);
+            winner.asks_all = true;
             winner.run_until(Campaign::has_begun);
             if rng.random_bool(0.7) {
                 winner.deliver_requests();
@@ -170,6 +177,8 @@ struct Campaign<'a> {
     term: Term,
     /// The servers with which the candidate exchanges messages.
     heard: Vec<ServerId>,
+    /// Whether its requests also reach the other servers, whose replies are then left over.
+    asks_all: bool,
 }
 
 impl<'a> Campaign<'a> {
@@ -189,7 +198,7 @@ impl<'a> Campaign<'a> {
         if rng.random_bool(0.7) {
             heard.truncate(cluster.quorum().needed() - 1);
         }
-        Campaign { cluster, server, term, heard }
+        Campaign { cluster, server, term, heard, asks_all: false }
     }
 
     fn has_begun(&self) -> bool {
@@ -237,7 +246,7 @@ impl<'a> Campaign<'a> {
     }
 
     /// Delivers the oldest held message of this campaign, or returns `false` if there is none. A campaign's messages
-    /// are the candidate's requests to the servers in `heard`, and their replies.
+    /// are the candidate's requests, and the replies of the servers in `heard`.
     fn deliver_next(&self) -> bool {
         let mut is_found = false;
         self.cluster.release(|message| {
@@ -254,7 +263,8 @@ impl<'a> Campaign<'a> {
     fn is_request(&self, message: &Outgoing<'_>) -> bool {
         message.kind == MessageKind::Request
             && message.from == self.cluster.name_of(self.server)
-            && self.heard.iter().any(|voter| message.to == self.cluster.name_of(*voter))
+            && (self.asks_all
+                || self.heard.iter().any(|voter| message.to == self.cluster.name_of(*voter)))
     }
 
     fn is_reply(&self, message: &Outgoing<'_>) -> bool {

@@ -130,7 +130,16 @@ fn old_replies_confirm_no_new_read() {
             let held: Vec<_> = cluster.all_but(&[old_leader]).into_iter().map(hold).collect();
 
             // Let delayed replies accumulate: replies to a heartbeat, and to any requests that the reads below cause.
-            cluster.sleep(Duration::from_millis(110));
+            let sent = |follower| cluster.bytes_sent(old_leader, follower);
+            let before: Vec<_> =
+                cluster.all_but(&[old_leader]).into_iter().map(|to| (to, sent(to))).collect();
+            let has_called = || before.iter().all(|&(to, bytes)| sent(to) > bytes);
+            cluster.world().await_moment(
+                "a heartbeat's replies are delayed",
+                HEARTBEAT,
+                &has_called,
+            );
+            cluster.sleep(Duration::from_millis(2));
             let _slow = cluster.slow_down(old_leader);
             for _ in 0..earlier_reads {
                 cluster.begin_read(old_leader);

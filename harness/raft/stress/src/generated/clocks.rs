@@ -2,7 +2,7 @@
 //! matter how long the solution's timeouts are.
 //!
 //! Raft's safety does not depend on clocks (Raft 5.6). Liveness does depend on them, so clocks never jump while the
-//! test expects progress. Leases also depend on clocks, so clocks never jump in runs where a solution may use leases.
+//! test expects progress. Leases also depend on clocks, so clocks never jump while a server may hold one.
 
 use labrt::sim;
 use labrt::time::{self, Duration};

@@ -142,6 +142,8 @@ fn change_on_one_side(
 fn an_overwritten_change_is_forgotten() {
     let lab = lab("6D", "a change is overwritten").worth(2, &[NEW_VOTERS_DECIDE]);
     lab.servers(5).snapshot_every(1).run(|cluster| {
+        // First, while snapshots are small. A leader may ask whether a large one is needed before it sends it.
+        install_a_snapshot_before_a_change(cluster);
         for (restarts, is_sent) in [(false, false), (true, false), (false, true)] {
             let old_leader = cluster.expect_members(&S[..5], &[]);
             let [companion, removed] = [1, 2].map(|steps| cluster.after(old_leader, steps));
@@ -197,7 +199,6 @@ fn an_overwritten_change_is_forgotten() {
                 cluster.expect_to_know_the_members(server);
             }
         }
-        install_a_snapshot_before_a_change(cluster);
     });
 }
 
@@ -210,11 +211,20 @@ fn install_a_snapshot_before_a_change(cluster: &ExtCluster) {
     // `follower` stores a command and a change, but its replies are lost. `other` stores only the command.
     let lost = cluster.lose_replies(follower, leader);
     let late = cluster.delay_replies(other, leader, DelayRange::millis(1000, 1000));
-    cluster.propose(leader);
-    cluster.sleep(Duration::from_millis(15));
+    let await_entry = |server, append: &dyn Fn()| {
+        let size = || cluster.persister(server).raft_state_size();
+        let before = size();
+        append();
+        cluster.world().await_moment(
+            "a follower stores an entry unnoticed",
+            HEARTBEAT / 2,
+            &|| size() > before,
+        );
+        cluster.sleep(Duration::from_millis(5));
+    };
+    await_entry(other, &|| _ = cluster.propose(leader));
     cluster.split_off(&[other]);
-    cluster.change(leader, &add_learner(S[3]));
-    cluster.sleep(HEARTBEAT / 2);
+    await_entry(follower, &|| _ = cluster.change(leader, &add_learner(S[3])));
 
     // The late reply commits the command. The leader compacts it, and believes that `follower` needs the snapshot.
     cluster.link_only(&[]);

@@ -112,7 +112,7 @@ impl KvCluster {
         leads
     }
 
-    /// Lets a new leader execute `operation` and then overwrite its key. Other clients then send the same operation to
+    /// Lets a new leader execute `operation` and then overwrite its key. Several clients then send the same operation to
     /// the old leader, which appends it at the same indexes just before it is reconnected.
     fn repeat_at_an_old_leader(
         &self,
@@ -143,16 +143,22 @@ impl KvCluster {
                 );
             }
         }
-        for _ in &clients {
+        for _ in 0..=clients.len() {
             operation(&mut writer);
         }
         writer.put("equal", "after");
-        let waiting: Vec<_> = clients.into_iter().map(|client| client.begin(operation)).collect();
+        // The writer's own request will be replaced by one of its earlier ones.
+        writer.reach(&[old]);
+        let own = writer.begin(operation);
+        self.await_requests("a client returns to an old leader", old, [own.client()]);
+        let mut waiting: Vec<_> =
+            clients.into_iter().map(|client| client.begin(operation)).collect();
         self.await_requests(
             "equal requests reach an old leader",
             old,
             waiting.iter().map(Begun::client),
         );
+        waiting.push(own);
         self.sleep(2 * HANDLING);
         self.serve_all(waiting);
         self.client().get("equal");

@@ -15,7 +15,7 @@ impl KvCluster {
     /// were read at different moments loses or repeats an append.
     #[doc(hidden)]
     pub fn restart_after_pauses(&self) {
-        for round in 0..3 {
+        for round in 0..5 {
             self.disturb();
             let (is_on, mut rng) =
                 (Arc::new(AtomicBool::new(true)), self.rng(&format!("pauses {round}")));
@@ -25,7 +25,7 @@ impl KvCluster {
                 pauses.then(|| Duration::from_millis(rng.random_range(0..40)))
             };
             self.world().hold_up(
-                "the service's tasks",
+                "the tasks of services and clerks",
                 Gaps::PausePoints("kvraft/src"),
                 Box::new(length),
             );

@@ -194,7 +194,7 @@ impl KvCluster {
             })
         };
         let tasks = format!("tasks of {server}");
-        self.world().hold_up(&tasks, Gaps::BeforeSteps("kvraft/src"), Box::new(length));
+        self.world().hold_up(&tasks, Gaps::PausePoints("kvraft/src"), Box::new(length));
         flag
     }
 

@@ -264,11 +264,21 @@ pub(super) fn overtaken_requests(
     let (link, others) = ((leader, pivot), director.all_but(&[pivot]));
 
     // The first request may have all of the snapshot's entries, and commit more. Nothing else then has to overtake it.
-    let is_covered = context.path == Snapshot && director.chance(0.35);
+    let is_covered = context.path == Snapshot && director.chance(0.45);
     if is_covered {
         director.start(leader, director.draw(1..3))?;
     }
-    let entry = director.commit(leader, &others)?;
+    let entry = if is_covered && director.chance(0.5) {
+        // The pivot has the entries already, so that request will change only its commit index.
+        let entry = director.start(leader, 1)?;
+        director.await_request(link, Content::Entry(entry), Others::Arrive)?;
+        director.deliver(&[leader], &[pivot])?;
+        director.lose_answers(&[pivot], leader);
+        director.exchange_until(leader, &others, || director.applied(leader) >= entry.id.index)?;
+        entry
+    } else {
+        director.commit(leader, &others)?
+    };
     network.lose(|_| true);
     let mut late = vec![director.delay_request(link, Content::Entry(entry), Others::Arrive)?];
     network.abandon(&late[0]);
