@@ -1,4 +1,4 @@
-use std::fmt;
+use std::{fmt, io};
 
 use crate::source::{MAX_DEPTH, MAX_EMPTY_ELEMENTS};
 
@@ -34,6 +34,20 @@ pub enum DecodeError {
     /// a format that includes field names.
     #[error("the type needs a self-describing format (serde's untagged, flatten or tag?)")]
     NotSelfDescribing,
+}
+
+/// Lets `?` propagate the error from a function that returns [`io::Result`].
+///
+/// ```
+/// fn parse(bytes: &[u8]) -> std::io::Result<String> {
+///     Ok(labgob::from_bytes(bytes)?)
+/// }
+/// assert_eq!(parse(&[5]).unwrap_err().kind(), std::io::ErrorKind::InvalidData);
+/// ```
+impl From<DecodeError> for io::Error {
+    fn from(error: DecodeError) -> io::Error {
+        io::Error::new(io::ErrorKind::InvalidData, error)
+    }
 }
 
 impl serde::de::Error for DecodeError {
