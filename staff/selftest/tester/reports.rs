@@ -39,13 +39,15 @@ fn a_pass_is_one_line_with_means() {
 
     // Each test has its own process, so this affects no other.
     labrecord::set_width(100);
-    assert_eq!(passes.line(), expected.replacen(&" ".repeat(18), "", 1));
+    assert_eq!(passes.line(), expected.replace("           ... Passed --", "Passed"));
     assert_eq!(passes.header().unwrap(), header.replacen(&" ".repeat(18), "", 1));
 
     let title = "one election for each lost leadership, and no more".to_owned();
     let mut long = Passes::default();
     long.add(Record { title, ..serde_json::from_value(record()).unwrap() });
-    assert!(long.line().starts_with("Test (3A): one election for  ..."), "{}", long.line());
+    let line = long.line();
+    let (title, result) = line.trim_end().split_once('\n').unwrap();
+    assert!(title.ends_with("and no more") && result.len() == 100, "{line}");
 }
 
 #[test]

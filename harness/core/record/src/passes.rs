@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use crate::layout::{WIDTH, width, wrap};
 use crate::record::{Record, effort_line};
 
-/// The minimum terminal width at which a result is printed on one line. In a narrower terminal, the titles would have
-/// to be truncated so much that they would become ambiguous.
+/// The minimum terminal width at which a result is printed on one line. In a narrower terminal, too few titles
+/// would fit.
 const ONE_LINE: usize = 100;
 
 /// The totals for one test's passing runs.
@@ -56,6 +56,9 @@ impl Passes {
             return format!("{title} ... Passed -- {seeds}; per run {means}\n");
         }
         let means = format!("{seconds:5.1} {servers:2.0} {rpcs:6.0} {bytes:9.0} {commands:5.0}");
+        if (ONE_LINE..WIDTH).contains(&width()) {
+            return row(&title, &format!("Passed {means}   {seeds}"));
+        }
         row(&title, &format!("... Passed -- {means}   {seeds}"))
     }
 
@@ -91,19 +94,16 @@ impl Passes {
     }
 }
 
-/// Lays out one row of the results table for the width of the terminal.
-fn row(mut title: &str, result: &str) -> String {
+/// Lays out one row of the results table for the width of the terminal. The title is never cut.
+fn row(title: &str, result: &str) -> String {
     if width() < ONE_LINE {
         // Use two lines, as the Go tests do.
         return format!("{}\n  {result}\n", wrap(title, 2));
     }
     if width() < WIDTH {
         let column = width().saturating_sub(result.len() + 1);
-        // Shorten a long title by whole words.
-        while title.chars().count() > column
-            && let Some((start, _)) = title.rsplit_once(' ')
-        {
-            title = start;
+        if title.chars().count() > column {
+            return format!("{}\n{:column$} {result}\n", wrap(title, 2), "");
         }
         return format!("{title:<column$} {result}\n");
     }
