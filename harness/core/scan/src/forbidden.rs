@@ -6,8 +6,10 @@
 pub(crate) const HARNESS: &str =
     "This is part of the test harness. Use only the API in the lab's page and skeleton.";
 
-pub(crate) const FILES: &str =
-    "Save state with the `Persister`. In Lab 1, access files through `labfs`.";
+pub(crate) const FILES: &str = "Save state with the `Persister`.";
+
+/// Replaces [`FILES`] in a lab that allows `labfs`.
+pub(crate) const LABFS: &str = "Use `labfs`, which has the same names as `std::fs`.";
 
 pub(crate) const SETTINGS: &str = "Your environment variables are not set during grading. For \
     debug output, use `log::debug!` and run with `LAB_LOG=all`.";

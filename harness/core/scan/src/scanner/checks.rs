@@ -10,7 +10,7 @@ use super::names::{Meaning, Names};
 use super::rules::{Rule, Rules};
 use super::statics::Statics;
 use super::{Kind, Objection, Site};
-use crate::forbidden::{DISK_METHODS, FILES, HARNESS, SETTINGS, has_forbidden_item};
+use crate::forbidden::{DISK_METHODS, FILES, HARNESS, LABFS, SETTINGS, has_forbidden_item};
 use crate::outline::{Ability, Code, End, Item, MAX_SEGMENTS, Path, Static, Usage};
 
 const IN_FULL: &str = "Write out the full path in one place, and import each item by name.";
@@ -243,6 +243,7 @@ impl Checks<'_> {
     }
 
     fn foreign(&mut self, what: &str, certainty: Certainty, advice: &'static str) {
+        let advice = if advice == FILES && self.rules.has("labfs") { LABFS } else { advice };
         self.report(Kind::Foreign, what, certainty, Some(advice));
     }
 
