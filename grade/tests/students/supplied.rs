@@ -137,7 +137,7 @@ fn a_student_can_switch_to_the_supplied_crate_and_back() {
 
     graded(&tree, &["use", "supplied"]);
     let swept = sweep();
-    assert!(swept.status.success() && text(&swept.stderr).contains("the supplied raft is in use"));
+    assert!(swept.status.success() && text(&swept.stderr).contains("Using the supplied raft."));
     // Even while the supplied Raft is in use, `submit` tests Lab 3 on the student's own Raft.
     let said = graded(&tree, &["submit"]);
     assert!(

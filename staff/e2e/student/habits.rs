@@ -42,10 +42,15 @@ fn familiar_crates_work_and_others_get_advice() {
     let output = labs.ok("LAB_LOG=all LAB_RUNS=1 cargo test 3A::initial_election");
     output.has("hello from log").has("use `rng()`").lacks("fix this first").lacks("flagged");
 
-    let _clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
+    let clock = labs.append("raft/src/lib.rs", "pub fn now() { std::time::Instant::now(); }");
     let _manifests = ["Cargo.lock", "raft/Cargo.toml"].map(|file| labs.append(file, ""));
     labs.ok("cargo add --offline --package raft log anyhow thiserror parking_lot");
     let output = labs.ok("RUST_LOG=debug cargo test 3A::initial_election");
     output.has("RUST_LOG has no effect").has("Use `labrt::time::Instant`");
-    output.has("`parking_lot` is unavailable in grading").lacks("`log` is unavailable in grading");
+    output.has("raft depends on `parking_lot`").lacks("depends on `log`");
+
+    drop(clock);
+    let _use = labs.append("raft/src/lib.rs", "pub use parking_lot::Once;");
+    labs.ok("cargo test 3A").has("Points: 15 of 15").lacks("fix this first");
+    labs.ok("cargo grade scan").has("costs no points here");
 }

@@ -5,9 +5,12 @@ use std::fmt::{self, Write as _};
 
 use anyhow::{Result, ensure};
 use labworkspace::files::{Files, workspace};
-use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, Recipe, notice};
+use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, Recipe};
 
 use super::{Reader, leak};
+
+const EMPTY_SCRIPT: &str =
+    "//! Needed only if `Cargo.toml` names this file as its build script.\n\nfn main() {}\n";
 
 /// Adds the supplied crates to `tree`, which must already contain the skeleton of every crate.
 pub(super) fn add(tree: &mut Files, staff: &Files, reader: Reader, labs: &Labs) -> Result<()> {
@@ -28,7 +31,7 @@ pub(super) fn add(tree: &mut Files, staff: &Files, reader: Reader, labs: &Labs) 
         for (path, contents) in workspace::below(&own, &format!("{name}/src")) {
             tree.insert(format!("{name}/{BESIDE}/{path}"), contents.to_vec());
         }
-        tree.insert(format!("{name}/{NOTICE}"), build_script(name).into());
+        tree.insert(format!("{name}/{NOTICE}"), EMPTY_SCRIPT.into());
         if labs.is_extended(name) {
             *tree = workspace::overlay(tree, &extended(own, tree, staff, labs, name));
         }
@@ -62,17 +65,6 @@ fn extended(mut supplied: Files, tree: &Files, staff: &Files, labs: &Labs, name:
 fn without_summary(source: &[u8]) -> Vec<u8> {
     let lines = source.split_inclusive(|byte| *byte == b'\n');
     lines.skip_while(|line| line.starts_with(b"//!")).flatten().copied().collect()
-}
-
-/// Returns the contents of [`NOTICE`], a build script that reminds the student that the supplied version of crate
-/// `name` is in use.
-fn build_script(name: &str) -> String {
-    format!(
-        "//! `make use-supplied` makes this the build script, so that every build shows a reminder.\n\n\
-         const REMINDER: &str = concat!(\n    \"cargo::rerun-if-changed={NOTICE}\\n\",\n    \"cargo::warning={}\"\n);\n\n\
-         fn main() {{\n    println!(\"{{REMINDER}}\");\n}}\n",
-        notice(name)
-    )
 }
 
 /// Appends the README section on the staff's crates. It lists each crate that is supplied to students, and each crate

@@ -27,6 +27,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         cargo.stderr(Stdio::inherit()).output().context("failed to run cargo")
     };
 
+    super::switch::remind(&build.root, &labs);
     eprintln!("checking your code (a minute or two the first time)");
     // Downgrade these lints to warnings: a denied lint would abort the build and hide the findings in later crates.
     // Lints that rustc denies by default are left alone, because they also fail the grader's build.

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use labrecord::About;
 use labrecord::standing::rounded;
-use labscan::course::Course;
+use labscan::course::{Course, supplied_reminder};
 use labscan::scanner::HashOrder;
 use labscan::scorecard::{self, Mark};
 use labworkspace::files::workspace;
@@ -42,10 +42,9 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     let mut builds = Vec::new();
     let mut hash_order = HashOrder::default();
     let mut warnings = Vec::new();
-    let mut caveats = BTreeSet::new();
+    let mut caveats = BTreeSet::from_iter(supplied_reminder(&build.root, labs.all()));
     // Skip a lab if the student uses the supplied version of one of its crates. Such a lab earns no points.
     let supplied = switch::in_use(&build.root, &labs);
-    switch::remind(&build.root, &labs);
     for lab in labs.chosen() {
         if lab.crates.iter().any(|name| supplied.contains(&&**name)) {
             continue;
@@ -71,7 +70,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
         for Test { mark, .. } in &mut tests {
             mark.forfeit = warning.forfeits.remove(&mark.about.test);
         }
-        if let Some(edits) = &edits {
+        if let Some(edits) = edits.as_ref().filter(|_| course.has_grader()) {
             edits.check_dependencies(lab, &mut tests)?;
         }
         if !warnings.contains(&warning.text) {
@@ -113,7 +112,7 @@ pub fn run(root: &Path) -> Result<ExitCode> {
     );
     print(&passed_tests(&standings, &course));
     print(&advice::references(&standings, &build.root).unwrap_or_default());
-    print(&advice::next_step(&standings, &build.root));
+    print(&advice::next_step(&standings, &course));
     print(&advice::more_labs(&labs, &build.root).unwrap_or_default());
     Ok(ExitCode::SUCCESS)
 }

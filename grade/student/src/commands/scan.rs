@@ -8,6 +8,7 @@ use anyhow::Result;
 use labrecord::shell::MAKE;
 use labscan::assessment::Assessment;
 use labscan::course::Course;
+use labscan::dependencies::Added;
 use labscan::work::Work;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Labs, Recipe};
@@ -29,6 +30,7 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
     let mut rejected = BTreeSet::new();
     let mut flagged = BTreeSet::new();
     let mut problems = BTreeSet::new();
+    let mut notes = BTreeSet::new();
     let mut hash_order = HashOrder::default();
     let mut at_risk = Vec::new();
     for recipe in labs.recipes().iter().rev().filter(|recipe| is_handed_in(recipe, submission)) {
@@ -39,7 +41,11 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
         problems.extend(
             found.unreadable.iter().map(|why| format!("{why}: the grader cannot read it\n")),
         );
-        problems.extend(found.added.iter().map(|added| format!("{added}\n")));
+        if course.has_grader() {
+            problems.extend(found.added.iter().map(|added| format!("{added}\n")));
+        } else {
+            notes.extend(found.added.iter().map(Added::note));
+        }
         rejected.extend(found.rejected);
         flagged.extend(found.flagged);
         hash_order.merge(found.hash_order);
@@ -59,7 +65,7 @@ pub(crate) fn report(course: &Course, submission: &Work, labs: &Labs, most: usiz
     if !at_risk.is_empty() {
         lines.push(format!("you could lose all points for {}\n", at_risk.join(", ")));
     }
-    print(&(lines.concat() + &hash_order.local_note()));
+    print(&(lines.concat() + &String::from_iter(notes) + &hash_order.local_note()));
     lines.is_empty()
 }
 

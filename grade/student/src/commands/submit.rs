@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use labrecord::shell::MAKE;
 use labrecord::{RunRecord, Verdict, words};
 use labscan::scorecard;
 use labscan::work::{UNUSED, Work};
@@ -177,7 +178,7 @@ fn replacements(labs: &Labs, submission: &Work) -> String {
 fn table(tests: &[Test]) -> Result<String, fmt::Error> {
     let records: Vec<&RunRecord> = tests.iter().filter_map(|test| test.record.as_ref()).collect();
     let mut text =
-        String::from("results with one seed per graded test (use `grade sweep` for more):\n");
+        format!("results with one seed per graded test (use `{MAKE} sweep` for more):\n");
     let part = |record: &RunRecord| {
         crate_and_part(&record.test).map(|(lab, part)| format!("{lab} {part}"))
     };

@@ -1,6 +1,6 @@
 //! `grade use`: switches between the supplied version of a crate and the student's own.
 //!
-//! Switching only sets or removes two keys in the crate's `Cargo.toml`. No source file is moved or changed, and `src`
+//! Switching only sets or removes a key in the crate's `Cargo.toml`. No source file is moved or changed, and `src`
 //! is always the folder that gets submitted.
 
 use std::fs;
@@ -8,8 +8,10 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, ensure};
+use labrecord::words;
+use labscan::course::supplied_reminder;
 use labworkspace::files::workspace;
-use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, crates_of, notice};
+use labworkspace::labs::{BESIDE, Labs, NOTICE, Place, crates_of};
 use toml_edit::{DocumentMut, Item, table, value};
 
 use crate::print::print;
@@ -53,14 +55,14 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     if crates.is_empty() {
         crates = known;
     }
-    for name in crates {
+    for name in &crates {
         let file = root.join(name).join("Cargo.toml");
         switch(&file, options.version).with_context(|| file.display().to_string())?;
-        print(&match options.version {
-            Version::Supplied => format!("{}\n", notice(name)),
-            Version::Own => format!("your {name}/src is in use\n"),
-        });
     }
+    if options.version == Version::Own {
+        print(&format!("Using your {}.\n", words::list(crates)));
+    }
+    print(&supplied_reminder(&root, labs.all()).unwrap_or_default());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -75,12 +77,9 @@ pub fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
     crates
 }
 
-/// Prints a reminder for each supplied crate that is in use. Cargo shows the same reminder as a warning, so this is for
-/// commands that hide cargo's warnings.
+/// Prints a reminder if supplied crates are in use.
 pub(crate) fn remind(root: &Path, labs: &Labs) {
-    for name in in_use(root, labs) {
-        eprintln!("{}", notice(name));
-    }
+    eprint!("{}", supplied_reminder(root, labs.all()).unwrap_or_default());
 }
 
 /// A key in a crate's `Cargo.toml`, and the value that it has while the supplied version is in use.
@@ -119,7 +118,9 @@ fn switch(file: &Path, version: Version) -> Result<()> {
 /// Edits a manifest to select `version`, preserving everything else in it.
 fn switched(text: &str, version: Version) -> Result<String> {
     let mut manifest: DocumentMut = text.parse().map_err(labworkspace::files::text::brief)?;
-    for key in keys() {
+    // Earlier releases also set a build script, so switching back removes that too.
+    let [library, script] = keys();
+    for key in [library].into_iter().chain((version == Version::Own).then_some(script)) {
         let is_set = key.is_set_in(&manifest);
         if version == Version::Supplied && !is_set {
             ensure!(
@@ -169,14 +170,16 @@ mod tests {
             assert!(supplied.contains("path = \"supplied/lib.rs\""), "{supplied}");
             assert_eq!(switched(&supplied, Version::Supplied).unwrap(), supplied);
             assert_eq!(switched(&supplied, Version::Own).unwrap(), text);
+            let released = supplied.replace("name =", "build = 'supplied-notice.rs'\nname =");
+            assert_eq!(switched(&released, Version::Own).unwrap(), text);
         }
     }
 
     #[test]
     fn a_key_added_by_the_student_is_preserved() {
-        let text = "[package]\nbuild = 'mine.rs'\n";
+        let text = "[lib]\npath = 'mine.rs'\n";
         let error = switched(text, Version::Supplied).unwrap_err();
-        assert_eq!(error.to_string(), "remove your `build` from [package] first");
+        assert_eq!(error.to_string(), "remove your `path` from [lib] first");
         assert_eq!(switched(text, Version::Own).unwrap(), text);
     }
 }

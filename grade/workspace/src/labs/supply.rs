@@ -9,7 +9,7 @@ use crate::files::workspace::{self, MANIFEST};
 /// The folder, next to a crate's `src`, that holds its supplied version.
 pub const BESIDE: &str = "supplied";
 
-/// The file name of the build script that makes cargo print a reminder while a supplied crate is in use.
+/// The build script that a crate's manifest names if release 2027.1 or earlier switched it to the supplied version.
 pub const NOTICE: &str = "supplied-notice.rs";
 
 /// The header that is inserted at the top of a supplied crate's `lib.rs`.
@@ -18,11 +18,6 @@ const HEADER: &str = "\
 //!
 #![allow(dead_code, rustdoc::broken_intra_doc_links, reason = \"the code of later labs is left out\")]
 ";
-
-/// Returns the text that reminds a student that they are using the supplied version of a crate.
-pub fn notice(name: &str) -> String {
-    format!("the supplied {name} is in use, not your {name}/src: `cargo use-own` goes back")
-}
 
 impl Labs {
     /// Adds these crates to the supplied crates. Fails if one of them is not a lab crate.

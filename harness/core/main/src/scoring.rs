@@ -126,7 +126,8 @@ pub(crate) fn warning_for_libtest(lab: &Lab) -> String {
     let course = read_course();
     let names = lab.crates.iter().map(|name| format!("{name}_{}::", lab.parts[0]));
     let tests: Vec<About> = names.filter_map(|name| by_name(&name)).collect();
-    let Warning { text, forfeits, .. } = labscan::warning(&course, lab, &tests, None);
+    let Warning { mut text, forfeits, caveats, .. } = labscan::warning(&course, lab, &tests, None);
+    text.extend(caveats);
     if forfeits.is_empty() && !course.rubric.changes_points() {
         return text;
     }

@@ -17,6 +17,7 @@ pub struct Assessment {
     /// The dependencies that the student has added. They are not available during grading.
     pub added: Vec<Added>,
     /// The name of the first dependency in `added` that the student's code needs in order to compile, if any.
+    /// Always `None` for a self-learner, who may use any crate.
     pub missing: Option<String>,
     pub rejected: Vec<Objection>,
     pub flagged: Vec<Objection>,
@@ -42,7 +43,11 @@ impl Assessment {
             |added: &&Added| scanner::needs(&work.files_of(&[&added.owner]), &added.name);
         let mut assessment = Assessment {
             unreadable: unreadable.map(str::to_owned).collect(),
-            missing: added.iter().find(is_needed).map(|added| added.name.clone()),
+            missing: added
+                .iter()
+                .find(is_needed)
+                .filter(|_| course.has_grader())
+                .map(|added| added.name.clone()),
             added,
             ..Assessment::default()
         };

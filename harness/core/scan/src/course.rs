@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use labrecord::About;
+use labrecord::shell::{self, MAKE};
+use labrecord::{About, words};
 
+use crate::dependencies;
 use crate::manifest::{Lab, Place};
 use crate::rubric::Rubric;
 
@@ -19,6 +21,36 @@ pub fn source_of(folder: &Path) -> Option<PathBuf> {
     let mut git = Command::new("git");
     let output = git.args(["config", "--local", SOURCE]).current_dir(folder).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim_end().into())
+}
+
+/// Returns the command that adds `labs` to a learner's `folder`. `clone` is the clone of raftlab to run it in, if that
+/// is not the current directory.
+pub fn learn_command(
+    clone: Option<&Path>,
+    folder: &Path,
+    labs: &str,
+    supplied: Option<&str>,
+) -> String {
+    let quoted = |path: &Path| shell::quoted(&path.to_string_lossy());
+    let (clone, folder) = (clone.map(quoted), quoted(folder));
+    if cfg!(windows) {
+        let place = clone.map(|clone| format!("in {clone}, run ")).unwrap_or_default();
+        let supplied = supplied.map(|names| format!(" --supplied {names}")).unwrap_or_default();
+        return format!("{place}cargo learn {folder} --labs {labs}{supplied}");
+    }
+    let place = clone.map(|clone| format!(" -C {clone}")).unwrap_or_default();
+    let supplied = supplied.map(|names| format!(" SUPPLIED={names}")).unwrap_or_default();
+    format!("make{place} learn DIR={folder} LABS={labs}{supplied}")
+}
+
+/// Returns a line that names the crates that are switched to their supplied version, if there are any.
+pub fn supplied_reminder(root: &Path, labs: &[Lab]) -> Option<String> {
+    let crates = labs.iter().flat_map(|lab| &lab.crates);
+    let names: BTreeSet<_> =
+        crates.filter(|name| dependencies::builds_supplied(root, name)).collect();
+    (!names.is_empty()).then(|| {
+        format!("Using the supplied {}. To use yours: {MAKE} use-own\n", words::list(names))
+    })
 }
 
 #[derive(Debug)]
@@ -62,6 +94,19 @@ impl Course {
             }
         }
         crates
+    }
+
+    /// Returns the command that lets the student work on `part` without writing the part `earlier`, if there is one.
+    pub fn command_to_skip(&self, earlier: &String, part: &String) -> Option<String> {
+        let lab_of = |part| self.labs.iter().find(|lab| lab.parts.contains(part));
+        let (skipped, lab) = (&lab_of(earlier)?.crates, lab_of(part)?);
+        if skipped.iter().any(|name| lab.crates.contains(name)) {
+            return None;
+        }
+        if skipped.iter().all(|name| self.place_of(name) == Some(Place::Beside)) {
+            return Some(format!("{MAKE} use-supplied"));
+        }
+        Some(learn_command(Some(&source_of(&self.root)?), &self.root, &lab.name, Some("all")))
     }
 
     /// Returns the location of the staff's version of the crate `name`. Returns `None` unless the handout says that

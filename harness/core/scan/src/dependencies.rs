@@ -132,6 +132,18 @@ fn strings(array: Option<&Value>) -> impl Iterator<Item = &str> {
     array.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }
 
+impl Added {
+    /// Returns the note for a self-learner, who has no grader that could lack the dependency.
+    pub fn note(&self) -> String {
+        let Added { owner, name } = self;
+        let advice =
+            replacement(name).unwrap_or("It must not use threads, locks, time, randomness or I/O.");
+        format!(
+            "note: {owner} depends on `{name}`, which costs no points here, but would in a course\n    {advice}\n"
+        )
+    }
+}
+
 impl fmt::Display for Added {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Added { owner, name } = self;

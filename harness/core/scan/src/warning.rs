@@ -5,11 +5,11 @@ use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::Path;
 
-use labrecord::About;
 use labrecord::shell::MAKE;
+use labrecord::{About, words};
 
 use crate::assessment::Assessment;
-use crate::course::Course;
+use crate::course::{Course, supplied_reminder};
 use crate::dependencies;
 use crate::manifest::{Lab, Place};
 use crate::outline::Outlines;
@@ -36,8 +36,7 @@ pub struct Warning {
     pub forbidden: Option<String>,
     /// The tests that earn nothing even if they pass, each with [the reason](Assessment::why_no_points).
     pub forfeits: BTreeMap<String, String>,
-    /// One line of text for each crate for which the tests and grading use different code. For example, the tests may
-    /// have just run on the student's version of a crate, while grading uses the staff's version.
+    /// Lines that say whose code the tests ran on, if it is supplied, or differs from the code that grading uses.
     pub caveats: BTreeSet<String>,
 }
 
@@ -59,6 +58,7 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], cache: Option<Cache
     for tests in tests.chunk_by(|a, b| a.lab == b.lab && a.part == b.part) {
         let Some(lab) = host.lab_of(&tests[0], &course.labs) else { continue };
         let mut students = Vec::new();
+        let mut differing: BTreeMap<bool, Vec<&str>> = BTreeMap::new();
         for name in course.crates_used(lab) {
             let place = course.place_of(name);
             if place == Some(Place::Src) {
@@ -67,20 +67,26 @@ pub fn warning(course: &Course, host: &Lab, tests: &[About], cache: Option<Cache
             let is_supplied = place == Some(Place::Beside);
             let is_replaced = place.is_some() && lab.replaces(name, &tests[0].lab, is_supplied);
             let runs_supplied = is_supplied && dependencies::builds_supplied(&course.root, name);
+            if runs_supplied {
+                warning.caveats.extend(supplied_reminder(&course.root, &course.labs));
+            }
             if is_replaced != runs_supplied {
-                warning.caveats.insert(caveat(lab, name, is_replaced));
+                differing.entry(is_replaced).or_default().push(name);
             }
             used.insert(name);
             if !is_replaced {
                 students.push(name);
             }
         }
+        for (is_replaced, names) in differing.into_iter().filter(|_| course.has_grader()) {
+            warning.caveats.insert(caveat(lab, &words::list(names), is_replaced));
+        }
         builds.entry(students).or_default().extend(tests);
     }
 
     let used = Vec::from_iter(used);
     let Some((work, all)) = assess(course, &used, cache) else { return warning };
-    warning.text = text(&all);
+    warning.text = text(&all, course);
     warning.hash_order = all.hash_order.clone();
     let mut objections = all.rejected.iter().chain(&all.flagged);
     warning.forbidden = objections
@@ -130,7 +136,9 @@ fn assess(course: &Course, crates: &[&str], cache: Option<Cache>) -> Option<(Wor
     let mut outlines = Outlines::default();
     let work = Work::select(sources, crates, &mut outlines);
     let assessment = Assessment::with_outlines(course, &work, crates, outlines);
-    if !text(&assessment).is_empty() || !assessment.hash_order.note_unless(is_seeded).is_empty() {
+    if !text(&assessment, course).is_empty()
+        || !assessment.hash_order.note_unless(is_seeded).is_empty()
+    {
         return Some((work, assessment));
     }
     if let Some(file) = cache {
@@ -140,14 +148,24 @@ fn assess(course: &Course, crates: &[&str], cache: Option<Cache>) -> Option<(Wor
     None
 }
 
-fn text(Assessment { unreadable, added, rejected, flagged, .. }: &Assessment) -> String {
+fn text(
+    Assessment { unreadable, added, rejected, flagged, .. }: &Assessment,
+    course: &Course,
+) -> String {
     let mut costly = unreadable.clone();
-    costly.extend(added.iter().map(ToString::to_string));
+    let mut notes = String::new();
+    for added in added {
+        if course.has_grader() {
+            costly.push(added.to_string());
+        } else {
+            notes += &added.note();
+        }
+    }
     costly.extend(rejected.iter().map(ToString::to_string));
     let flagged = flagged.iter().map(ToString::to_string).collect();
 
     let heading = "warning: fix this first. It can make tests fail, and cost all points in the labs that use it";
-    list(heading, costly) + &list(&format!("note: this code {UNSURE}"), flagged)
+    list(heading, costly) + &list(&format!("note: this code {UNSURE}"), flagged) + &notes
 }
 
 /// Formats a heading followed by the first few entries. Returns an empty string if there are no entries.
@@ -215,6 +233,26 @@ mod tests {
         assert_eq!(check(root, "1A", "").forfeits.len(), 1);
         let said = check(root, "2A", "").text;
         assert!(said.contains("a/src/lib.rs:3: std::fs") && said.contains("3 more"), "{said}");
+        assert!(said.contains("Persister") && !said.contains("labfs"), "{said}");
+
+        let manifest = fs::read_to_string(root.join("a/lab.toml")).unwrap();
+        fs::write(
+            root.join("a/lab.toml"),
+            manifest + "\nallowed.labfs = 'File'\nstaffs.a = 'beside'",
+        )
+        .unwrap();
+        let said = check(root, "1A", "").text;
+        assert!(said.contains("labfs") && !said.contains("Persister"), "{said}");
+
+        let labs = manifest::read_all(root).unwrap();
+        let course = Course { root: root.into(), labs, rubric: Rubric::default() };
+        let skip = course.command_to_skip(&"1A".into(), &"2A".into());
+        assert_eq!(skip, Some(format!("{MAKE} use-supplied")));
+        for name in ["a", "b"] {
+            fs::write(root.join(name).join("Cargo.toml"), "lib.path = 'supplied/lib.rs'").unwrap();
+        }
+        let line = format!("Using the supplied a and b. To use yours: {MAKE} use-own\n");
+        assert_eq!(check(root, "2A", "").caveats, [line].into());
     }
 
     #[test]

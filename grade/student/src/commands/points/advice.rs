@@ -5,6 +5,7 @@ use std::path::{MAIN_SEPARATOR, Path};
 use labrecord::shell::{self, MAKE};
 use labrecord::standing::failures_in_order;
 use labrecord::{RunRecord, words};
+use labscan::course::{Course, learn_command};
 use labscan::dependencies::correct_advice;
 use labworkspace::files::workspace;
 use labworkspace::labs::{Lab, Labs};
@@ -17,18 +18,19 @@ const MAX_LINES: usize = 8;
 
 /// Returns the first compile error. If there is none, returns advice on the first failing part of each lab. A lab gets
 /// no advice while one of its prerequisite labs is failing.
-pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
+pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
     let mut compiled = Vec::new();
     for Standing { lab, tests } in standings {
         match tests {
             Ok(tests) => compiled.push((*lab, required(tests))),
             Err(errors) => {
                 let first = errors.0.split("\n\n").next().unwrap_or_default();
+                let first = if course.has_grader() { correct_advice(first) } else { first.into() };
                 return format!(
                     "next: Lab {} does not compile; `cargo test {}` shows all errors\n{}",
                     lab.name,
                     lab.parts[0],
-                    excerpt(&correct_advice(first))
+                    excerpt(&first)
                 );
             }
         }
@@ -43,7 +45,7 @@ pub(super) fn next_step(standings: &[Standing], root: &Path) -> String {
         let mits = lab.mits_tests();
         if let Some(first) = failures_in_order(&records, &|test| mits.contains(&test)).first() {
             if !lab.needs.iter().any(|name| unfinished.contains(&name)) {
-                steps += &for_part(lab, first, &tests, root);
+                steps += &for_part(lab, first, &tests, &course.root);
             }
             unfinished.push(&lab.name);
         }
@@ -144,11 +146,6 @@ pub(super) fn more_labs(labs: &Labs, root: &Path) -> Option<String> {
     let missing: Vec<&str> = offered.iter().copied().filter(|name| !is_here(name)).collect();
     let later = offered.iter().skip_while(|name| !is_here(name)).find(|name| !is_here(name));
     let next = later.or(missing.first())?;
-    let [source, root] = [&source, root].map(|path| shell::quoted(&path.to_string_lossy()));
-    let command = if cfg!(windows) {
-        format!("in {source}, run cargo learn {root} --labs {next}")
-    } else {
-        format!("make -C {source} learn DIR={root} LABS={next}")
-    };
+    let command = learn_command(Some(&source), root, next, None);
     Some(format!("more labs ({}): {command}\n", missing.join(", ")))
 }

@@ -3,6 +3,7 @@
 
 use labrecord::words::clip;
 use labrecord::{Cause, RunRecord, Verdict, command_line, labelled_line, width, wrap};
+use labscan::course::Course;
 use labsupervisor::event::Failed;
 
 use crate::formats::count;
@@ -47,12 +48,14 @@ fn words(record: &RunRecord) -> &str {
     }
 }
 
-/// If the test reached a `todo!`, returns the `cargo test` commands that the student should start with.
-pub(super) fn where_to_begin(first: &RunRecord) -> String {
+/// If the test reached a `todo!`, returns the commands that the student should start with.
+pub(super) fn where_to_begin(first: &RunRecord, course: &Course) -> String {
     let line = |label, filter: &str| command_line(label, &format!("cargo test {filter}")) + "\n";
     match &first.cause {
         Some(Cause::Unwritten { part: Some(earlier) }) if *earlier < first.part => {
-            line("start with", earlier) + &line("then", &first.test)
+            let skip = course.command_to_skip(earlier, &first.part);
+            let skip = skip.map(|command| command_line("or skip it", &command) + "\n");
+            line("start with", earlier) + &skip.unwrap_or_default() + &line("then", &first.test)
         }
         Some(Cause::Unwritten { .. }) => line("start with", &first.test),
         _ => String::new(),

@@ -70,7 +70,7 @@ pub(crate) fn print(
     failed.record.conclude(rejected::blocking_uses(&scoring.course, &failed.record));
     failed.record.warnings.retain(|warning| !terminal::has_remarked(warning));
 
-    let next = list::where_to_begin(&failed.record);
+    let next = list::where_to_begin(&failed.record, &scoring.course);
     let room = LAST_SCREEN.saturating_sub(points.lines().count() + next.lines().count());
     let Rendered { evidence, conclusion } = report::of(&failed, Some(room));
     let quoted = if supervisor.session.is_alone { 100 } else { 8 };
