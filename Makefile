@@ -26,7 +26,7 @@ help-all: help
 	@printf '\nFor maintainers:\n'
 	@$(call list,$(MAINTAINERS))
 
-learn: ## create your lab folder, update it, or add labs to it: make learn DIR=../my-labs LABS=3 (GRADED=mit: score only MIT's tests)
+learn: ## create your lab folder, update it, or add labs to it: make learn DIR=../my-labs LABS=3 (SUPPLIED=all: skip prerequisites; GRADED=mit: score only MIT's tests)
 	@test -x target/learn/debug/learn || echo "Building the setup tool (first run only, a minute or two)"
 	@cargo learn $(if $(DIR),"$(DIR)") $(CONTENTS) $(addprefix --supplied=,$(SUPPLIED)) $(addprefix --graded=,$(GRADED))
 

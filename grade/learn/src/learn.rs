@@ -10,15 +10,19 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::shell::{self, MAKE};
+use labscan::course::learn_command;
 use labscan::rubric::{self, Graded, Rubric};
 use labworkspace::cargo;
 use labworkspace::files::workspace::{self, MANIFEST, PRISTINE};
-use labworkspace::labs::{Lab, Labs, Place};
+use labworkspace::labs::{Lab, Labs, Place, crates_of};
 
 use self::git::Git;
 use super::handout::update::{Changes, Deleted, Handout};
 use super::handout::{self, Reader};
 use crate::print;
+
+/// The value of `--supplied` that stands for the crates of all prerequisites.
+const ALL: &str = "all";
 
 /// Create a git repository for working through the labs on your own. Run it again to add labs or update the harness.
 #[derive(Debug, clap::Args)]
@@ -30,6 +34,7 @@ pub struct Options {
     #[arg(long, value_delimiter = ',')]
     labs: Vec<String>,
     /// Use the reference implementation of these crates, such as raft, so you can skip to the labs that depend on them.
+    /// `all` supplies every prerequisite that is not in --labs.
     #[arg(long, value_delimiter = ',')]
     supplied: Vec<String>,
     /// Which tests earn points. With `mit`, only MIT's do, and the others are optional [default for a new folder: all].
@@ -50,15 +55,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 
     let mut handout = Handout::open(&folder)?;
     let (is_new, earlier) = (handout.is_new(), handout.labs()?);
-    let labs = Labs::of(&staff)?.choose(&earlier);
-    let labs =
-        labs.context("your lab folder contains a lab that is missing from this copy of raftlab")?;
-    let labs = labs.choose(&[&earlier[..], &options.labs].concat())?;
-    let labs = labs.supply(&Labs::of(handout.latest())?.supplied())?.supply(&options.supplied)?;
-    if let Some(name) = labs.needlessly_supplied().first() {
-        bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");
-    }
-    let labs = labs.and_needed_unless_supplied();
+    let wanted = select(Labs::of(&staff)?, &handout, options)?;
+    let labs = wanted.and_needed_unless_supplied();
     let rubric = rubric(&handout, options)?;
     let tree = handout::complete(&staff, Reader::Student, &labs, None, &rubric)?.files;
 
@@ -71,10 +69,22 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
     if !labs.supplied().is_empty() {
-        let has_both = !labs.placed(Place::Beside).is_empty();
+        let has_both = labs.placed(Place::Beside).iter().any(|name| !labs.is_extended(name));
         let switch =
             if has_both { &format!("; `{MAKE} use-supplied` switches to them") } else { "" };
         print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
+    } else if !options.supplied.is_empty() {
+        print("  supplied  nothing: you write every crate that these labs use\n");
+    }
+    let mut homework = labs.chosen();
+    homework.retain(|lab| !wanted.is_chosen(lab));
+    if !homework.is_empty() {
+        let command = learn_command(None, &folder, &options.labs.join(","), Some(ALL));
+        print(&format!(
+            "  needs     {}, which you write first. To use the reference solutions instead:\n{:12}{command}\n",
+            handout::titled(&homework),
+            ""
+        ));
     }
     if rubric.graded == Graded::Mit {
         print("  graded    MIT's tests; the others are optional\n");
@@ -90,10 +100,53 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         libraries::pass_on(&root, &folder);
         warn_of_earlier_work(&root);
     }
-    if let Some(lab) = labs.chosen().iter().find(|lab| !earlier.contains(&lab.name)) {
+    let chosen = labs.chosen();
+    let added = chosen.iter().find(|lab| !earlier.contains(&lab.name));
+    if let Some(lab) = added.or(chosen.last().filter(|_| chosen.len() < earlier.len())) {
         print(&first_steps(lab, &folder));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the folder's labs and supplied crates, together with those that `options` adds.
+///
+/// Supplying a prerequisite removes it from the learner's labs, unless they have started it or named it in `--labs`.
+fn select(labs: Labs, handout: &Handout, options: &Options) -> Result<Labs> {
+    let mut kept = handout.labs()?;
+    let missing = "your lab folder contains a lab that is missing from this copy of raftlab";
+    let goals = labs.clone().choose(&kept).context(missing)?.choose(&options.labs)?;
+    let mut prerequisites = goals.used();
+    prerequisites.retain(|lab| {
+        let is_named = !options.labs.is_empty() && goals.is_chosen(lab);
+        !is_named && goals.used().iter().any(|later| later.needs.contains(&lab.name))
+    });
+
+    let named: Vec<_> = options.supplied.iter().map(|name| name.trim().to_lowercase()).collect();
+    let mut supplied: Vec<&str> = named.iter().map(String::as_str).collect();
+    if supplied.contains(&ALL) {
+        supplied.retain(|name| *name != ALL);
+        supplied.extend(crates_of(prerequisites.iter().copied()));
+    }
+
+    let started = handout.crates_with_work()?;
+    let is_replaced = |name: &String| {
+        // After `use-supplied`, the manifest refers to files that would be removed with the lab.
+        supplied.contains(&&**name)
+            && !started.contains(name)
+            && handout.is_pristine(&format!("{name}/Cargo.toml")).unwrap_or(false)
+    };
+    for lab in prerequisites.iter().filter(|lab| lab.crates.iter().all(is_replaced)) {
+        kept.retain(|name| *name != lab.name);
+    }
+
+    let labs = labs.choose(&[&kept[..], &options.labs].concat())?;
+    let labs = labs.supply(&Labs::of(handout.latest())?.supplied())?.supply(&supplied)?;
+    if let Some(name) =
+        named.iter().find(|name| labs.needlessly_supplied().contains(&name.as_str()))
+    {
+        bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");
+    }
+    Ok(labs)
 }
 
 /// Returns the rubric for the new handout: the folder's existing rubric, with `--graded` applied if it was given.
@@ -133,7 +186,8 @@ fn first_steps(lab: &Lab, folder: &Path) -> String {
     };
     format!(
         "\nNext, run the first tests. They will fail and tell you what to implement:\n\n    \
-         cd {}\n    cargo test {}\n\nThe first build takes a few minutes. Meanwhile, read book/en/src/{page} in that folder{chinese}.\n",
+         cd {}\n    cargo test {}\n\nThe first build takes a few minutes. Meanwhile, read this page in that folder:\n\n    \
+         book/en/src/{page}{chinese}\n",
         shell::quoted(&folder.to_string_lossy()),
         lab.parts[0],
     )

@@ -180,6 +180,25 @@ fn a_supplied_crate_stays_beside_the_learners_and_earns_no_points() {
 }
 
 #[test]
+fn supplying_all_replaces_only_the_prerequisites_that_were_not_started() {
+    let learner = Learner::new("all");
+    let skip = || learner.learn(&["--labs=4", "--supplied=all"]);
+    assert!(learner.learn(&["--labs=4"]).contains(" LABS=4 SUPPLIED=all\n"));
+    let said = skip();
+    assert!(said.contains(": Lab 4\n  supplied  raft\n") && said.contains("test 4A"), "{said}");
+    assert!(learner.read("raft/src/lib.rs").ends_with(WORKS));
+
+    learner.learn(&["--labs=3,4", "--supplied=all"]);
+    assert_eq!(learner.read("raft/src/lib.rs"), FAILS);
+    graded(&learner.folder, &["use", "supplied"]);
+    assert!(skip().contains(": Labs 3, 4\n"), "the manifest needs raft/supplied");
+    graded(&learner.folder, &["use", "own"]);
+    write(&learner.folder, "raft/src/lib.rs", "// Mine.");
+    assert!(skip().contains(": Labs 3, 4\n"));
+    assert_eq!(learner.read("raft/src/lib.rs"), "// Mine.");
+}
+
+#[test]
 fn a_crate_that_was_handed_out_to_be_written_is_supplied_beside_it() {
     let Learner { raftlab, .. } = &Learner::new("published");
     graded(raftlab, &["handout", "--no-build", "--labs=4"]);
