@@ -20,7 +20,7 @@
 //! - The tests call the public methods of [`ShardServer`], [`Controller`] and [`Clerk`], so keep
 //!   their signatures. Everything else is yours, the RPCs included.
 //! - The crate `shardapi` has [`Config`], [`Shard`] and their helpers. Read it first.
-//! - Labs 2, 4C and 4D must pass their tests first.
+//! - Labs 2, 4C and 4D must pass their tests first, unless their crates are supplied.
 
 mod clerk;
 mod controller;
