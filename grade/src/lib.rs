@@ -12,7 +12,8 @@
 //!                                              table, grades, Gradescope, JUnit ◀─── scores
 //! ```
 //!
-//! The supported interface is the command line and the files it writes, not this library.
+//! New code should use the command line and the files it writes. However, early releases documented this
+//! library, so the items that they exported must keep compiling (see `staff/stored/README.md`).
 //!
 //! # Layers
 //!

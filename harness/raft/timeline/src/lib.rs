@@ -28,10 +28,9 @@
 //!
 //! # Adding a rule
 //!
-//! 1. Add a variant to `Rule` in `finding.rs`, and implement the check in `rules/`. `dialect.rs` handles messages that
-//!    use nonstandard names.
-//! 2. Add a run that violates the rule to `tests/runs/violations.txt`, and describe the rule in `labpage`'s
-//!    `page/panels.js`.
+//! 1. Implement the check in `rules/`, and report it under the closest existing `Rule`. That enum is exhaustive and
+//!    released, so it cannot gain a variant. `dialect.rs` handles messages that use nonstandard names.
+//! 2. Add a run that violates the rule to `tests/runs/violations.txt`.
 //! 3. Add its `Cause` and hint to `cause.rs`, and list the failures that it can cause in `explanation.rs`.
 //! 4. If a Raft extension is allowed to break the rule, list it in `rules::unchecked`.
 
