@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  book/en, book/zh ─┬─ pages    both languages have the same pages, heading levels and code
+//!                    ├─ points   the tables list every graded test, with its points
 //!                    ├─ quotes   code quoted `from=` a file matches that file; sample reports are current
 //!                    ├─ rows     tables and outputs that pages copy from book/figures are current
 //!                    └─ run      commands marked `run` print what the book shows
@@ -17,6 +18,7 @@ mod block;
 mod links;
 mod markdown;
 mod pages;
+mod points;
 mod quotes;
 mod reports;
 mod rows;
@@ -40,6 +42,8 @@ struct Options {
 enum Check {
     /// Check that both languages have the same pages, heading levels and code.
     Pages,
+    /// Check the points in the book's tables against a file that `LAB_RECORDS` wrote.
+    Points { records: PathBuf },
     /// Check that quoted code matches its source file, and that sample reports match what the tests print.
     Quotes,
     /// Check the links within the built book.
@@ -63,6 +67,7 @@ fn main() -> ExitCode {
     let options = Options::parse();
     let problems = match &options.what {
         Check::Pages => pages::check(&options.root),
+        Check::Points { records } => points::check(&options.root, records),
         Check::Quotes => [quotes::check(&options.root), reports::check(&options.root)].concat(),
         Check::Links => links::check(&options.root.join("target/book")),
         Check::Markdown => markdown::check(&options.root),
