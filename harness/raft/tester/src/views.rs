@@ -63,6 +63,8 @@ pub(crate) struct ViewChecks {
 pub struct Views {
     servers: Vec<Shown>,
     logs: Logs,
+    /// The highest commit index in any view so far.
+    committed: LogIndex,
     /// `true` once any view has included a log. The log checks are skipped until then, because the log is the last part
     /// of `Raft::view` that students implement.
     has_log: bool,
@@ -156,7 +158,9 @@ impl Views {
             before.commit_index.min(common(before, &seen.view))
         });
         self.has_log |= seen.view.last() != EntryId::default();
-        let mut outcome = before.map_or(Ok(()), |before| check_change(&before, &seen));
+        let mut outcome =
+            before.map_or(Ok(()), |before| check_change(&before, &seen, self.committed));
+        self.committed = self.committed.max(seen.view.commit_index);
         if self.has_log {
             outcome = outcome.and_then(|()| self.logs.saw(&seen, known, began, applied));
         } else if seen.view.commit_index > LogIndex(0) {
@@ -225,7 +229,7 @@ pub fn common(before: &RaftView, view: &RaftView) -> LogIndex {
 }
 
 /// Checks the changes between two successive views of the same incarnation.
-fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
+fn check_change(before: &Seen, seen: &Seen, committed: LogIndex) -> Result<(), Failure> {
     let (server, when, now) = (seen.server, at(before.when), at(seen.when));
     let (before, view) = (&before.view, &seen.view);
     let term = view.current_term;
@@ -283,8 +287,9 @@ fn check_change(before: &Seen, seen: &Seen) -> Result<(), Failure> {
             )));
     }
     // A leader may commit entries from earlier terms only indirectly, by committing an entry from its own term.
+    // But it may learn from a peer's reply what others have already committed.
     let (old, index) = (before.commit_index, view.commit_index);
-    if index > old
+    if index > committed
         && let Some(entry) = view.term_at(index).map(|term| EntryId { term, index })
         && entry.term < term
     {
