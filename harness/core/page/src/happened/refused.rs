@@ -97,7 +97,7 @@ pub(super) fn follow(subject: &Subject<'_>) -> Option<Progress> {
         );
         Step::new(replied(call), Weight::Decisive, text)
     }));
-    steps.push(repeated(&Vec::from_iter(refusals.into_iter().copied()), Weight::Decisive));
+    steps.push(repeated(&refusals.into_iter().copied().collect::<Vec<_>>(), Weight::Decisive));
     steps.sort_by_key(|step| step.at);
     Some(Progress { steps, finding: Some(finding) })
 }

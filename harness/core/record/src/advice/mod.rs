@@ -83,7 +83,7 @@ struct Row {
 
 fn rows(table: &'static str) -> impl Iterator<Item = Row> {
     table.lines().filter_map(|line| {
-        let [key, conditions, section, text] = Vec::from_iter(line.split('\t'))[..] else {
+        let [key, conditions, section, text] = line.split('\t').collect::<Vec<_>>()[..] else {
             return None;
         };
         Some(Row { key, conditions, section, text })
@@ -124,7 +124,7 @@ impl Circumstances<'_> {
             |row: &Row| row.key.split('|').any(|key| matches(key, title)) && self.allow(row);
         sections(self.part).iter().chain(&["in-every-lab"]).find_map(|section| {
             let own = rows(SYMPTOMS).filter(|row| row.section == *section).filter(applies);
-            let text = Vec::from_iter(own.map(|row| row.text).take(QUESTIONS)).join(" ");
+            let text = own.map(|row| row.text).take(QUESTIONS).collect::<Vec<_>>().join(" ");
             (!text.is_empty())
                 .then(|| format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
         })
