@@ -219,8 +219,9 @@ fn snapshots_without_reply(cluster: &Cluster) -> Option<u64> {
     }
     let sent = snapshots();
 
-    // With the network back to normal, the follower must catch up.
+    // With the network back to normal, the follower must catch up. Its late reply is about an outdated snapshot.
     drop(late_replies);
+    cluster.deliver_early(Duration::ZERO);
     cluster.set_conditions(Conditions::reliable());
     agree(cluster, 3);
     (sent > 0).then_some(sent)
