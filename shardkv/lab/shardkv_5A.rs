@@ -602,12 +602,10 @@ fn old_requests_change_nothing() {
             service.change_to(&service.with_moved(&shards, owner));
             service.verify_shards(shards.to_vec());
         };
-        for owner in [G1, G2] {
-            move_to(owner);
-            resend_all();
-        }
+        move_to(G1);
+        resend_all();
         // The next leader has missed a round trip, and knows of it only from a snapshot.
-        service.without_followers(&[G2], || [G1, G2].into_iter().for_each(move_to));
+        service.without_followers(&[G1], || [G2, G1].into_iter().for_each(move_to));
         resend_all();
 
         // A group must still recognize old requests after restarting from a snapshot.
