@@ -338,8 +338,8 @@ impl State {
             "what release does after Maybe: its put has freed the lock, and another client may hold \
              it by now"
         } else if first.ended_in_doubt(history) || second.ended_in_doubt(history) {
-            "what acquire does after Maybe: another client's put may have won, so each handle \
-             needs a unique value to tell who holds the lock"
+            "what acquire does after Maybe: another client's put may have won, so it must read \
+             the key and compare it with a value that only this handle writes"
         } else {
             ""
         };

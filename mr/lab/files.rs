@@ -1,7 +1,9 @@
 //! Tracks the last file that each worker used, and which files have changed, to judge why a worker failed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use labfs::Operation;
 use labworld::ServerId;
@@ -10,6 +12,16 @@ use labworld::ServerId;
 pub(crate) struct Files {
     used: BTreeMap<ServerId, PathBuf>,
     changed: BTreeSet<PathBuf>,
+    /// The last error that the tester took for the result of a fault.
+    pub(crate) excused: Option<WorkerError>,
+}
+
+pub(crate) struct WorkerError {
+    pub(crate) worker: ServerId,
+    pub(crate) at: Duration,
+    pub(crate) error: io::Error,
+    /// The result of [`Files::last_of`] at that time.
+    pub(crate) last: Option<(PathBuf, bool)>,
 }
 
 impl Files {

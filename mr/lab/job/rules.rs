@@ -10,6 +10,7 @@ use labworld::text::{at, span};
 use labworld::{Failure, ServerId};
 
 use super::{COORDINATOR, Job, POLL, WORKERS_EXIT};
+use crate::files::WorkerError;
 use crate::journal::{ATTEMPTS, FILE, Journal};
 use crate::output::{Difference, Flaw};
 
@@ -79,36 +80,19 @@ impl Job {
             let event = format!("{worker} exited");
             return self.expect_output(&event, worker);
         };
+        let error = WorkerError { worker, at: sim::elapsed(), error, last };
         if !is_hit {
-            let (row, last) = match last {
-                Some((path, true)) => {
-                    self.journal.iter().for_each(|journal| journal.show_file(&path));
-                    (FILE, format!("It last used {}", path.display()))
-                }
-                Some((path, false)) => {
-                    self.journal.iter().for_each(Journal::end_all);
-                    (
-                        ATTEMPTS,
-                        format!(
-                            "It last used {}, which nobody has written in this job",
-                            path.display()
-                        ),
-                    )
-                }
-                None => ("", "It has used no file".to_owned()),
-            };
+            let (row, observed) = self.describe_error(error);
             Failure::safety("a worker fails")
                 .about(row)
                 .expected("the files that a healthy worker needs exist and are complete")
-                .observed(format!(
-                    "{worker} returned an error {}: {error}. {last}",
-                    at(sim::elapsed())
-                ))
+                .observed(observed)
                 .servers(self.hit_and(worker))
                 .raise();
         }
         // A fault or a pause has affected this worker, so other workers may have finished its task and removed the
         // files that it needed. Treat the error like a crash, and restart the worker.
+        self.files.lock().excused = Some(error);
         let job = Arc::clone(self);
         self.tester.spawn(move || {
             time::sleep(POLL);
@@ -130,6 +114,31 @@ impl Job {
             .filter(|other| *other != server)
             .chain([server])
             .collect()
+    }
+
+    /// Returns the timeline row that explains an error, and a sentence for the report.
+    fn describe_error(
+        &self,
+        WorkerError { worker, at: when, error, last }: WorkerError,
+    ) -> (&'static str, String) {
+        let (row, last) = match last {
+            Some((path, true)) => {
+                self.journal.iter().for_each(|journal| journal.show_file(&path));
+                (FILE, format!("It last used {}", path.display()))
+            }
+            Some((path, false)) => {
+                self.journal.iter().for_each(Journal::end_all);
+                (
+                    ATTEMPTS,
+                    format!(
+                        "It last used {}, which nobody has written in this job",
+                        path.display()
+                    ),
+                )
+            }
+            None => ("", "It has used no file".to_owned()),
+        };
+        (row, format!("{worker} returned an error {}: {error}. {last}", at(when)))
     }
 
     /// Returns how long the job has had no `map` call, `reduce` call or fault in progress.
@@ -161,15 +170,18 @@ impl Job {
             };
             let last_task = self.calls.lock().last().map(|call| call.task.clone());
             let last = last_task.as_ref().map(|task| format!("; the last call was for {task}"));
+            // An error that recurs long after the last fault is why the job makes no progress.
+            let error =
+                self.files.lock().excused.take_if(|error| error.at + patience / 2 > sim::elapsed());
+            let (row, last) = match error.map(|error| self.describe_error(error)) {
+                Some((row, text)) => (row.to_owned(), format!(".\n{text}")),
+                None => (last_task.unwrap_or_default(), last.unwrap_or_default()),
+            };
             Failure::liveness("the job does not end")
                 .expected("workers get tasks until all are finished, and then `done` returns true")
-                .observed(format!(
-                    "{}, {problem}; {output}{}",
-                    at(sim::elapsed()),
-                    last.unwrap_or_default()
-                ))
+                .observed(format!("{}, {problem}; {output}{last}", at(sim::elapsed())))
                 .about(&file)
-                .about(&last_task.unwrap_or_default())
+                .about(&row)
                 .raise();
         }
     }

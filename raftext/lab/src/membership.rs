@@ -389,5 +389,5 @@ pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Op
     first(&current.learners - &target.learners).map(Change::RemoveLearner)
 }
 
-const STAYS_JOINT: &str = "that a leader appends the new configuration once the joint one is \
-    committed, even if an earlier leader began the change";
+const STAYS_JOINT: &str = "that a leader appends the new configuration once the joint one is committed, even if an \
+    earlier leader began the change. If it got a snapshot meanwhile, check which configuration that carried";

@@ -389,9 +389,8 @@ impl Cause {
                  after every election"
             }
             Cause::FollowerIndexes => {
-                "how a leader updates matchIndex (5.3): use prevLogIndex plus the number of \
-                 entries in the accepted request, and only if that request was sent in the current \
-                 term"
+                "how a leader updates matchIndex (5.3): use the last index of the entries or the snapshot in the \
+                 accepted request, and only if that request was sent in the current term"
             }
             Cause::TakesSnapshot => {
                 "what snapshot() does (7): unless a later snapshot exists, keep the last included \

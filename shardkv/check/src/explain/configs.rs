@@ -66,11 +66,15 @@ pub(crate) fn not_published(journal: &Journal, num: ConfigNum, when: &str) -> Fa
     } else {
         ""
     };
-    Failure::safety("a change is not published")
+    let failure = Failure::safety("a change is not published")
         .expected(format!("query returns the new configuration once {when}"))
         .observed(lines.join("\n"))
         .hint(hint)
-        .about(PUBLISHED)
+        .about(PUBLISHED);
+    journal
+        .proposed_moves(num)
+        .iter()
+        .fold(failure, |failure, step| failure.about(&step.shard.to_string()))
 }
 
 fn describe(turn: &Turn) -> String {

@@ -163,11 +163,16 @@ impl Step {
         self.text.chars().count().div_ceil(ROW)
     }
 
-    /// Returns `true` if both steps describe the same event. Two steps about the same call can differ in their text,
-    /// because each may have its own remark appended.
+    /// Returns `true` if both steps describe the same event. They can differ in their text, because each may have its
+    /// own remark appended.
     fn repeats(&self, other: &Step) -> bool {
         let is_same_call = self.call.is_some() && self.call == other.call;
-        self.at == other.at && (is_same_call || self.text == other.text)
+        let extends = |long: &Step, short: &Step| {
+            long.text
+                .strip_prefix(&short.text)
+                .is_some_and(|remark| remark.is_empty() || remark.starts_with(" ("))
+        };
+        self.at == other.at && (is_same_call || extends(self, other) || extends(other, self))
     }
 }
 

@@ -34,8 +34,8 @@ fn not_linearizable(history: &History, violation: &Violation) -> Failure {
     // Start the report with the operation that the timeline highlights.
     let culprit = &history[violation.operation];
     let own = pieces::find(history, &|op| op == culprit);
-    let (observed, hint) = if let Some((found, hint)) = own {
-        (format!("{found}\n  {explanation}"), hint)
+    let (observed, hint) = if let Some(own) = own {
+        own
     } else if let Some((found, hint)) = pieces::find(history, &|_| true) {
         (format!("{explanation}\n  Another answer is wrong as well. {found}"), hint)
     } else {

@@ -116,8 +116,11 @@ fn executed_twice(run: &Run) -> Option<Finding> {
     found.cause(cause);
 
     // If the clerk changed the request between attempts, no server could have recognized the retry, so blame the clerk.
-    let value = write.value.as_deref()?;
-    let requests = attempts(run, write).filter_map(|call| run.contents.get(call.request.content?));
+    // A long value is recorded only in part.
+    let value: &str = &write.value.as_deref()?.chars().take(20).collect::<String>();
+    let requests = attempts(run, write)
+        .filter(|call| Some(call.request.sent) != write.to)
+        .filter_map(|call| run.contents.get(call.request.content?));
     let versions: BTreeSet<&String> = requests.filter(|text| text.contains(value)).collect();
     if versions.len() > 1 {
         found.text.push_str("; the clerk changed the request between attempts");
