@@ -199,11 +199,11 @@ pub(crate) fn offer(before: &'static Location<'static>) {
     let find = |kernel: &mut Kernel| {
         let Hook { folder, points, .. } = *kernel.gap_hook.as_ref()?;
         let inside = |at: &Location<'_>| place::is_in(at, folder);
+        if !inside(before) {
+            return None;
+        }
         // A return from another layer, such as a service's Raft, counts as a wake-up.
-        kernel
-            .current_mut()?
-            .released
-            .take_if(|after| points == Points::All && inside(before) && !inside(after));
+        kernel.current_mut()?.released.take_if(|after| points == Points::All && !inside(after));
         let slot = kernel.current.filter(|&slot| match points {
             Points::All => {
                 (kernel.task(slot).released.is_some() || kernel.holds_only_private_locks(slot))
@@ -214,11 +214,8 @@ pub(crate) fn offer(before: &'static Location<'static>) {
         let task = kernel.task_mut(slot);
         let has_woken =
             points >= Points::Wakeups && task.released.is_none() && task.nodes.len() == 1;
-        let after = if has_woken {
-            Some(before).filter(|before| inside(before))?
-        } else {
-            task.released.take_if(|after| inside(before) && inside(after))?
-        };
+        let after =
+            if has_woken { before } else { task.released.take_if(|after| inside(after))? };
         let opening = Some(Opening { gap: Gap { after, before }, is_wakeup: has_woken });
         let point = PausePoint {
             task: task.serial,
