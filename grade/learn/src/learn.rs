@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labrecord::shell::{self, MAKE};
-use labscan::course::learn_command;
+use labscan::course::{SELF_STUDY, learn_command};
 use labscan::rubric::{self, Graded, Rubric};
 use labworkspace::cargo;
 use labworkspace::files::workspace::{self, MANIFEST, PRISTINE};
@@ -58,7 +58,11 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let wanted = select(Labs::of(&staff)?, &handout, options)?;
     let labs = wanted.and_needed_unless_supplied();
     let rubric = rubric(&handout, options)?;
-    let tree = handout::complete(&staff, Reader::Student, &labs, None, &rubric)?.files;
+    let mut tree = handout::complete(&staff, Reader::Student, &labs, None, &rubric)?.files;
+    tree.insert(
+        SELF_STUDY.into(),
+        "`make learn` created this folder. No course grades it.\n".into(),
+    );
 
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let git = Git(&folder);
@@ -68,14 +72,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let changes = handout.update(tree, options.deleted)?;
 
     print(&format!("{}: {}\n", folder.display(), handout::titled(&labs.chosen())));
-    if !labs.supplied().is_empty() {
-        let has_both = labs.placed(Place::Beside).iter().any(|name| !labs.is_extended(name));
-        let switch =
-            if has_both { &format!("; `{MAKE} use-supplied` switches to them") } else { "" };
-        print(&format!("  supplied  {}{switch}\n", labs.supplied().join(", ")));
-    } else if !options.supplied.is_empty() {
-        print("  supplied  nothing: you write every crate that these labs use\n");
-    }
+    print_supplied(&labs, &earlier, options);
     let mut homework = labs.chosen();
     homework.retain(|lab| !wanted.is_chosen(lab));
     if !homework.is_empty() {
@@ -108,9 +105,40 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Prints which crates are supplied, and what that means for the `earlier` labs of the folder.
+fn print_supplied(labs: &Labs, earlier: &[String], options: &Options) {
+    if !labs.supplied().is_empty() {
+        print(&format!("  supplied  {}\n", labs.supplied().join(", ")));
+    } else if !options.supplied.is_empty() {
+        print("  supplied  nothing: you write every crate that these labs use\n");
+        if !earlier.is_empty() && labs.crates().iter().any(|name| labs.is_extended(name)) {
+            print(&format!(
+                "{:12}To extend the reference solution instead of yours, choose a new DIR\n",
+                ""
+            ));
+        }
+    }
+    let mut both = labs.placed(Place::Beside);
+    both.retain(|name| !labs.is_extended(name));
+    if !both.is_empty() {
+        print(&format!(
+            "{:12}`{MAKE} use-supplied` switches from your own {}\n",
+            "",
+            both.join(", ")
+        ));
+    }
+    for lab in labs.all().iter().filter(|lab| earlier.contains(&lab.name) && !labs.is_chosen(lab)) {
+        print(&format!(
+            "  replaced  Lab {0}, which you had not started; LABS={0} brings it back\n",
+            lab.name
+        ));
+    }
+}
+
 /// Returns the folder's labs and supplied crates, together with those that `options` adds.
 ///
-/// Supplying a prerequisite removes it from the learner's labs, unless they have started it or named it in `--labs`.
+/// Supplying `all` removes each prerequisite from the learner's labs, unless they have started it, named it in `--labs`,
+/// or can already switch between their crate and the supplied one.
 fn select(labs: Labs, handout: &Handout, options: &Options) -> Result<Labs> {
     let mut kept = handout.labs()?;
     let missing = "your lab folder contains a lab that is missing from this copy of raftlab";
@@ -123,24 +151,24 @@ fn select(labs: Labs, handout: &Handout, options: &Options) -> Result<Labs> {
 
     let named: Vec<_> = options.supplied.iter().map(|name| name.trim().to_lowercase()).collect();
     let mut supplied: Vec<&str> = named.iter().map(String::as_str).collect();
+    let before = Labs::of(handout.latest())?;
     if supplied.contains(&ALL) {
         supplied.retain(|name| *name != ALL);
         supplied.extend(crates_of(prerequisites.iter().copied()));
-    }
 
-    let started = handout.crates_with_work()?;
-    let is_replaced = |name: &String| {
-        // After `use-supplied`, the manifest refers to files that would be removed with the lab.
-        supplied.contains(&&**name)
-            && !started.contains(name)
-            && handout.is_pristine(&format!("{name}/Cargo.toml")).unwrap_or(false)
-    };
-    for lab in prerequisites.iter().filter(|lab| lab.crates.iter().all(is_replaced)) {
-        kept.retain(|name| *name != lab.name);
+        let started = handout.crates_with_work()?;
+        let is_untouched = |name: &String| {
+            !started.contains(name)
+                && !before.supplied().contains(&&**name)
+                && handout.is_pristine(&format!("{name}/Cargo.toml")).unwrap_or(false)
+        };
+        for lab in prerequisites.iter().filter(|lab| lab.crates.iter().all(is_untouched)) {
+            kept.retain(|name| *name != lab.name);
+        }
     }
 
     let labs = labs.choose(&[&kept[..], &options.labs].concat())?;
-    let labs = labs.supply(&Labs::of(handout.latest())?.supplied())?.supply(&supplied)?;
+    let labs = labs.supply(&before.supplied())?.supply(&supplied)?;
     if let Some(name) =
         named.iter().find(|name| labs.needlessly_supplied().contains(&name.as_str()))
     {

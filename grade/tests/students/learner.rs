@@ -156,7 +156,10 @@ fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
     assert!(said.contains("`cargo clean` would delete") && said.contains("move it"), "{said}");
     workspace::write(&before, &learner.folder).unwrap();
     learner.learn(&[]);
-    assert_eq!(workspace::read(&learner.folder).unwrap(), before);
+    let mut changed = workspace::read(&learner.folder).unwrap();
+    assert!(before.keys().all(|path| changed.contains_key(path)));
+    changed.retain(|path, text| path != workspace::PRISTINE && before.get(path) != Some(text));
+    assert_eq!(Vec::from_iter(changed.keys()), [".self-study"]);
     assert_eq!(
         learner.git(&["ls-files", "--others"]),
         ".github/ci.yml\nSYLLABUS.md\nraft/src/lib.rs\n"
@@ -186,16 +189,27 @@ fn supplying_all_replaces_only_the_prerequisites_that_were_not_started() {
     assert!(learner.learn(&["--labs=4"]).contains(" LABS=4 SUPPLIED=all\n"));
     let said = skip();
     assert!(said.contains(": Lab 4\n  supplied  raft\n") && said.contains("test 4A"), "{said}");
+    assert!(said.contains("LABS=3 brings it back"), "{said}");
     assert!(learner.read("raft/src/lib.rs").ends_with(WORKS));
 
-    learner.learn(&["--labs=3,4", "--supplied=all"]);
+    learner.learn(&["--labs=3"]);
+    assert!(skip().contains(": Labs 3, 4\n"), "the learner can switch already");
+    assert_eq!(learner.read("raft/src/lib.rs"), FAILS);
+
+    let learner = Learner::new("all-started");
+    learner.learn(&[]);
+    write(&learner.folder, "raft/src/lib.rs", "// Mine.");
+    assert!(learner.learn(&["--labs=4", "--supplied=all"]).contains(": Labs 3, 4\n"));
+    assert_eq!(learner.read("raft/src/lib.rs"), "// Mine.");
+}
+
+#[test]
+fn supplying_a_crate_by_name_removes_no_lab() {
+    let learner = Learner::new("by-name");
+    learner.learn(&[]);
+    assert!(learner.learn(&["--labs=4", "--supplied=raft"]).contains(": Labs 3, 4\n"));
     assert_eq!(learner.read("raft/src/lib.rs"), FAILS);
     graded(&learner.folder, &["use", "supplied"]);
-    assert!(skip().contains(": Labs 3, 4\n"), "the manifest needs raft/supplied");
-    graded(&learner.folder, &["use", "own"]);
-    write(&learner.folder, "raft/src/lib.rs", "// Mine.");
-    assert!(skip().contains(": Labs 3, 4\n"));
-    assert_eq!(learner.read("raft/src/lib.rs"), "// Mine.");
 }
 
 #[test]

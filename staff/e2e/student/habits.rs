@@ -53,4 +53,5 @@ fn familiar_crates_work_and_others_get_advice() {
     let _use = labs.append("raft/src/lib.rs", "pub use parking_lot::Once;");
     labs.ok("cargo test 3A").has("Points: 15 of 15").lacks("fix this first");
     labs.ok("cargo grade scan").has("costs no points here");
+    labs.ok("git ls-files .self-study").has(".self-study");
 }

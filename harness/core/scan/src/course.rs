@@ -15,6 +15,10 @@ use crate::rubric::Rubric;
 /// The git config key that records which workspace a learner's lab folder was created from.
 pub const SOURCE: &str = "raftlab.source";
 
+/// The file that marks a learner's lab folder. Unlike [`SOURCE`], it is also in clones of the folder.
+#[doc(hidden)]
+pub const SELF_STUDY: &str = ".self-study";
+
 /// Returns the workspace that `grade learn` copied from when it last set up `folder`. Returns `None` if `folder` is not
 /// a learner's lab folder.
 pub fn source_of(folder: &Path) -> Option<PathBuf> {
@@ -73,7 +77,7 @@ impl Course {
     /// Returns `true` if the student submits this workspace for grading, and `false` in a self-study folder created by
     /// `make learn`.
     pub fn has_grader(&self) -> bool {
-        source_of(&self.root).is_none()
+        !self.root.join(SELF_STUDY).exists() && source_of(&self.root).is_none()
     }
 
     /// Returns the names of MIT's tests in all labs.
