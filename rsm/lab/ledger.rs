@@ -123,7 +123,11 @@ impl Counter {
                  applied",
             )
         } else if self.has_restored {
-            (". It has restored a snapshot before", "")
+            (
+                ". It has restored a snapshot before",
+                "that a snapshot is given to Raft with the index of its last operation, and that \
+                 snapshots and commands are applied in the order of their delivery",
+            )
         } else {
             ("", "")
         };

@@ -23,6 +23,7 @@ use crate::{oneshot, real, task};
 ///
 /// The tasks run on the caller's node. If the caller is killed or `f` panics, they are killed before anything that they
 /// borrow is dropped. (After a panic, `std` would wait for them instead.) If one of them panics, the whole run fails.
+/// As in `std`, do not hold a lock across the scope if a task needs it to finish, even in a destructor.
 ///
 /// ```
 /// # labrt::simulate(|| {

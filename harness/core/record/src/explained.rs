@@ -61,7 +61,7 @@ impl RunRecord {
         let Some(report) = &self.report else {
             return Rendered { evidence: text(&evidence), conclusion: String::new() };
         };
-        let rows = options.rows.unwrap_or(usize::MAX);
+        let mut rows = options.rows.unwrap_or(usize::MAX);
         let mut conclusion = Conclusion::of(self, report, options.replay);
         let mut happened = lines(self.happened.as_deref());
 
@@ -75,6 +75,7 @@ impl RunRecord {
                 conclusion.report.expected.clear();
                 conclusion.report.observed.clear();
             }
+            rows = usize::MAX;
         }
         if !self.part.is_empty() {
             evidence.extend(notation(&(text(&evidence) + &text(&happened) + &conclusion.text())));
@@ -243,7 +244,7 @@ impl Conclusion {
             overflow.extend(self.advice.take());
         }
         // The events come last, so that the latest ones are on the screen too.
-        overflow.extend(events("happened", happened).chain(events("steps", &steps)));
+        overflow.extend(events("happened", &in_order(happened, &steps)));
         overflow
     }
 
@@ -264,6 +265,20 @@ impl Conclusion {
 
 fn lines(text: Option<&str>) -> Vec<String> {
     text.unwrap_or_default().lines().map(String::from).collect()
+}
+
+/// Merges two lists of events, each of which begins with its time, and aligns the times.
+fn in_order(first: &[String], second: &[String]) -> Vec<String> {
+    if second.is_empty() {
+        return first.to_vec();
+    }
+    let mut all: Vec<_> = (first.iter().chain(second))
+        .map(|event| event.trim_start().split_once(' ').unwrap_or(("", event)))
+        .collect();
+    // All times have the same number of decimals.
+    all.sort_by_key(|&(time, _)| (time.len(), time));
+    let width = all.last().map_or(0, |(time, _)| time.len());
+    all.iter().map(|(time, rest)| format!("{time:>width$} {rest}")).collect()
 }
 
 fn events(label: &str, events: &[String]) -> impl Iterator<Item = String> {

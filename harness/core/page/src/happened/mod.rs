@@ -37,7 +37,7 @@ use std::collections::VecDeque;
 
 use labrecord::finding::{Finding, Source};
 use labrecord::model::{Micros, Run, seconds};
-use labrecord::{LOCKS_HINT, Verdict, WIDTH};
+use labrecord::{LOCKS_HINT, Verdict};
 
 pub use self::attempts::{Answer, Attempt};
 pub use self::content::short;
@@ -76,8 +76,8 @@ const ROWS: usize = 20;
 /// Maximum number of terminal rows for steps with `Weight::Context`. These count towards `ROWS`.
 const CONTEXT_ROWS: usize = 5;
 
-/// The number of characters available for a step's text in one terminal row, after the label and the time.
-const ROW: usize = WIDTH - 27;
+/// The number of columns that the label and the time take, before a step's text.
+const MARGIN: usize = 27;
 
 /// Protocol-specific knowledge about steps and messages. Use `()` if there is none.
 pub trait Protocol {
@@ -159,8 +159,9 @@ impl Step {
         Step { text: format!("{}; {remark}", self.text), ..self }
     }
 
+    /// In a very narrow terminal, a report grows longer instead of losing more steps.
     fn rows(&self) -> usize {
-        self.text.chars().count().div_ceil(ROW)
+        self.text.chars().count().div_ceil(labrecord::width().max(100) - MARGIN)
     }
 
     /// Returns `true` if both steps describe the same event. They can differ in their text, because each may have its
@@ -194,7 +195,11 @@ pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -
     let shown = progress.map_or(&[][..], |progress| &progress.steps);
     let is_followed =
         |step: &Step| !shown.is_empty() && subject.operations.iter().any(|op| op.from == step.at);
-    steps.retain(|step| !is_followed(step) && shown.iter().all(|known| known.at != step.at));
+    // `progress` tells the subject's own history in other words.
+    let is_retold = |step: &Step| {
+        step.weight <= Weight::History && shown.iter().any(|known| known.at == step.at)
+    };
+    steps.retain(|step| !is_followed(step) && !is_retold(step));
 
     let injected = faults::injected(&subject, protocol);
     // A restart must come before the step that shows the restarted server's first state, but the two have the same

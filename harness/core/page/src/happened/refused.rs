@@ -19,7 +19,7 @@ const MANY: usize = 8;
 /// How many of the shard's last steps are quoted.
 const STEPS: usize = 7;
 
-const MOVE: &str = "the shard's steps below. Its owner needs an install before the move is published, even if the \
+const MOVE: &str = "the shard's steps. Its owner needs an install before the move is published, even if the \
     freeze was repeated, and must ignore any older freeze or delete";
 const RELOAD: &str = "how this server rebuilds its list of shards from its initial state, snapshot and log, and \
     whether it refuses before it has caught up";

@@ -53,7 +53,11 @@ impl<'a> Subject<'a> {
             }
         }
 
-        let culprit = operations.first().filter(|op| op.mark == Some(Mark::Culprit));
+        // A server can mishandle an operation long after it has returned, for example when it replays its log.
+        let is_about_answer =
+            verdict.subject.servers.is_empty() || names.iter().any(|name| is_client(name));
+        let culprit =
+            operations.first().filter(|op| is_about_answer && op.mark == Some(Mark::Culprit));
         let end = culprit.and_then(|op| op.to).unwrap_or(verdict.at);
         let expected = run.checks.iter().find(|check| !check.ok).map(|check| check.from);
         let called = operations.iter().map(|op| op.from).min();
