@@ -159,7 +159,7 @@ fn work_in_a_hand_out_is_kept_and_can_move_out_of_target() {
     let mut changed = workspace::read(&learner.folder).unwrap();
     assert!(before.keys().all(|path| changed.contains_key(path)));
     changed.retain(|path, text| path != workspace::PRISTINE && before.get(path) != Some(text));
-    assert_eq!(Vec::from_iter(changed.keys()), [".self-study"]);
+    assert_eq!(changed.keys().collect::<Vec<_>>(), [".self-study"]);
     assert_eq!(
         learner.git(&["ls-files", "--others"]),
         ".github/ci.yml\nSYLLABUS.md\nraft/src/lib.rs\n"
