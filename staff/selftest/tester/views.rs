@@ -53,6 +53,27 @@ fn shows(views: &[(ServerId, RaftView)]) -> Option<Failure> {
 }
 
 #[test]
+fn a_leader_may_commit_an_old_entry_only_if_it_was_committed_before() {
+    let [old, new] = [0, 1].map(|commit| leader(&[1], commit));
+    assert!(shows(&[(S1, view(&[1], 1)), (S0, old.clone()), (S0, new.clone())]).is_none());
+
+    for (first, millis, is_allowed) in [(S1, 15, true), (S0, 5, true), (S0, 15, false)] {
+        let (id, command) = (EntryId { term: Term(1), index: LogIndex(1) }, vec![7].into());
+        let mut applied = Applied::new(2);
+        applied.started(first, 0, &[], ms(0)).unwrap();
+        let call = applied.starting(&command);
+        applied.accepted(call, first, id).unwrap();
+        applied.command(first, 0, id, &command, ms(millis)).unwrap();
+
+        let (mut history, state) = (Views::new(2), (Term(2), true));
+        check(&mut history, S0, state, old.clone(), 10).unwrap();
+        let observation = Observation { incarnation: 0, state, view: Some(new.clone()) };
+        let outcome = history.check(S0, observation, &Elections::new(2), &applied, ms(20));
+        assert_eq!(outcome.is_ok(), is_allowed, "{first} at {millis} ms");
+    }
+}
+
+#[test]
 fn the_five_properties_are_checked_from_look_to_look() {
     let title = |views: &[(ServerId, RaftView)]| shows(views).map(|failure| failure.title);
     let fine = [(S0, view(&[1, 1], 1)), (S0, view(&[1, 2, 2], 3)), (S1, view(&[1, 2], 2))];

@@ -158,8 +158,13 @@ impl Views {
             before.commit_index.min(common(before, &seen.view))
         });
         self.has_log |= seen.view.last() != EntryId::default();
+        // Views are only samples, so a peer's commit may show only in what that peer has applied.
+        let was_committed = seen.view.commit_index <= self.committed
+            || applied.first(seen.view.commit_index).is_some_and(|(by, when)| {
+                by != server || before.as_ref().is_some_and(|before| when < before.when)
+            });
         let mut outcome =
-            before.map_or(Ok(()), |before| check_change(&before, &seen, self.committed));
+            before.map_or(Ok(()), |before| check_change(&before, &seen, was_committed));
         self.committed = self.committed.max(seen.view.commit_index);
         if self.has_log {
             outcome = outcome.and_then(|()| self.logs.saw(&seen, known, began, applied));
@@ -229,7 +234,7 @@ pub fn common(before: &RaftView, view: &RaftView) -> LogIndex {
 }
 
 /// Checks the changes between two successive views of the same incarnation.
-fn check_change(before: &Seen, seen: &Seen, committed: LogIndex) -> Result<(), Failure> {
+fn check_change(before: &Seen, seen: &Seen, was_committed: bool) -> Result<(), Failure> {
     let (server, when, now) = (seen.server, at(before.when), at(seen.when));
     let (before, view) = (&before.view, &seen.view);
     let term = view.current_term;
@@ -289,7 +294,7 @@ fn check_change(before: &Seen, seen: &Seen, committed: LogIndex) -> Result<(), F
     // A leader may commit entries from earlier terms only indirectly, by committing an entry from its own term.
     // But it may learn from a peer's reply what others have already committed.
     let (old, index) = (before.commit_index, view.commit_index);
-    if index > committed
+    if !was_committed
         && let Some(entry) = view.term_at(index).map(|term| EntryId { term, index })
         && entry.term < term
     {
