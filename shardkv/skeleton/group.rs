@@ -18,7 +18,7 @@ impl Groups {
 
     /// Sends a request to the servers of a group, until one of them has executed it.
     ///
-    /// It must give up after a while, and return `None`: a group that has
+    /// Unlike the clerk of 4D, it must give up after a while, and return `None`: a group that has
     /// left may never answer again. For a put, the caller must also learn whether an earlier attempt
     /// may have been executed, so change the signature as you need.
     #[allow(dead_code, reason = "the clerk and the controller are not written yet")]
