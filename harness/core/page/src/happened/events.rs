@@ -103,6 +103,19 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
     steps
 }
 
+/// Returns one line for the gaps that `quoted` leaves in the subject's tracks. Without it, a step that did not fit would
+/// look like one that never happened.
+pub(super) fn left_out(subject: &Subject<'_>, quoted: &[Step]) -> Option<Step> {
+    let is_missing = |step: &Step| !quoted.iter().any(|known| known.repeats(step));
+    let told = subject.markers().into_iter().skip_while(is_missing);
+    let mut missing: Vec<_> =
+        told.filter(|step| step.at <= subject.end && is_missing(step)).collect();
+    let [first, .., last] = &missing[..] else { return missing.pop() };
+    let text =
+        format!("(steps are left out from here to {}; the timeline has them)", seconds(last.at));
+    Some(Step::new(first.at, Weight::History, text))
+}
+
 /// Returns a step for each of a track's markers, or for each span if it has no markers. If several markers have the
 /// same text, only the first two are kept. The markers of a track that the failure is about do not repeat its name.
 pub(super) fn entries(track: &Track, weight: Weight, is_subject: bool) -> Vec<Step> {

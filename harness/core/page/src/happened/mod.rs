@@ -222,6 +222,7 @@ pub fn beside(run: &Run, protocol: &dyn Protocol, progress: Option<&Progress>) -
     let taken = shown.iter().chain(&activity).map(Step::rows).sum();
     let mut steps = cut(&steps, ROWS.saturating_sub(taken).max(ROWS / 3));
     steps.extend(faults::left_out(injected, &steps));
+    steps.extend(events::left_out(&subject, &[&steps, shown].concat()));
     steps.sort_by_key(|step| step.at);
     steps.extend(activity);
     steps

@@ -87,6 +87,28 @@ fn a_long_history_keeps_its_beginning_and_its_end() {
 }
 
 #[test]
+fn no_step_of_a_history_is_omitted_silently() {
+    for (count, long) in (1..40).flat_map(|count| (1..5).map(move |long| (count, long))) {
+        let mut run = failed(&["door"]);
+        for step in 0..count {
+            let padding = "x".repeat(if step % long == 0 { 200 } else { 0 });
+            run.track("door").mark(step * 1000, format!("step {step}.{padding}"));
+        }
+        let text = quoted(&run).unwrap();
+        let mut missing = (0..count).filter(|step| !text.contains(&format!("step {step}.")));
+        let Some(first) = missing.next() else {
+            assert!(!text.contains("left out"), "{text}");
+            continue;
+        };
+        let [from, to] = [first, missing.next_back().unwrap()].map(|step| seconds(step * 1000));
+        assert!(
+            text.contains(&format!("{from}  (steps are left out from here to {to};")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_subject_that_the_check_names_counts_more_than_its_words() {
     let mut run = failed(&["window"]);
     run.verdict.as_mut().unwrap().observed = "the door is open".to_owned();
