@@ -24,6 +24,9 @@ use crate::print;
 /// The value of `--supplied` that stands for the crates of all prerequisites.
 const ALL: &str = "all";
 
+const ELSEWHERE: &str =
+    "To extend the reference solution instead of yours, add only the later lab to a new DIR";
+
 /// Create a git repository for working through the labs on your own. Run it again to add labs or update the harness.
 #[derive(Debug, clap::Args)]
 pub struct Options {
@@ -111,11 +114,8 @@ fn print_supplied(labs: &Labs, earlier: &[String], options: &Options) {
         print(&format!("  supplied  {}\n", labs.supplied().join(", ")));
     } else if !options.supplied.is_empty() {
         print("  supplied  nothing: you write every crate that these labs use\n");
-        if !earlier.is_empty() && labs.crates().iter().any(|name| labs.is_extended(name)) {
-            print(&format!(
-                "{:12}To extend the reference solution instead of yours, choose a new DIR\n",
-                ""
-            ));
+        if labs.crates().iter().any(|name| extends_own(labs, name)) {
+            print(&format!("{:12}{ELSEWHERE}\n", ""));
         }
     }
     let mut both = labs.placed(Place::Beside);
@@ -128,11 +128,18 @@ fn print_supplied(labs: &Labs, earlier: &[String], options: &Options) {
         ));
     }
     for lab in labs.all().iter().filter(|lab| earlier.contains(&lab.name) && !labs.is_chosen(lab)) {
+        let is_extended = lab.crates.iter().any(|name| labs.is_extended(name));
         print(&format!(
-            "  replaced  Lab {0}, which you had not started; LABS={0} brings it back\n",
-            lab.name
+            "  replaced  Lab {0}, which you had not started; LABS={0} brings it back{1}\n",
+            lab.name,
+            if is_extended { " until you edit its crate" } else { "" }
         ));
     }
+}
+
+/// Returns `true` if the learner writes this crate in one lab, and extends it in another.
+fn extends_own(labs: &Labs, name: &str) -> bool {
+    labs.writing(name).iter().filter(|lab| labs.is_chosen(lab)).count() > 1
 }
 
 /// Returns the folder's labs and supplied crates, together with those that `options` adds.
@@ -169,10 +176,15 @@ fn select(labs: Labs, handout: &Handout, options: &Options) -> Result<Labs> {
 
     let labs = labs.choose(&[&kept[..], &options.labs].concat())?;
     let labs = labs.supply(&before.supplied())?.supply(&supplied)?;
-    if let Some(name) =
-        named.iter().find(|name| labs.needlessly_supplied().contains(&name.as_str()))
-    {
-        bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");
+    for name in labs.needlessly_supplied() {
+        ensure!(
+            !before.supplied().contains(&name) || !handout.crates_with_work()?.contains(name),
+            "a skeleton would replace the supplied {name}, which you have edited; add that lab to a new DIR"
+        );
+        if named.iter().any(|named| named == name) {
+            ensure!(!extends_own(&labs, name), "cannot supply {name}: you write it. {ELSEWHERE}");
+            bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");
+        }
     }
     Ok(labs)
 }

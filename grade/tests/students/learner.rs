@@ -55,6 +55,15 @@ impl Learner {
         Learner { raftlab, folder: parent.path().join(format!("my {name}")), _parent: parent }
     }
 
+    /// Like `new`, but the tests do not depend on Lab 4's crate, so that it can be left out.
+    fn without_kvraft(name: &str) -> Learner {
+        let learner = Learner::new(name);
+        let manifest = fs::read_to_string(learner.raftlab.join("tests/Cargo.toml")).unwrap();
+        let lines: Vec<_> = manifest.lines().filter(|line| !line.starts_with("kvraft")).collect();
+        write(&learner.raftlab, "tests/Cargo.toml", &lines.join("\n"));
+        learner
+    }
+
     /// Runs `grade learn` with an awkward git configuration: no user identity, signed commits, and `*.gz` files
     /// ignored.
     fn learn(&self, more: &[&str]) -> String {
@@ -201,6 +210,33 @@ fn supplying_all_replaces_only_the_prerequisites_that_were_not_started() {
     write(&learner.folder, "raft/src/lib.rs", "// Mine.");
     assert!(learner.learn(&["--labs=4", "--supplied=all"]).contains(": Labs 3, 4\n"));
     assert_eq!(learner.read("raft/src/lib.rs"), "// Mine.");
+}
+
+#[test]
+fn a_skeleton_replaces_a_supplied_crate_only_until_the_learner_extends_it() {
+    let learner = Learner::without_kvraft("extended");
+    learner.learn(&["--labs=6", "--supplied=all"]);
+    learner.learn(&["--labs=3"]);
+    assert!(learner.read("raft/src/lib.rs").ends_with(FAILS));
+    assert!(learner.learn(&["--labs=6", "--supplied=all"]).contains("until you edit"));
+
+    write(&learner.folder, "raft/src/more.rs", "// Mine.");
+    let before = workspace::read(&learner.folder).unwrap();
+    let said = refused(&learner.raftlab, &["learn", learner.folder.to_str().unwrap(), "--labs=3"]);
+    assert!(said.contains("which you have edited"), "{said}");
+    assert_eq!(workspace::read(&learner.folder).unwrap(), before);
+    learner.learn(&[]);
+}
+
+#[test]
+fn a_learner_with_their_own_crate_is_told_how_to_extend_the_supplied_one() {
+    let learner = Learner::without_kvraft("own");
+    learner.learn(&["--labs=3"]);
+    write(&learner.folder, "raft/src/own.rs", "// Mine.");
+    let folder = learner.folder.to_str().unwrap();
+    let said = refused(&learner.raftlab, &["learn", folder, "--labs=6", "--supplied=raft"]);
+    assert!(said.contains("a new DIR"), "{said}");
+    assert!(learner.learn(&["--labs=6", "--supplied=all"]).contains("a new DIR"));
 }
 
 #[test]
