@@ -11,7 +11,7 @@ pub use std::time::Duration;
 
 pub use crate::channel::timer::Timer;
 use crate::debugger;
-use crate::kernel::to_nanos;
+use crate::kernel::{ORIGIN, to_nanos};
 use crate::mode::{Mode, ask, mode};
 use crate::real;
 use crate::task::{end_this_task, park, yield_now};
@@ -59,7 +59,7 @@ pub fn try_now() -> Option<Instant> {
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant {
-    /// Nanoseconds since the start of the run, measured on the node's clock.
+    /// The reading of the node's clock, which starts at [`ORIGIN`].
     pub(crate) nanos: u64,
 }
 
@@ -106,7 +106,7 @@ impl Instant {
         Some(Instant { nanos: self.nanos.checked_add(nanos)? })
     }
 
-    /// Returns the instant `duration` earlier, or `None` if that is before the start of the run.
+    /// Returns the instant `duration` earlier, or `None` if that is more than a century before the start of the run.
     pub fn checked_sub(&self, duration: Duration) -> Option<Instant> {
         let nanos = u64::try_from(duration.as_nanos()).ok()?;
         Some(Instant { nanos: self.nanos.checked_sub(nanos)? })
@@ -119,9 +119,12 @@ impl Instant {
     }
 }
 
+/// Shows the time since the start of the run.
 impl fmt::Debug for Instant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Instant({})", crate::outcome::seconds(Duration::from_nanos(self.nanos)))
+        let sign = if self.nanos < ORIGIN { "-" } else { "" };
+        let since_start = Duration::from_nanos(self.nanos.abs_diff(ORIGIN));
+        write!(f, "Instant({sign}{})", crate::outcome::seconds(since_start))
     }
 }
 
@@ -145,7 +148,7 @@ impl Sub<Duration> for Instant {
 
     /// # Panics
     ///
-    /// Panics if the result is before the start of the run.
+    /// Panics if the result is more than a century before the start of the run.
     #[track_caller]
     fn sub(self, duration: Duration) -> Instant {
         self.checked_sub(duration).expect("overflow when subtracting duration from instant")

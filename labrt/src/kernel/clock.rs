@@ -11,6 +11,9 @@ pub(crate) fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX).min(u64::MAX / 4)
 }
 
+/// What every clock reads at the start of a run: 146 years, so that code can subtract from the current time.
+pub(crate) const ORIGIN: u64 = 1 << 62;
+
 /// A node's clock. At virtual time `now`, it reads `local + (now - since) * millionths / 1,000,000`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rate {
@@ -20,7 +23,7 @@ pub(crate) struct Rate {
 }
 
 impl Rate {
-    pub(crate) const TRUE: Rate = Rate { since: 0, local: 0, millionths: 1_000_000 };
+    pub(crate) const TRUE: Rate = Rate { since: 0, local: ORIGIN, millionths: 1_000_000 };
 
     pub(crate) fn local_at(self, now: u64) -> u64 {
         if self.millionths == Rate::TRUE.millionths {
