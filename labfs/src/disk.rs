@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::{Arc, Weak};
 
-use labrt::blame;
 use labrt::node::Node;
 use labrt::rand::{Rng, stream};
 use labrt::time::{self, Duration};
+use labrt::{blame, dying};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
@@ -152,7 +152,10 @@ impl Disk {
     }
 }
 
-/// A crash runs destructors, and that of a `BufWriter` or of a database writes.
+/// Fails for a file of a crashed node. A destructor that runs because of the crash is abandoned instead.
 pub(crate) fn ensure_alive(node: &Node) -> io::Result<()> {
+    if dying::is_dying() && dying::must_stop() {
+        dying::abandon();
+    }
     if node.is_alive() { Ok(()) } else { Err(io::Error::other("the node has crashed")) }
 }

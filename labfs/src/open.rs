@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use labrt::dying::is_dying;
 use labrt::node::Node;
 use parking_lot::Mutex;
 
@@ -106,6 +107,10 @@ impl Open {
         if !self.options.writes() {
             return Err(io::Error::other("the file is not open for writing"));
         }
+        // Most crashes drop a `BufWriter`. Abandoning its task would leak memory.
+        if is_dying() {
+            return Ok(bytes.len());
+        }
         let (operation, file) = (self.begin(Action::Write)?, &**self.entry.file()?);
         let ends = self.disk.pieces(bytes.len());
         let Some((first, others)) = ends.split_first() else { return Ok(0) };
@@ -153,6 +158,9 @@ impl Open {
     }
 
     pub(crate) fn sync(&self) -> io::Result<()> {
+        if is_dying() {
+            return Ok(());
+        }
         let operation = self.begin(Action::Sync)?;
         let names = self.disk.tree.lock().journal.mark();
         let file = self.entry.file().ok().map(|file| (file, file.lock().mark()));

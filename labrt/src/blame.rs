@@ -10,6 +10,7 @@ use std::panic::{Location, PanicHookInfo};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use crate::dying;
 use crate::guard::Section;
 pub use crate::hook::{Panic, set_panic_hook};
 use crate::kernel;
@@ -58,6 +59,14 @@ pub fn panic_at(place: &'static Location<'static>, message: &str) -> ! {
     panic!("{message}");
 }
 
+/// Unwinds with a payload that fails the run, without printing a message. If a destructor then has to wait, the run
+/// fails at once.
+pub fn raise<T: Clone + Send + 'static>(payload: T) -> ! {
+    let copy = Box::new(payload.clone());
+    kernel::try_with_unborrowed(|kernel| kernel.raised = Some((copy, kernel.switches)));
+    std::panic::resume_unwind(Box::new(payload))
+}
+
 /// Runs a harness callback inside a task of the code under test.
 ///
 /// The callback may cause a panic in std or a third-party crate. A simulation reports such a panic at the line that
@@ -94,7 +103,10 @@ impl Drop for Claim {
 /// Collects the message, location and backtrace of the panic that the hook is handling.
 pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     let place = PLACE.take().or(info.location()).map(file_line);
-    let message = kernel::panic_message(info.payload());
+    let mut message = kernel::panic_message(info.payload());
+    if let Some(cause) = dying::is_dying().then(dying::cause).flatten() {
+        message = format!("{message} ({cause})");
+    }
 
     // Failed harness checks panic with a custom payload instead of a string, and do not need a backtrace.
     let needs_backtrace =

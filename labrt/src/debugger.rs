@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::mode::{Mode, mode};
 use crate::outcome::TaskInfo;
-use crate::{kernel, task};
+use crate::{dying, kernel};
 
 /// Set once any run in this process attaches an observer. Until then, the hooks cost only a read of this flag.
 static IS_USED: AtomicBool = AtomicBool::new(false);
@@ -91,7 +91,7 @@ pub(crate) fn point() {
 
 #[cold]
 fn offer(place: &'static Location<'static>) {
-    if mode() != Mode::Simulated || task::must_not_block() {
+    if mode() != Mode::Simulated || dying::is_unwinding() {
         return;
     }
     let found = kernel::with(|kernel| {

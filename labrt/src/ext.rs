@@ -23,7 +23,7 @@ pub trait BuilderExt {
 
 /// Extends [`MutexGuard`](crate::sync::MutexGuard).
 pub trait MutexGuardExt {
-    /// Releases the lock, calls `f`, and reacquires the lock. If `f` unwinds, the lock stays released.
+    /// Releases the lock, calls `f`, and reacquires the lock, even if `f` panics.
     #[track_caller]
     fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U;
 }

@@ -5,10 +5,10 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use crate::blame;
+use crate::dying;
 use crate::kernel::{self, Kernel};
 use crate::mode::{Mode, mode};
 use crate::place;
-use crate::task;
 
 /// The window between two critical sections, in which state that a task has just read can become stale.
 ///
@@ -226,7 +226,7 @@ pub(crate) fn offer(before: &'static Location<'static>) {
         Some((Arc::clone(&kernel.gap_hook.as_ref()?.call), point))
     };
     if let Some((hook, point)) = kernel::with(find)
-        && !task::must_not_block()
+        && !dying::is_unwinding()
     {
         blame::on_the_harness(|| hook(point));
     }
@@ -246,7 +246,7 @@ pub(crate) fn offer_unlock() {
         Some((Arc::clone(&hook.call), point))
     };
     if let Some((hook, point)) = kernel::with(find)
-        && !task::must_not_block()
+        && !dying::is_unwinding()
     {
         blame::on_the_harness(|| hook(point));
     }

@@ -21,12 +21,12 @@ use std::cell::Cell;
 use std::mem;
 use std::ops::{Deref, DerefMut};
 use std::panic::Location;
-use std::thread;
 
-use crate::kernel;
+use crate::kernel::{self, NodeId};
+use crate::mode::{Mode, mode};
 use crate::place::{self, file_line};
 use crate::sim::FailureKind;
-use crate::task;
+use crate::{dying, real, task};
 
 /// Size of the cache of permitted call sites. Only a few dozen entries are normally in use.
 const REMEMBERED: usize = 256;
@@ -136,8 +136,7 @@ fn refuse(function: &'static Reserved, caller: Option<&Location<'_>>) {
         }
         !kernel.solution.is_empty()
     });
-    // Unwinding out of a destructor would abort the process.
-    if is_guarded == Some(true) && !thread::panicking() {
+    if is_guarded == Some(true) {
         task::end_this_task();
     }
 }
@@ -173,24 +172,38 @@ impl Drop for Section {
 
 /// A wrapper for a value that may belong to a solution. If the value does belong to a solution, its methods and its
 /// destructor run as solution code, as with [`as_solution`].
+///
+/// The harness may hold the value for longer than its node lives. Its destructor then runs as that of a killed task does.
 #[derive(Debug)]
 pub struct Guarded<T> {
     /// The wrapped value. This is `None` only while the wrapper is being dropped or consumed.
     value: Option<T>,
     entry: Entry,
+    owner: Option<Owner<T>>,
 }
 
-impl<T> Guarded<T> {
+/// The node that created a value, and [`dying::discard`] for its type.
+type Owner<T> = (NodeId, fn(NodeId, T));
+
+impl<T: 'static> Guarded<T> {
     /// Calls `create`, a solution's constructor, and wraps the result as a value that belongs to the solution.
     #[track_caller]
     pub fn new(create: impl FnOnce() -> T) -> Guarded<T> {
-        Guarded { value: Some(as_solution(create)), entry: Some(Location::caller()) }
+        Guarded { value: Some(as_solution(create)), entry: Some(Location::caller()), owner: here() }
     }
 
     /// Wraps a value supplied by the caller. The value belongs to the solution if solution code is currently running.
     #[inline]
     pub fn of_caller(value: T) -> Guarded<T> {
-        Guarded { value: Some(value), entry: IN_SOLUTION.get() }
+        Guarded { value: Some(value), entry: IN_SOLUTION.get(), owner: here() }
+    }
+}
+
+impl<T> Guarded<T> {
+    /// Like [`of_caller`](Self::of_caller), for the body of a task, which ends with its node anyway.
+    #[inline]
+    pub(crate) fn of_task(value: T) -> Guarded<T> {
+        Guarded { value: Some(value), entry: IN_SOLUTION.get(), owner: None }
     }
 
     /// Borrows the value for one call, as in `raft.enter().kill()`.
@@ -226,8 +239,19 @@ impl<F: FnOnce()> Guarded<F> {
 impl<T> Drop for Guarded<T> {
     fn drop(&mut self) {
         let _section = Section::enter(self.entry);
-        self.value = None;
+        if let Some(value) = self.value.take()
+            && let Some((owner, discard)) = self.owner
+            && let Some(node) = dying::crashed(Some(owner))
+        {
+            discard(node, value);
+        }
     }
+}
+
+fn here<T: 'static>() -> Option<Owner<T>> {
+    let is_real = mode() == Mode::Real;
+    let node = if is_real { real::current_node() } else { kernel::try_with(|kernel| kernel.node)? };
+    Some((node, dying::discard))
 }
 
 /// A reference to a [`Guarded`] value. Until it is dropped, the task's calls are attributed to the value's owner.

@@ -111,8 +111,8 @@ pub fn set_panic_hook() {
 /// If the destructor was running because of an earlier panic, the first line describes that earlier panic. The
 /// remaining lines are indented, and become the hint in the failure report.
 fn destructor_panic() -> Option<String> {
-    let (mut panics, fatal, solution) = kernel::try_with_unborrowed(|kernel| {
-        (kernel.panics.clone(), kernel.fatal_panic.clone(), kernel.solution)
+    let (mut panics, fatal, solution, config) = kernel::try_with_unborrowed(|kernel| {
+        (kernel.panics.clone(), kernel.fatal_panic.clone(), kernel.solution, kernel.config.clone())
     })?;
     let of = |task: Option<TaskInfo>| {
         task.map_or("a task".to_owned(), |task| format!("a task of {}", task.node))
@@ -130,7 +130,8 @@ fn destructor_panic() -> Option<String> {
         lines.push(format!("then a destructor panicked too: {last}"));
     }
     let lines: Vec<_> = lines.iter().map(|line| printable(line).replace('\n', " ")).collect();
-    Some(lines.join("\n  "))
+    let name = if config.name.is_empty() { "this run" } else { &config.name };
+    Some(format!("{}\nAborting {name} (seed {:#x}).", lines.join("\n  "), config.seed))
 }
 
 /// Escapes control characters, which a terminal would interpret. A panic message can quote a solution's raw data.
@@ -175,14 +176,12 @@ fn note(panic: Panic) -> Option<String> {
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
         kernel.panics.push((panic.clone(), task.clone()));
-        if let Some(slot) = kernel.current {
-            kernel.task_mut(slot).unwinding = true;
-            if let Some(place) = kernel.just_woken_at(slot).map(file_line) {
-                kernel.warnings.insert(format!(
-                    "the task that panicked had just waited on a condition variable at {place}: if that wait \
-                     is not in a loop, the condition may not hold"
-                ));
-            }
+        if let Some(place) = kernel.current.and_then(|slot| kernel.just_woken_at(slot)) {
+            let place = file_line(place);
+            kernel.warnings.insert(format!(
+                "the task that panicked had just waited on a condition variable at {place}: if that wait \
+                 is not in a loop, the condition may not hold"
+            ));
         }
         let now = seconds(Duration::from_nanos(kernel.now));
         task.map(|task| format!("[{now}] {task} panicked: {panic}"))

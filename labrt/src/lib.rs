@@ -75,13 +75,15 @@
 //!   its code runs afterwards.
 //! - A killed task unwinds from the labrt call where it was blocked or preempted. Its destructors run, and its
 //!   locks are released without poisoning. If the task catches the unwind, it unwinds again at its next labrt call.
-//! - Destructors that run during a kill may call labrt, but cannot block. A `send` or `recv` that would block
-//!   returns immediately, as if the channel were disconnected. A `select!` that would block panics, unless it has a
-//!   `default` arm. Waiting on a condition variable returns immediately, as if the wait had timed out. If a
-//!   destructor needs a lock held by a live node, its task is abandoned with a warning.
+//! - A real crash runs no destructors, so these ones never notice the kill: the node's other tasks appear frozen. Sends
+//!   succeed, but a destructor that would have to wait, as in a `join`, `recv` or `sleep`, is *abandoned*: it never
+//!   continues, and what its task still owns on that node is leaked. The same holds at the end of a run.
+//!   A live task that is inside [`Node::run`](node::Node::run) is not abandoned. Its waits fail instead.
+//! - A destructor can still find its own data half updated. Skip its assertions if [`thread::panicking`], since a panic
+//!   during an unwind aborts the process.
 //! - Restarting a node creates a new *incarnation* with the same name. The new incarnation shares nothing with the
 //!   old one, except what the harness hands to it, such as a disk.
-//! - A panic in any task fails the whole run. A kill does not count as a panic, and prints no message.
+//! - A panic fails the whole run, unless it is caught before its task ends or is killed. A kill does not count as a panic, and prints no message.
 
 #![expect(clippy::inline_always, reason = "only in every step or operation, where it was measured")]
 
@@ -95,6 +97,8 @@ pub mod collections;
 mod config;
 #[doc(hidden)]
 pub mod debugger;
+#[doc(hidden)]
+pub mod dying;
 pub mod event;
 pub mod ext;
 mod foreign;

@@ -8,6 +8,7 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::dying;
 use crate::kernel::{self, Kill, NodeId};
 use crate::mode::{Mode, act, ask, mode};
 use crate::real;
@@ -38,7 +39,7 @@ use crate::thread::{JoinHandle, spawn_on};
 /// ```
 #[derive(Clone)]
 pub struct Node {
-    id: NodeId,
+    pub(crate) id: NodeId,
     name: Arc<str>,
     incarnation: u32,
 }
@@ -165,7 +166,7 @@ impl Node {
     /// locks. None of the node's code runs after that. If the calling task belongs to the node, it unwinds too.
     ///
     /// If this is called from an event (a closure that the scheduler runs outside any task), the kill is deferred until
-    /// the event ends. If it is called from a task that is unwinding, the kill is deferred until the unwinding ends.
+    /// the event ends. If it is called from a destructor of a killed task, the kill is deferred until that task ends.
     pub fn kill(&self) {
         if mode() == Mode::Real {
             return real::kill(self.id);
@@ -221,7 +222,7 @@ impl Node {
 ///
 /// # Panics
 ///
-/// Panics if called on the main node, or from a destructor that runs during a kill.
+/// Panics if called on the main node.
 #[track_caller]
 pub fn exit() -> ! {
     crate::harness_only!("node::exit");
@@ -230,14 +231,15 @@ pub fn exit() -> ! {
     tracing::info!(target: "process", "exits");
     node.kill();
     task::yield_now();
-    panic!("a destructor cannot exit");
+    dying::stop();
+    unreachable!("the task was killed");
 }
 
 /// Returns `true` if the running task belongs to a simulated node that has been killed. This is the case in destructors
 /// that run during a kill.
 #[doc(hidden)]
 pub fn is_killed() -> bool {
-    kernel::try_with(|kernel| !kernel.is_alive(kernel.node)) == Some(true)
+    kernel::try_with(|kernel| !kernel.is_alive(kernel.node)) == Some(true) || dying::is_dying()
 }
 
 impl PartialEq for Node {

@@ -6,7 +6,7 @@
 use std::panic::{self, AssertUnwindSafe};
 
 use crate::mode::{Mode, mode, set_mode};
-use crate::{hash_keys, task};
+use crate::{dying, hash_keys};
 
 /// The reason why an observation failed. It is also used as the panic payload that aborts the observation.
 #[doc(hidden)]
@@ -52,7 +52,7 @@ pub fn observe<T>(look: impl FnOnce() -> T) -> Option<T> {
 #[track_caller]
 pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
     crate::harness_only!("sim::observe");
-    if mode() != Mode::Simulated || task::must_not_block() {
+    if mode() != Mode::Simulated || dying::is_unwinding() {
         return Err(ObserveError::Unavailable);
     }
     set_mode(Mode::Observing);

@@ -3,10 +3,12 @@
 use std::mem;
 use std::panic::Location;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::debugger;
+use crate::dying;
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
 use crate::node::LiveTask;
@@ -75,13 +77,13 @@ impl<T> Receiver<T> {
         self.slot.lock().is_closed
     }
 
-    /// Blocks a task of the real engine until the channel is closed, even if the task is killed or unwinding.
-    pub(crate) fn block_thread(&self) {
-        let _disconnected = self.ended.as_ref().expect("a channel of the real engine").recv();
+    /// Blocks a task of the real engine, even a killed one, for at most `timeout`. Returns `true` if the channel is closed.
+    pub(crate) fn block_thread(&self, timeout: Duration) -> bool {
+        let ended = self.ended.as_ref().expect("a channel of the real engine");
+        ended.recv_timeout(timeout).is_err_and(|error| error.is_disconnected())
     }
 
-    /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first, or if the
-    /// calling task is unwinding.
+    /// Blocks until the value is sent, and returns it. Returns `None` if the sender is dropped first.
     ///
     /// Any locks that the task holds while it waits are reported in
     /// [`Summary::locked_calls`](crate::sim::Summary::locked_calls), because the sender might need them.
@@ -118,20 +120,22 @@ impl<T> Receiver<T> {
     #[inline]
     #[track_caller]
     pub(crate) fn try_wait_for(&self, what: &'static str) -> Result<Option<T>, Unwinding> {
-        if let Some(ended) = &self.ended {
+        let value = if let Some(ended) = &self.ended {
             real::wait_for_end(ended);
-            return Ok(self.slot.lock().value.take());
-        }
-        loop {
-            let mut open = self.slot.lock();
-            if open.is_closed {
-                return Ok(open.value.take());
+            self.slot.lock().value.take()
+        } else {
+            loop {
+                let mut open = self.slot.lock();
+                if open.is_closed {
+                    break open.value.take();
+                }
+                open.waiter = kernel::with(|kernel| kernel.next_park_ref());
+                drop(open);
+                if try_park(what, &[], None)? == Woken::Refused {
+                    break None;
+                }
             }
-            open.waiter = kernel::with(|kernel| kernel.next_park_ref());
-            drop(open);
-            if try_park(what, &[], None)? == Woken::Refused {
-                return Ok(None);
-            }
-        }
+        };
+        if value.is_none() && dying::must_stop() { Err(Unwinding) } else { Ok(value) }
     }
 }

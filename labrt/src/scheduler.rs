@@ -5,10 +5,10 @@ use std::mem;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::backend::{Fiber, Fibers, Job, Signal, Step};
+use crate::backend::{self, Fiber, Fibers, Job, Signal, Step};
 use crate::kernel::{self, EventFn, Kernel, Kill, MAIN_NODE, Runnable, State};
 use crate::sim::FailureKind;
-use crate::task;
+use crate::{dying, task};
 
 /// The driver of a simulation. It owns each task's fiber (the coroutine or thread that executes the task), indexed by
 /// the task's slot. All other task state is in the kernel.
@@ -30,6 +30,7 @@ impl Scheduler {
         let mut scheduler = Scheduler { tasks: Vec::new(), fibers };
         scheduler.run_until_main_returns();
         scheduler.tear_down();
+        backend::release_abandoned_stacks();
         kernel::uninstall().expect("it was installed above")
     }
 
@@ -75,9 +76,11 @@ impl Scheduler {
             _ => self.start(slot),
         };
         let step = fiber.map_or(Step::Finished, |fiber| fiber.resume(signal));
-        if step == Step::Finished {
-            if let Some(fiber) = self.tasks[slot as usize].take() {
-                self.fibers.recycle(fiber);
+        if step != Step::Suspended {
+            match self.tasks[slot as usize].take() {
+                Some(fiber) if step == Step::Finished => self.fibers.recycle(fiber),
+                Some(fiber) => fiber.leak(),
+                None => {}
             }
             kernel::with(|kernel| kernel.remove_task(slot));
         }
@@ -159,12 +162,12 @@ impl Scheduler {
             if queue.is_empty() && timers.next_at().is_none() {
                 break;
             }
-            drop((queue, timers));
+            dying::discard(MAIN_NODE, (queue, timers));
         }
     }
 
     /// Unwinds `tasks`. If a task's destructor needs a lock that is held, the task is retried after the others, since
-    /// one of them may hold the lock. A task that never gets its lock is abandoned.
+    /// one of them may hold the lock. If all are stuck, the youngest gives up.
     ///
     /// Each task is given as a serial number and a slot. The slot alone is not enough, because it may be reused while
     /// this function runs. A destructor may kill another node. That node's tasks are then unwound immediately and their
@@ -172,43 +175,25 @@ impl Scheduler {
     fn unwind(&mut self, mut tasks: Vec<(u64, u32)>) {
         while !tasks.is_empty() {
             let before = tasks.len();
-            tasks.retain(|&(serial, slot)| is_alive(serial, slot) && self.unwind_one(slot));
+            tasks.retain(|&task| self.unwind_one(task, Signal::Kill));
             if tasks.len() == before {
-                for (serial, slot) in tasks.drain(..) {
-                    if is_alive(serial, slot) {
-                        self.abandon(slot);
-                    }
-                }
+                tasks.pop_if(|&mut task| !self.unwind_one(task, Signal::Run));
             }
         }
     }
 
-    /// Unwinds one task. Returns `true` if the task got stuck while unwinding, and must be retried.
-    fn unwind_one(&mut self, slot: u32) -> bool {
+    /// Unwinds one task, unless it has ended. Returns `true` if the task got stuck, and must be retried.
+    fn unwind_one(&mut self, (serial, slot): (u64, u32), signal: Signal) -> bool {
+        if !is_alive(serial, slot) {
+            return false;
+        }
         kernel::with(|kernel| {
             kernel.dequeue(slot);
             kernel.begin_step(slot);
         });
-        match self.step(slot, Signal::Kill) {
-            Step::Finished => false,
-            // A task can suspend here for two reasons. It may be stuck waiting for a lock. Or it may have entered the
-            // killed node through `Node::run`, unwound out of that call, and continued normally.
-            Step::Suspended => is_stuck(slot),
-        }
-    }
-
-    fn abandon(&mut self, slot: u32) {
-        if let Some(fiber) = self.tasks[slot as usize].take() {
-            fiber.abandon();
-        }
-        kernel::with(|kernel| {
-            let who = kernel.task_info(slot);
-            kernel.warnings.insert(format!(
-                "{who} could not be unwound: either a destructor needs a lock held by another node, \
-                 or the task keeps catching the unwind"
-            ));
-            kernel.remove_task(slot);
-        });
+        // A task can suspend here for two reasons. It may be stuck waiting for a lock. Or it may have entered the killed
+        // node through `Node::run`, unwound out of that call, and continued normally.
+        self.step(slot, signal) == Step::Suspended && is_stuck(slot)
     }
 }
 
@@ -228,7 +213,7 @@ fn is_alive(serial: u64, slot: u32) -> bool {
 impl Drop for Scheduler {
     fn drop(&mut self) {
         for fiber in mem::take(&mut self.tasks).into_iter().flatten() {
-            fiber.abandon();
+            fiber.leak();
         }
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::kernel::{self, Stalls};
 use crate::sim::TaskInfo;
-use crate::{blame, task};
+use crate::{blame, dying, task};
 
 /// A stall that is about to begin.
 #[doc(hidden)]
@@ -53,7 +53,7 @@ pub fn stall_tasks(happens: impl Fn(&Stall) -> bool + Send + Sync + 'static) {
 /// Stalls the running task, unless the hook vetoes it. `before` is its next operation, or `None` after an unlock.
 #[cold]
 pub(crate) fn offer(micros: u32, before: Option<&'static Location<'static>>) {
-    if task::must_not_block() {
+    if dying::is_unwinding() {
         return;
     }
     let length = Duration::from_micros(micros.into());

@@ -4,11 +4,13 @@
 //! payload. The payload is normally caught at the task's entry point. However, a task can temporarily run on another
 //! node by calling `Node::run`. If only that other node is killed, `Node::run` catches the payload instead.
 
+use std::any::Any;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::Arc;
 use std::thread;
 
 use crate::backend::{self, Job, Signal};
+use crate::dying;
 use crate::gap;
 use crate::guard::IN_SOLUTION;
 use crate::kernel::{self, Interruption, Kernel, Key, Kill, NodeId, State};
@@ -29,11 +31,11 @@ pub(crate) enum Woken {
     Notified,
     /// The deadline passed first.
     TimedOut,
-    /// The task did not wait, because it is unwinding and destructors must not block.
+    /// The task did not wait, because it is [dying](crate::dying). The caller must not report that to lab code.
     Refused,
 }
 
-/// How many times a killed task may catch its unwind and keep running before the scheduler abandons it.
+/// How many times a killed task may catch its unwind and keep running before it is abandoned.
 const MAX_SWALLOWED: u32 = 100;
 
 /// The entry point of every task. `signal` says whether to run `job` or only drop it. Fails the run if the task panics.
@@ -47,18 +49,24 @@ pub(crate) fn run(job: Job, signal: Signal) {
     };
     let ended = panic::catch_unwind(AssertUnwindSafe(body));
     IN_SOLUTION.set(None);
-    if let Err(payload) = ended
-        && !payload.is::<Unwinding>()
-    {
-        if mode() == Mode::Real {
-            real::fail_with_panic(payload);
-        } else {
-            kernel::with(|kernel| kernel.fail_with_panic(Some(payload)));
-        }
+    if let Err(payload) = ended {
+        fail_unless_killed(payload);
     }
 }
 
-/// Spawns a detached task. Does nothing if the node is dead.
+/// Fails the run with a panic that was caught, unless it is only the unwind of a killed task.
+pub(crate) fn fail_unless_killed(payload: Box<dyn Any + Send>) {
+    if payload.is::<Unwinding>() {
+        return;
+    }
+    if mode() == Mode::Real {
+        real::fail_with_panic(payload);
+    } else {
+        kernel::with(|kernel| kernel.fail_with_panic(Some(payload)));
+    }
+}
+
+/// Spawns a detached task. Does nothing if the node is dead, or if the caller is dying.
 pub(crate) fn spawn_detached(
     node: NodeId,
     name: Option<Arc<str>>,
@@ -66,6 +74,9 @@ pub(crate) fn spawn_detached(
     job: Job,
 ) {
     observe::abort_if_observing();
+    if dying::is_dying() {
+        return drop(job);
+    }
     if mode() == Mode::Real {
         return real::spawn(node, name, at, job);
     }
@@ -85,9 +96,19 @@ pub(crate) fn spawn_detached(
 pub(crate) fn end_this_task() {
     let in_task =
         kernel::with(|kernel| kernel.current_mut().map(|task| task.unwind_to = Some(0)).is_some());
-    if in_task && !must_not_block() {
+    if in_task && !dying::is_unwinding() {
         or_unwind(check_killed());
     }
+}
+
+/// Ends a task that has made too many calls without waiting. That fails the run, unless the task is dying: a destructor
+/// that polls is waiting for tasks that the kill has stopped.
+#[cold]
+pub(crate) fn stop_polling(location: &'static Location<'static>) {
+    dying::stop();
+    kernel::with(|kernel| kernel.fail_polling(location));
+    end_this_task();
+    dying::stop(); // a panicking task cannot unwind again
 }
 
 /// Blocks the running task until one of `keys` is notified or the deadline passes. Reports describe the task as "waits
@@ -110,7 +131,7 @@ pub(crate) fn park(what: &'static str, keys: &[Key], deadline: Option<Instant>) 
 pub(crate) fn or_unwind<T>(result: Result<T, Unwinding>) -> T {
     match result {
         Ok(value) => value,
-        Err(unwinding) => panic::resume_unwind(Box::new(unwinding)),
+        Err(unwinding) => dying::resume(Box::new(unwinding)),
     }
 }
 
@@ -122,7 +143,7 @@ pub(crate) fn try_park(
     deadline: Option<Instant>,
 ) -> Result<Woken, Unwinding> {
     observe::abort_if_observing();
-    if must_not_block() {
+    if dying::is_dying() {
         kernel::with(Kernel::forget_park_ref);
         return Ok(Woken::Refused);
     }
@@ -138,6 +159,9 @@ pub(crate) fn try_park(
         panic!("an event must not block: this one waits for {what}");
     };
     if backend::suspend() == Signal::Kill {
+        if thread::panicking() {
+            return Ok(Woken::Refused);
+        }
         check_killed()?;
     }
     let timed_out = deadline.is_some() && kernel::with(|kernel| kernel.task(slot).timed_out);
@@ -148,17 +172,15 @@ pub(crate) fn yield_now() {
     if mode() == Mode::Real {
         return real::yield_now();
     }
-    reschedule(true);
+    observe::abort_if_observing();
+    if !dying::is_dying() {
+        suspend_unless_killed(|kernel| kernel.begin_yield(true));
+    }
 }
 
 pub(crate) fn preempt() {
-    reschedule(false);
-}
-
-fn reschedule(voluntary: bool) {
-    observe::abort_if_observing();
-    if !must_not_block() {
-        suspend_unless_killed(|kernel| kernel.begin_yield(voluntary));
+    if !dying::is_unwinding() {
+        suspend_unless_killed(|kernel| kernel.begin_yield(false));
     }
 }
 
@@ -188,7 +210,7 @@ pub(crate) fn preemption_point() {
 #[track_caller]
 fn interrupt(interruption: Interruption) {
     match interruption {
-        Interruption::Polls => end_this_task(),
+        Interruption::Polls => stop_polling(Location::caller()),
         Interruption::Preempted => preempt(),
         Interruption::Stall(micros) => stall::offer(micros, Some(Location::caller())),
         Interruption::Gap => {}
@@ -198,41 +220,12 @@ fn interrupt(interruption: Interruption) {
     }
 }
 
-/// Returns `true` if the running task is unwinding because of a panic or a kill. Its destructors must not block, since
-/// whatever they wait for may never happen.
-///
-/// Two checks are needed. `thread::panicking` alone could refer to another task, since all tasks share one thread.
-/// `Task::unwinding` alone could be stale, since lab code may have caught the panic.
-#[inline]
-pub(crate) fn must_not_block() -> bool {
-    thread::panicking()
-        && kernel::with(|kernel| kernel.current_mut().is_none_or(|task| task.unwinding))
-}
-
-/// Suspends an unwinding task whose destructor needs a lock that another task holds. The scheduler first unwinds the
-/// other killed tasks, then resumes this one.
-///
-/// Returns `true` if the caller should try the lock again. Outside a task, returns `false` immediately.
-///
-/// If the task is unwinding because it panicked, this function fails the run. Failing the run kills all tasks.
-pub(crate) fn wait_while_unwinding() -> bool {
-    let waits = kernel::with(|kernel| {
-        if kernel.current_mut().is_some_and(|task| task.unwind_to.is_none()) {
-            kernel.fail_with_panic(None);
-        }
-        let Some(task) = kernel.current_mut() else { return false };
-        task.unwind_to.get_or_insert(0);
-        task.state = State::StuckUnwinding;
-        true
-    });
-    if waits {
-        backend::suspend();
-    }
-    waits
-}
-
+/// Returns `true` if the running task has been killed.
 pub(crate) fn is_killed() -> bool {
-    kernel::with(|kernel| kernel.current_mut().is_some_and(|task| task.unwind_to.is_some()))
+    if mode() == Mode::Real {
+        return real::dead_node(None).is_some();
+    }
+    kernel::try_with_unborrowed(|kernel| kernel.is_killed()) == Some(true)
 }
 
 /// Unwinds the tasks of a scope that the running task owns. No other task runs in the meantime, so if the owner has
@@ -260,15 +253,13 @@ fn check_killed() -> Result<(), Unwinding> {
     let swallowed = kernel::with(|kernel| {
         let task = kernel.current_mut()?;
         task.unwind_to?;
-        task.unwinding = true;
         task.swallowed += 1;
         Some(task.swallowed)
     });
     let Some(swallowed) = swallowed else { return Ok(()) };
     if swallowed > MAX_SWALLOWED {
-        loop {
-            wait_while_unwinding(); // the scheduler eventually abandons this task
-        }
+        kernel::with(Kernel::warn_of_lost_task);
+        dying::abandon();
     }
     Err(Unwinding)
 }
@@ -316,7 +307,6 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
         let unwound = task.unwind_to == Some(depth);
         if unwound {
             task.unwind_to = None;
-            task.unwinding = false;
             task.swallowed = 0;
         }
         let previous = task.node();
@@ -325,7 +315,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
     });
     match result {
         Ok(()) if !unwound => Ok(()),
-        Err(payload) if !unwound || !payload.is::<Unwinding>() => panic::resume_unwind(payload),
+        Err(payload) if !unwound || !payload.is::<Unwinding>() => dying::resume(payload),
         _ => {
             assert!(depth > 0, "the home of a task is not a visit");
             yield_now(); // let the task that killed the node continue first

@@ -12,6 +12,7 @@ use std::io;
 use std::panic::Location;
 use std::sync::Arc;
 
+use crate::dying;
 use crate::guard::Guarded;
 use crate::kernel::NodeId;
 use crate::mode::ask;
@@ -108,7 +109,7 @@ where
     let (send, end) = oneshot::channel();
     let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
     // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
-    let body = Guarded::of_caller(move || send.send(f()));
+    let body = Guarded::of_task(move || send.send(f()));
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
     task::preemption_point();
     handle
@@ -117,6 +118,13 @@ where
 /// Yields to the scheduler.
 pub fn yield_now() {
     task::yield_now();
+    dying::stop();
+}
+
+/// Returns `true` if the task is unwinding because of a panic, or if the caller is a destructor that runs because its
+/// node was [killed](crate#node-lifecycle).
+pub fn panicking() -> bool {
+    dying::is_unwinding()
 }
 
 /// Returns a handle to the running task.
@@ -151,8 +159,7 @@ impl<T> JoinHandle<T> {
     ///
     /// # Errors
     ///
-    /// Returns an error containing [`Killed`] if the task's node was killed before the task finished, or if the
-    /// calling task is unwinding.
+    /// Returns an error containing [`Killed`] if the task's node was killed before the task finished.
     #[track_caller]
     pub fn join(self) -> Result<T> {
         let end = self.end.wait_for("a task to end");

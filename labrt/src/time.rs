@@ -11,10 +11,12 @@ pub use std::time::Duration;
 
 pub use crate::channel::timer::Timer;
 use crate::debugger;
+use crate::dying;
 use crate::kernel::{ORIGIN, to_nanos};
 use crate::mode::{Mode, ask, mode};
 use crate::real;
-use crate::task::{end_this_task, park, yield_now};
+use crate::task::{Woken, park, stop_polling};
+use crate::thread::yield_now;
 
 /// Puts the task to sleep for at least `duration` on its node's clock. A duration of zero yields to the scheduler.
 ///
@@ -32,9 +34,12 @@ pub fn sleep_until(deadline: Instant) {
         return yield_now();
     }
     if mode() == Mode::Real {
-        return real::wait_until(Some(deadline));
+        real::wait_until(Some(deadline));
+        return dying::stop();
     }
-    park("its sleep to end", &[], Some(deadline));
+    if park("its sleep to end", &[], Some(deadline)) == Woken::Refused {
+        dying::stop();
+    }
     debugger::point();
 }
 
@@ -73,7 +78,7 @@ impl Instant {
             |kernel| (kernel.local_now(), counts && kernel.polls(location)),
         );
         if polls {
-            end_this_task();
+            stop_polling(location);
         }
         Instant { nanos }
     }

@@ -1,73 +1,113 @@
 //! The default backend, which runs all tasks of a simulation on one OS thread as `corosensei` stackful coroutines.
 //!
 //! A coroutine suspends itself through its `Yielder`. A task must be able to suspend deep inside lab code, so a pointer
-//! to the yielder is kept in a thread-local instead of being passed down. Using that pointer needs `unsafe` code. This
-//! file and `overflow` are the only backend modules that contain `unsafe` code.
+//! to the yielder is kept in a thread-local instead of being passed down. Using that pointer needs `unsafe` code.
 
-use std::cell::Cell;
-use std::io;
-use std::ptr;
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+use std::rc::Rc;
+use std::{io, mem, ptr};
 
 use corosensei::stack::{DefaultStack, Stack as _};
-use corosensei::{Coroutine, CoroutineResult, Yielder};
+use corosensei::{Coroutine, Yielder};
 use parking_lot::Mutex;
 
-use super::{DEFAULT_STACK_SIZE, Job, Signal, Step, overflow};
-use crate::task;
+use super::{DEFAULT_STACK_SIZE, Signal, Step, overflow};
 
 #[cfg(not(panic = "unwind"))]
 compile_error!("a killed task is unwound: this needs panic = \"unwind\"");
 
 thread_local! {
     /// The yielder of the fiber that is running on this thread; null if there is none.
-    static YIELDER: Cell<*const Yielder<Signal, ()>> = const { Cell::new(ptr::null()) };
+    static YIELDER: Cell<*const Yielder<Signal, Step>> = const { Cell::new(ptr::null()) };
+    /// The stacks of the fibers that were abandoned on this thread.
+    static ABANDONED: RefCell<Vec<Range<usize>>> = const { RefCell::new(Vec::new()) };
 }
 
 pub(crate) struct Fiber {
-    coroutine: Coroutine<Signal, (), ()>,
-    /// The lowest address of the stack, where its guard page is.
-    lowest: usize,
+    coroutine: Coroutine<Signal, Step, ()>,
+    /// The addresses of the stack, starting with its guard page.
+    stack: Range<usize>,
 }
 
 impl Fiber {
-    /// Creates a fiber that runs `job` on `stack`. It starts at the first [`resume`](Self::resume).
-    pub(crate) fn start(stack: DefaultStack, job: Job) -> Self {
-        let lowest = stack.limit().get();
+    /// Creates a fiber that runs `body` on `stack`. It starts at the first [`resume`](Self::resume).
+    pub(crate) fn start(stack: DefaultStack, body: impl FnOnce(Signal) + 'static) -> Self {
+        let addresses = stack.limit().get()..stack.base().get();
         let coroutine = Coroutine::with_stack(stack, move |yielder, first| {
             YIELDER.set(yielder);
-            task::run(job, first);
+            body(first);
         });
-        Fiber { coroutine, lowest }
+        Fiber { coroutine, stack: addresses }
     }
 
     #[inline]
     pub(crate) fn resume(&mut self, signal: Signal) -> Step {
-        overflow::LOWEST.set(self.lowest);
+        let (yielder, lowest) = (YIELDER.get(), overflow::LOWEST.replace(self.stack.start));
         let result = self.coroutine.resume(signal);
-        YIELDER.set(ptr::null());
-        overflow::LOWEST.set(0);
-        match result {
-            CoroutineResult::Yield(()) => Step::Suspended,
-            CoroutineResult::Return(()) => Step::Finished,
-        }
+        YIELDER.set(yielder);
+        overflow::LOWEST.set(lowest);
+        result.as_yield().unwrap_or(Step::Finished)
     }
 
     pub(crate) fn recycle(self, stacks: &mut Stacks) {
         stacks.idle.push(self.coroutine.into_stack());
     }
+
+    /// Forgets an unfinished fiber. Its stack stays valid, since scoped tasks may borrow from it.
+    pub(crate) fn leak(self) {
+        ABANDONED.with_borrow_mut(|stacks| stacks.push(self.stack.clone()));
+        mem::forget(self.coroutine);
+    }
+}
+
+/// Gives back the pages of abandoned stacks, and with them their mappings, of which a process can have only about 65,000.
+/// Call this when all of a run's tasks have ended. The addresses stay reserved, because a stack may hold pinned values.
+#[cfg_attr(unix, expect(unsafe_code, reason = "corosensei can only unmap a stack"))]
+pub(crate) fn release_abandoned_stacks() {
+    #[cfg(unix)]
+    for stack in ABANDONED.take() {
+        let flags = libc::MAP_FIXED | libc::MAP_ANONYMOUS | libc::MAP_PRIVATE;
+        // SAFETY: the range is exactly the mapping of a stack that no task can use any more.
+        unsafe { libc::mmap(stack.start as _, stack.len(), libc::PROT_NONE, flags, -1, 0) };
+    }
+}
+
+/// Runs `f` on a separate stack, as part of the calling task. Returns `None` if `f` is [abandoned](super::abandon).
+///
+/// If the OS has no stack, `f` runs on the caller's, and can be abandoned only together with the caller.
+pub(crate) fn run_nested<T: 'static>(
+    stack_size: usize,
+    f: impl FnOnce() -> T + 'static,
+) -> Option<T> {
+    let mut stacks = Stacks::new(stack_size);
+    let Ok(stack) = stacks.take() else { return Some(f()) };
+    let value = Rc::new(Cell::new(None));
+    let slot = Rc::clone(&value);
+    let mut fiber = Fiber::start(stack, move |_| slot.set(Some(f())));
+    let mut step = fiber.resume(Signal::Run);
+    while step == Step::Suspended {
+        step = fiber.resume(super::switch());
+    }
+    if step == Step::Finished {
+        fiber.recycle(&mut stacks);
+    } else {
+        fiber.leak();
+    }
+    value.take()
 }
 
 /// Suspends the running fiber until it is resumed, and returns the signal that it was resumed with. Returns `None`
 /// immediately if no fiber is running on this thread.
 #[inline]
 #[expect(unsafe_code, reason = "the yielder outlives every call made from inside its fiber")]
-pub(crate) fn suspend() -> Option<Signal> {
+pub(crate) fn suspend(step: Step) -> Option<Signal> {
     let yielder = YIELDER.get();
     // SAFETY: `YIELDER` is set when a fiber starts, and again below each time it resumes. `Fiber::resume`
-    // resets it as soon as the fiber stops running. So if it is not null, it points to the yielder of the
+    // restores it as soon as the fiber stops running. So if it is not null, it points to the yielder of the
     // running fiber; a fiber never changes its OS thread, because `Coroutine` is not `Send`. The yielder
     // lives in the frame at the root of this stack, which exists as long as we run on top of it.
-    let signal = unsafe { yielder.as_ref() }?.suspend(());
+    let signal = unsafe { yielder.as_ref() }?.suspend(step);
     YIELDER.set(yielder);
     Some(signal)
 }

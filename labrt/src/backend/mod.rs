@@ -9,14 +9,29 @@
 mod coroutine;
 #[cfg(coroutines)]
 mod overflow;
+#[cfg(coroutines)]
+pub(crate) mod panics;
 mod threads;
 
-use std::io;
-use std::mem;
+/// Without coroutines, each task has its own thread, and so its own count of unwinds.
+#[cfg(not(coroutines))]
+pub(crate) mod panics {
+    pub(crate) fn take() -> usize {
+        0
+    }
+
+    pub(crate) fn restore(_unwinds: usize) {}
+}
+
+use std::{io, thread};
+
+#[cfg(coroutines)]
+pub(crate) use coroutine::{release_abandoned_stacks, run_nested};
 
 use crate::guard::IN_SOLUTION;
-
+use crate::mode::{Mode, mode};
 use crate::sim::Backend;
+use crate::{dying, real};
 
 /// The default size of a task's stack, in bytes. This only reserves address space: untouched pages use no memory.
 pub(crate) const DEFAULT_STACK_SIZE: usize = 256 * 1024;
@@ -24,7 +39,7 @@ pub(crate) const DEFAULT_STACK_SIZE: usize = 256 * 1024;
 /// The reason why a suspended task was resumed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// The scheduler picked the task to run next.
+    /// The scheduler picked the task to run next. For a task that is stuck unwinding, this means that it must give up.
     Run,
     /// The task must unwind, because its node was killed or the run is over.
     Kill,
@@ -37,6 +52,8 @@ pub(crate) enum Step {
     Suspended,
     /// The fiber's job has ended.
     Finished,
+    /// The fiber called [`abandon`], and must not be resumed.
+    Abandoned,
 }
 
 /// The body of a task, which [`task::run`](crate::task::run) runs.
@@ -73,7 +90,9 @@ impl Fibers {
         match self {
             #[cfg(coroutines)]
             Fibers::Coroutines(stacks) => match stacks.take() {
-                Ok(stack) => Ok(Fiber::Coroutine(coroutine::Fiber::start(stack, job))),
+                Ok(stack) => Ok(Fiber::Coroutine(coroutine::Fiber::start(stack, |first| {
+                    crate::task::run(job, first);
+                }))),
                 Err(problem) => Err((problem, job)),
             },
             Fibers::Threads(workers) => workers.start(job).map(Fiber::Thread),
@@ -104,8 +123,12 @@ impl Fiber {
     }
 
     /// Leaks a fiber that cannot be unwound. Dropping it would force it to unwind, or abort the process.
-    pub(crate) fn abandon(self) {
-        mem::forget(self);
+    pub(crate) fn leak(self) {
+        match self {
+            #[cfg(coroutines)]
+            Fiber::Coroutine(fiber) => fiber.leak(),
+            Fiber::Thread(fiber) => drop(fiber),
+        }
     }
 }
 
@@ -114,7 +137,7 @@ impl Fiber {
 pub(crate) fn suspend() -> Signal {
     // `IN_SOLUTION` is a thread-local, but coroutines share one thread, so save this task's value across the switch.
     let entry = IN_SOLUTION.take();
-    let signal = switch();
+    let signal = if thread::panicking() { dying::switch_while_unwinding(switch) } else { switch() };
     IN_SOLUTION.set(entry);
     signal
 }
@@ -122,11 +145,31 @@ pub(crate) fn suspend() -> Signal {
 #[inline]
 fn switch() -> Signal {
     #[cfg(coroutines)]
-    if let Some(signal) = coroutine::suspend() {
+    if let Some(signal) = coroutine::suspend(Step::Suspended) {
         return signal;
     }
-    threads::suspend()
+    threads::suspend(Step::Suspended)
 }
+
+/// Leaves the innermost [`run_nested`] call for good, or ends the task if there is none.
+pub(crate) fn abandon() -> ! {
+    #[cfg(coroutines)]
+    coroutine::suspend(Step::Abandoned);
+    if mode() == Mode::Real {
+        real::abandon_thread();
+    }
+    threads::suspend(Step::Abandoned);
+    unreachable!("an abandoned fiber is never resumed")
+}
+
+/// Without coroutines, `f` cannot be abandoned separately from its task.
+#[cfg(not(coroutines))]
+pub(crate) fn run_nested<T>(_stack_size: usize, f: impl FnOnce() -> T) -> Option<T> {
+    Some(f())
+}
+
+#[cfg(not(coroutines))]
+pub(crate) fn release_abandoned_stacks() {}
 
 /// Installs a handler that reports which task overflowed its stack before the process aborts.
 pub(crate) fn install_overflow_handler() {

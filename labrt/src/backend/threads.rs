@@ -126,9 +126,9 @@ impl Fiber {
 
 /// Suspends the running task by handing the kernel to the scheduler, and blocks until the scheduler hands it back.
 #[cold]
-pub(crate) fn suspend() -> Signal {
+pub(crate) fn suspend(step: Step) -> Signal {
     assert!(ENDS.with_borrow(Option::is_some), "only a task can wait");
-    pass_baton(Step::Suspended);
+    pass_baton(step);
     let order = ENDS.with_borrow(|ends| ends.as_ref().and_then(|ends| ends.orders.recv().ok()));
     match order {
         Some(Order::Go(signal, kernel)) => {
@@ -136,7 +136,7 @@ pub(crate) fn suspend() -> Signal {
             signal
         }
         Some(Order::Start(..)) => unreachable!("this worker has a job"),
-        // The scheduler has abandoned this task and the run is over. The task must never continue, so block forever.
+        // The task has been abandoned and must never continue, so block forever.
         None => loop {
             thread::park();
         },

@@ -14,6 +14,7 @@ use super::timer::Ticks;
 use super::waiter::Side;
 use super::{RecvError, RecvTimeoutError, TryRecvError};
 use crate::debugger;
+use crate::dying;
 use crate::mode::{Mode, mode};
 use crate::real;
 use crate::task::{self, Woken, park};
@@ -39,8 +40,7 @@ impl<T> Receiver<T> {
     ///
     /// # Errors
     ///
-    /// Returns [`RecvError`] if the channel is empty and disconnected, or if the call would block while the task is
-    /// [unwinding](crate#node-lifecycle).
+    /// Returns [`RecvError`] if the channel is empty and disconnected.
     #[track_caller]
     pub fn recv(&self) -> Result<T, RecvError> {
         self.recv_until(None).map_err(|_| RecvError)
@@ -54,7 +54,9 @@ impl<T> Receiver<T> {
     #[track_caller]
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
         task::preemption_point();
+        // To a dying destructor, the senders are frozen and not gone.
         self.try_take()
+            .map_err(|error| if dying::must_stop() { TryRecvError::Empty } else { error })
     }
 
     /// Receives a message, blocking for at most `timeout`.
@@ -82,7 +84,7 @@ impl<T> Receiver<T> {
         task::preemption_point();
         let received = self.take(deadline);
         debugger::point();
-        received
+        received.inspect_err(|_| dying::stop())
     }
 
     #[inline]
@@ -120,7 +122,6 @@ impl<T> Receiver<T> {
         select.recv(self);
         match select.select_real(deadline) {
             Some(chosen) => Ok(chosen.recv(self)?),
-            None if std::thread::panicking() => Err(RecvTimeoutError::Disconnected),
             None => Err(RecvTimeoutError::Timeout),
         }
     }
@@ -131,7 +132,7 @@ impl<T> Receiver<T> {
             // `take` has already handled real channels and timers, so this receiver must come from `never()`. No
             // message can arrive, so just wait for the deadline.
             real::wait_until(until);
-            return if std::thread::panicking() { Woken::Refused } else { Woken::TimedOut };
+            return if dying::is_dying() { Woken::Refused } else { Woken::TimedOut };
         }
         park("a message", self.wait_key().as_slice(), until)
     }

@@ -342,7 +342,7 @@ fn wait_until_taken(packet: &Packet, deadline: Option<Instant>) -> Result<(), Pa
 }
 
 /// Takes the message from a sender that this task has claimed. A sender in a `select!` must compute its message first,
-/// so this task may have to wait. Returns `None` if the sender gives up, or if this task is unwinding and cannot wait.
+/// so this task may have to wait. Returns `None` if the sender gives up, or if this task is dying and cannot wait.
 #[track_caller]
 fn take_from(waiter: &Waiter) -> Option<Parcel> {
     let mut notified = false;

@@ -10,7 +10,7 @@ use super::queue::Reservation;
 use super::real::RealEnd;
 use super::receiver::Source;
 use super::rendezvous::Rendezvous;
-use super::sender::Target;
+use super::sender::{Target, unless_dying};
 use super::timer::{Alarm, Ticks};
 use super::waiter::{Claim, Side};
 use super::{
@@ -18,6 +18,7 @@ use super::{
     TrySendError,
 };
 use crate::debugger;
+use crate::dying;
 use crate::kernel::{self, Key};
 use crate::mode::{Mode, act, mode};
 use crate::real;
@@ -160,11 +161,11 @@ impl<'a> Select<'a> {
     ///
     /// # Panics
     ///
-    /// Panics if no operations have been added, or if the call would block while the task is unwinding.
+    /// Panics if no operations have been added.
     #[track_caller]
     pub fn select(&mut self) -> SelectedOperation<'_> {
         assert!(!self.arms.is_empty(), "no operations have been added to `Select`");
-        self.select_until(None).expect("a destructor must not block in select")
+        self.select_until(None).expect("a wait without a deadline does not time out")
     }
 
     /// Selects an operation that is ready, without blocking.
@@ -199,6 +200,9 @@ impl<'a> Select<'a> {
         task::preemption_point();
         let chosen = self.choose(deadline);
         debugger::point();
+        if chosen.is_none() {
+            dying::stop();
+        }
         chosen
     }
 
@@ -261,7 +265,7 @@ impl<'a> Select<'a> {
                 let _rung = chosen.recv(&alarm.rung);
                 continue;
             }
-            if std::thread::panicking() || deadline.is_some_and(|limit| limit <= Instant::now()) {
+            if dying::is_dying() || deadline.is_some_and(|limit| limit <= Instant::now()) {
                 return self.take_real_tick();
             }
         }
@@ -455,6 +459,11 @@ impl<'s> SelectedOperation<'s> {
     /// Returns [`RecvError`] if the channel is disconnected.
     #[track_caller]
     pub fn recv<T>(self, receiver: &Receiver<T>) -> Result<T, RecvError> {
+        self.take(receiver).inspect_err(|_| dying::stop())
+    }
+
+    #[track_caller]
+    fn take<T>(self, receiver: &Receiver<T>) -> Result<T, RecvError> {
         if let (Some(chosen), Source::Real(receive)) = (self.real, &receiver.source) {
             return Ok(receive.open(chosen.recv(&receive.end)?));
         }
@@ -481,6 +490,11 @@ impl<'s> SelectedOperation<'s> {
     /// Returns a [`SendError`] containing the message if the channel is disconnected.
     #[track_caller]
     pub fn send<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
+        unless_dying(self.put(sender, message))
+    }
+
+    #[track_caller]
+    fn put<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
         if let (Some(chosen), Target::Real(send)) = (self.real, &sender.target) {
             let sent =
                 send.send_with(message, |end, message| chosen.send(end, message).map_err(|e| e.0));

@@ -11,6 +11,7 @@ use super::rendezvous::Rendezvous;
 use super::waiter::Side;
 use super::{SendError, SendTimeoutError, TrySendError};
 use crate::debugger;
+use crate::dying;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
@@ -30,8 +31,7 @@ impl<T> Sender<T> {
     ///
     /// # Errors
     ///
-    /// Returns a [`SendError`] containing the message if the channel is disconnected, or if the call would block
-    /// while the task is [unwinding](crate#node-lifecycle).
+    /// Returns a [`SendError`] containing the message if the channel is disconnected.
     #[track_caller]
     pub fn send(&self, message: T) -> Result<(), SendError<T>> {
         self.send_until(message, None).map_err(|e| SendError(e.into_inner()))
@@ -51,7 +51,7 @@ impl<T> Sender<T> {
             let at = std::panic::Location::caller();
             tracing::debug!(target: "channel full", "try_send fails at {}:{}: the channel has no room", at.file(), at.line());
         }
-        sent
+        unless_dying(sent)
     }
 
     pub(super) fn try_put(&self, message: T) -> Result<(), TrySendError<T>> {
@@ -78,7 +78,7 @@ impl<T> Sender<T> {
         task::preemption_point();
         let sent = self.put(message, deadline);
         debugger::point();
-        sent
+        unless_dying(sent)
     }
 
     #[inline]
@@ -146,6 +146,12 @@ impl<T> Sender<T> {
             _ => false,
         }
     }
+}
+
+/// Hides a failed send from a [dying](crate::dying) destructor. To it, the receiver is frozen and has yet to react.
+#[inline]
+pub(super) fn unless_dying<E>(sent: Result<(), E>) -> Result<(), E> {
+    if sent.is_err() && (dying::is_dying() || task::is_killed()) { Ok(()) } else { sent }
 }
 
 impl<T> Clone for Sender<T> {

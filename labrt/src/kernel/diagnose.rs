@@ -144,6 +144,14 @@ impl Kernel {
         self.fail_with_tasks(FailureKind::Deadlock, message, None);
     }
 
+    pub(crate) fn warn_of_lost_task(&mut self) {
+        let who = self.task_info(self.current.expect("only a task is killed"));
+        self.warnings.insert(format!(
+            "{who} could not be unwound: either a destructor needs a lock held by another node, \
+             or the task keeps catching the unwind"
+        ));
+    }
+
     pub(super) fn fail_time_limit(&mut self) {
         let limit = self.config.time_limit.unwrap_or_default();
         self.now = self.now.max(super::to_nanos(limit));

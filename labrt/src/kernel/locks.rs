@@ -115,24 +115,24 @@ impl Kernel {
         is_undisturbed
     }
 
-    /// Records that the running task has released a lock.
+    /// Records that the running task has released a lock. Returns `false` if the task was not known to hold it.
     #[inline]
-    pub(crate) fn release(&mut self, lock: Key) {
-        let Some(slot) = self.current else { return };
+    pub(crate) fn release(&mut self, lock: Key) -> bool {
+        let Some(slot) = self.current else { return true };
         let is_it = |held: &mut Held| (held.slot, held.lock) == (slot, lock);
-        if self.is_watching_locks() || self.held.pop_if(is_it).is_none() {
-            self.release_any(slot, lock);
-        }
+        !self.is_watching_locks() && self.held.pop_if(is_it).is_some()
+            || self.release_any(slot, lock)
     }
 
     /// The slow path of [`release`](Self::release). It is used if locks are released out of order, or if the harness
     /// may interrupt tasks between critical sections.
     #[cold]
-    fn release_any(&mut self, slot: u32, lock: Key) {
+    fn release_any(&mut self, slot: u32, lock: Key) -> bool {
         let place = self.held.iter().rposition(|held| (held.slot, held.lock) == (slot, lock));
         if let Some(place) = place {
             self.task_mut(slot).released = Some(self.held.remove(place).taken_at);
         }
+        place.is_some()
     }
 
     /// Adds the running task to the end of a `RwLock`'s queue. Does nothing for a killed task, which will not wait.
@@ -186,11 +186,13 @@ impl Kernel {
             .chain(queued.map(|request| Blocker { slot: request.slot, taken_at: None }))
     }
 
-    /// Forgets the locks of a task that has ended.
-    pub(super) fn release_all(&mut self, slot: u32) {
-        if self.holds_a_lock(slot) {
-            self.held.retain(|held| held.slot != slot);
-        }
+    /// Forgets all but the first `kept` locks of a task, because their guards have been abandoned.
+    pub(super) fn forget_locks(&mut self, slot: u32, kept: usize) {
+        let mut seen = 0;
+        self.held.retain(|held| {
+            seen += usize::from(held.slot == slot);
+            held.slot != slot || seen <= kept
+        });
     }
 
     pub(super) fn held_by(&self, slot: u32) -> impl Iterator<Item = &Held> {

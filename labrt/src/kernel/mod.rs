@@ -135,7 +135,7 @@ pub(crate) enum Kill {
 /// A reason to interrupt the running task before it performs a lock or channel operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interruption {
-    /// The task has been polling without ever blocking, so the run has failed.
+    /// The task has been polling without ever blocking.
     Polls,
     /// The scheduler has decided to preempt the task.
     Preempted,
@@ -209,6 +209,8 @@ pub(crate) struct Kernel {
     /// The panics that the panic hook has recorded in this step, each with the task that raised it. The hook captures
     /// the task's details because, once the panic has unwound the task, the node where it occurred is no longer known.
     pub(crate) panics: Vec<(Panic, Option<TaskInfo>)>,
+    /// A copy of the payload that `blame::raise` was last given, and the step in which that happened.
+    pub(crate) raised: Option<(Box<dyn Any + Send>, u64)>,
     /// The panic that failed the run, and the task that raised it. If a destructor later aborts the process during
     /// teardown, the abort message reports this panic.
     pub(crate) fatal_panic: Option<(Panic, Option<TaskInfo>)>,
@@ -260,6 +262,7 @@ impl Kernel {
             debugger: None,
             failure: None,
             panics: Vec::new(),
+            raised: None,
             fatal_panic: None,
             panic_slot: Arc::default(),
             kill_requests: Vec::new(),
@@ -401,8 +404,8 @@ impl Kernel {
         }
     }
 
-    /// Counts a labrt call by the running task at `location`. Fails the run and returns `true` if the task has made too
-    /// many calls without blocking.
+    /// Counts a labrt call by the running task at `location`. Returns `true` if the task has made too many calls without
+    /// blocking.
     #[inline(always)]
     pub(crate) fn polls(&mut self, location: &'static Location<'static>) -> bool {
         if self.current.is_none() {
@@ -413,14 +416,13 @@ impl Kernel {
             self.calls += 1;
             return false;
         }
-        self.fail_polling(location);
+        self.calls = 0;
         true
     }
 
     #[cold]
     #[inline(never)]
-    fn fail_polling(&mut self, location: &'static Location<'static>) {
-        self.calls = 0;
+    pub(crate) fn fail_polling(&mut self, location: &'static Location<'static>) {
         let place = file_line(location);
         self.fail(
             FailureKind::Livelock,
@@ -489,6 +491,10 @@ impl Kernel {
 
     /// Fails the run and attributes the failure to the running task. Only the first failure is kept.
     pub(crate) fn fail(&mut self, kind: FailureKind, message: String) {
+        // A destructor's deadlock or polling loop is only a consequence of the panic that runs it.
+        if kind != FailureKind::Panic && std::thread::panicking() {
+            self.fail_with_panic(None);
+        }
         if self.failure.is_none() {
             self.note_blocked_by_waiting_tasks();
         }
@@ -510,6 +516,7 @@ impl Kernel {
         if self.failure.is_some() {
             return;
         }
+        let payload = payload.or_else(|| self.take_raised());
         let said = payload.as_deref().map(panic_message);
         // The fatal panic is not always the latest: a destructor may have raised and caught another during the unwind.
         let is_fatal =
@@ -529,6 +536,12 @@ impl Kernel {
             failure.place = place;
             failure.payload = payload;
         }
+    }
+
+    /// Returns the payload that was raised in this step. An earlier one has been caught.
+    pub(crate) fn take_raised(&mut self) -> Option<Box<dyn Any + Send>> {
+        let (payload, step) = self.raised.take()?;
+        (step == self.switches).then_some(payload)
     }
 
     /// Removes and returns the run queue and the timers. Do not drop them while the kernel is borrowed, because that

@@ -65,6 +65,16 @@ impl Kernel {
         self.nodes[node.0].alive
     }
 
+    /// Returns `owner` if it is dead, or else the node whose end has killed the running task.
+    pub(crate) fn dead_node(&self, owner: Option<NodeId>) -> Option<NodeId> {
+        // The owner may belong to another run.
+        let is_dead = |node: &NodeId| self.nodes.get(node.0).is_some_and(|node| !node.alive);
+        owner.filter(is_dead).or_else(|| {
+            let task = self.task(self.current?);
+            Some(task.nodes[task.unwind_to?..].iter().copied().find(is_dead).unwrap_or(MAIN_NODE))
+        })
+    }
+
     /// Marks a node as dead, so that no more tasks can be spawned on it.
     pub(crate) fn mark_dead(&mut self, node: NodeId) {
         self.nodes[node.0].alive = false;

@@ -1,5 +1,6 @@
 //! The kernel's state for each task. Tasks are stored in slots, which are reused once a task ends.
 
+use std::mem;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -7,6 +8,7 @@ use super::nodes::{MAIN_NODE, NodeId};
 use super::waits::Key;
 use super::{Kernel, Runnable};
 use crate::backend::Job;
+use crate::dying::Frame;
 use crate::sim::TaskInfo;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +46,6 @@ impl Waiting {
     pub(crate) const RELOCK: &str = "a mutex, after a wait,";
 }
 
-#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Task {
     /// The task's sequence number, starting at 0 for the main task. Unlike slots, these are never reused.
     pub(crate) serial: u64,
@@ -58,6 +59,9 @@ pub(crate) struct Task {
     /// The node that the task was spawned on, followed by the nodes that it has entered with `Node::run`, innermost
     /// last. A scoped task starts with all the nodes of its owner.
     pub(crate) nodes: Vec<NodeId>,
+    /// The length of `nodes` at the task's start, or when it entered its innermost [`Frame`]. A kill of one of those nodes
+    /// ends the task or the frame.
+    pub(crate) owned: usize,
     /// The last element of `nodes`, cached because every step and every clock jump needs it.
     node: NodeId,
     /// The [scopes](crate::thread::scope) that the task belongs to, directly or through its owner.
@@ -71,8 +75,6 @@ pub(crate) struct Task {
     /// `Some(n)` if the task has been killed. The task must then unwind until only `n` entries remain in `nodes`.
     /// `Some(0)` ends the task.
     pub(crate) unwind_to: Option<usize>,
-    /// Set when the task begins to unwind, because it panicked or was killed.
-    pub(crate) unwinding: bool,
     /// How many times the task has been made to unwind. More than once means that lab code caught the unwind.
     pub(crate) swallowed: u32,
     /// The number of labrt calls since the task last waited. The kernel saves the count here when it preempts the task.
@@ -98,6 +100,7 @@ impl Task {
             name: None,
             spawned_at,
             nodes: Vec::new(),
+            owned: 1,
             node: MAIN_NODE,
             scopes: Vec::new(),
             wait: Waiting::default(),
@@ -105,7 +108,6 @@ impl Task {
             notified: false,
             is_stalled: false,
             unwind_to: None,
-            unwinding: false,
             swallowed: 0,
             calls: 0,
             released: None,
@@ -158,6 +160,7 @@ impl Kernel {
         (task.state, task.job, task.priority) = (State::Ready, Some(job), self.chooser.priority());
         task.scopes.clear();
         task.nodes.clear();
+        task.owned = 1;
         task.enter(node);
         if self.trace.is_some() {
             let info = self.task_info(slot);
@@ -171,9 +174,10 @@ impl Kernel {
     }
 
     /// Makes the task that was just added end with any of `nodes` and `scopes`.
-    pub(crate) fn bind_new_task(&mut self, nodes: &[NodeId], scopes: &[Key]) {
+    pub(crate) fn bind_new_task(&mut self, nodes: &[NodeId], owned: usize, scopes: &[Key]) {
         let Some(&Runnable::Task(slot)) = self.queue.last() else { unreachable!("it is queued") };
         nodes.clone_into(&mut self.task_mut(slot).nodes);
+        self.task_mut(slot).owned = owned;
         scopes.clone_into(&mut self.task_mut(slot).scopes);
     }
 
@@ -183,8 +187,10 @@ impl Kernel {
         task.state = State::Free;
         task.epoch = task.epoch.wrapping_add(1);
         (task.wait.what, task.wait.location, task.released) = ("", None, None);
-        (task.unwind_to, task.unwinding, task.swallowed) = (None, false, 0);
-        self.release_all(slot);
+        (task.unwind_to, task.swallowed) = (None, 0);
+        if self.holds_a_lock(slot) {
+            self.forget_locks(slot, 0);
+        }
         self.free.push(slot);
         self.live -= 1;
     }
@@ -200,6 +206,30 @@ impl Kernel {
     #[inline]
     pub(crate) fn current_mut(&mut self) -> Option<&mut Task> {
         self.current.map(|slot| &mut self.tasks[slot as usize])
+    }
+
+    pub(crate) fn enter_frame(&mut self) -> Frame {
+        let stack_size = self.config.stack_size;
+        let Some(slot) = self.current else { return Frame { stack_size, ..Frame::default() } };
+        let locks = self.held_by(slot).count();
+        let task = self.task_mut(slot);
+        Frame { stack_size, locks, owned: mem::replace(&mut task.owned, task.nodes.len()) }
+    }
+
+    pub(crate) fn leave_frame(&mut self, frame: Frame, was_abandoned: bool) {
+        let Some(slot) = self.current else { return };
+        let task = self.task_mut(slot);
+        let depth = mem::replace(&mut task.owned, frame.owned);
+        if was_abandoned {
+            (depth..task.nodes.len()).for_each(|_| task.leave());
+            self.work_for(self.task(slot).node());
+            self.forget_locks(slot, frame.locks);
+        }
+    }
+
+    /// Returns `true` if the running task has been killed.
+    pub(crate) fn is_killed(&self) -> bool {
+        self.current.is_some_and(|slot| self.task(slot).unwind_to.is_some())
     }
 
     /// Returns a handle that can wake the running task from its next wait.

@@ -18,6 +18,7 @@ use crossbeam_channel::Sender;
 use parking_lot::Mutex;
 
 use crate::backend::{Job, Signal};
+use crate::dying::{self, Frame};
 use crate::hook::Panic;
 use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
 use crate::local::Locals;
@@ -63,8 +64,12 @@ struct Context {
     /// The node that the task was spawned on, followed by any nodes that it has entered with `Node::run`, innermost
     /// last.
     nodes: Vec<Arc<Node>>,
+    /// As in a simulated [`Task`](kernel::Task::owned).
+    owned: usize,
     /// The most recent panic, and the task's identity at that moment, as recorded by the panic hook.
     last_panic: Option<(Panic, TaskInfo)>,
+    /// Counts the task until it ends or is abandoned. `None` on the event thread.
+    live: Option<LiveTask>,
 }
 
 thread_local! {
@@ -97,8 +102,8 @@ impl Context {
                 set_mode(Mode::Real);
                 CONTEXT.set(Some(self));
                 body();
-                CONTEXT.set(None);
                 set_mode(Mode::Outside);
+                CONTEXT.set(None);
             });
         if let Err(error) = spawned {
             panic::panic_any(crate::sim::OutOfThreads(error));
@@ -172,6 +177,33 @@ pub(crate) fn current_node() -> NodeId {
     with(|context| context.node().id)
 }
 
+/// Returns `owner` if it is dead, or else a dead node that this task is on.
+pub(crate) fn dead_node(owner: Option<NodeId>) -> Option<NodeId> {
+    with(|context| {
+        let owner = owner.and_then(|id| context.run.nodes.lock().get(id.0).cloned());
+        owner.iter().chain(&context.nodes).find(|node| !node.is_alive()).map(|node| node.id)
+    })
+}
+
+/// Returns `true` if a kill ends this task, or its innermost [`Frame`].
+pub(crate) fn can_abandon() -> bool {
+    with(|context| context.nodes[..context.owned].iter().any(|node| !node.is_alive()))
+}
+
+pub(crate) fn enter_frame() -> Frame {
+    with(|context| {
+        let owned = std::mem::replace(&mut context.owned, context.nodes.len());
+        Frame { stack_size: context.run.config.stack_size, owned, locks: 0 }
+    })
+}
+
+pub(crate) fn leave_frame(frame: Frame) {
+    with(|context| {
+        let depth = std::mem::replace(&mut context.owned, frame.owned);
+        context.nodes.drain(depth..).for_each(|node| node.leave());
+    });
+}
+
 pub(crate) fn node(id: NodeId) -> Arc<Node> {
     with(|context| context.run.node(id))
 }
@@ -186,6 +218,9 @@ pub(crate) fn add_node(name: &str) -> NodeId {
     id
 }
 
+/// If a dying task has waited this long for another, it assumes that the other was abandoned.
+pub(crate) const ABANDONED_AFTER: Duration = Duration::from_millis(80);
+
 /// How long a kill waits for the node's tasks to exit. A thread cannot be stopped until it next calls labrt.
 const KILL_PATIENCE: Duration = Duration::from_millis(500);
 
@@ -195,7 +230,7 @@ pub(crate) fn kill(id: NodeId) {
     let node = node(id);
     let is_own = with(|context| context.nodes.iter().any(|visited| visited.id == id));
     node.mark_dead();
-    if !is_own && !thread::panicking() {
+    if !is_own && !dying::is_unwinding() {
         node.wait_until_empty(Instant::now() + KILL_PATIENCE);
     }
     checkpoint();
@@ -220,23 +255,23 @@ pub(crate) fn visit(id: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed>
             checkpoint(); // unwinds further if a node that the task entered earlier is dead too
             Err(Killed)
         }
-        Err(payload) => panic::resume_unwind(payload),
+        Err(payload) => dying::resume(payload),
     }
 }
 
 /// The nodes of a [scope](crate::thread::scope)'s owner, preceded by an unlisted node that stands for the scope itself.
 #[derive(Debug)]
-pub(crate) struct Lineage(Vec<Arc<Node>>);
+pub(crate) struct Lineage(Vec<Arc<Node>>, usize);
 
 impl Lineage {
     pub(crate) fn of_new_scope() -> Self {
         let scope = Node::new(0, current_node(), "scope".into(), 0);
-        with(|context| Lineage([&[scope], &context.nodes[..]].concat()))
+        with(|context| Lineage([&[scope], &context.nodes[..]].concat(), context.owned + 1))
     }
 
     /// Makes this task, which has just started, end with any of the nodes.
     pub(crate) fn inherit(&self) {
-        with(|context| context.nodes.clone_from(&self.0));
+        with(|context| (context.nodes, context.owned) = (self.0.clone(), self.1));
         checkpoint();
     }
 
@@ -264,13 +299,25 @@ fn start(
 ) {
     let Some(task) = LiveTask::new(&run, node) else { return };
     let serial = run.spawned.fetch_add(1, Relaxed);
-    let (nodes, stack_size) = (vec![task.home.clone()], run.config.stack_size);
-    let context = Context { run, serial, name, spawned_at, nodes, last_panic: None };
+    let (home, stack_size) = (task.home.clone(), run.config.stack_size);
+    let (nodes, live) = (vec![home.clone()], Some(task));
+    let context =
+        Context { run, serial, name, spawned_at, nodes, owned: 1, last_panic: None, live };
     context.start(stack_size, move || {
-        task.home.wait_while_paused();
-        task::run(job, if task.home.is_alive() { Signal::Run } else { Signal::Kill });
-        drop(task);
+        home.wait_while_paused();
+        task::run(job, if home.is_alive() { Signal::Run } else { Signal::Kill });
     });
+}
+
+/// Ends this task without unwinding it. Its thread blocks forever.
+pub(crate) fn abandon_thread() -> ! {
+    if with(|context| context.last_panic.is_some()) {
+        fail_with_panic(Box::new(()));
+    }
+    drop(with(|context| context.live.take()));
+    loop {
+        thread::park();
+    }
 }
 
 /// Counts a task in its run and its node until dropped, which also happens if the task's thread cannot be started.

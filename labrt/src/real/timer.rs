@@ -25,7 +25,9 @@ pub(super) fn start(
         name: Some("events".into()),
         spawned_at,
         nodes: vec![run.node(MAIN_NODE)],
+        owned: 1,
         last_panic: None,
+        live: None,
     };
     context.start(4 << 20, move || {
         run_events(&events);

@@ -14,15 +14,17 @@ use crossbeam_channel::{
 
 use super::node::Never;
 use super::with;
+use crate::dying;
 use crate::task::Unwinding;
 use crate::time::Instant;
 
 /// Unwinds this task if it was killed, and blocks while its node is paused.
 pub(crate) fn checkpoint() {
-    if thread::panicking() {
+    if dying::is_unwinding() {
         return;
     }
     let (killed, paused) = with(|context| {
+        context.last_panic = None; // it was caught
         let killed = context.nodes.iter().any(|node| !node.is_alive());
         let node = context.node();
         (killed, node.is_paused().then(|| node.clone()))
@@ -50,7 +52,7 @@ pub(crate) fn kills() -> Vec<Receiver<Never>> {
 /// Waits until one of the channel operations registered by `add` is ready, and returns it. The caller must complete the
 /// operation.
 ///
-/// Returns `None` if the deadline passes first, or if no operation is ready and this task is already unwinding. If the
+/// Returns `None` if the deadline passes first, or if no operation is ready and the caller is dying. If the
 /// task is killed, this function unwinds.
 pub(crate) fn select<'s>(
     kills: &'s [Receiver<Never>],
@@ -60,7 +62,7 @@ pub(crate) fn select<'s>(
     checkpoint();
     let mut select = Select::new();
     add(&mut select);
-    if thread::panicking() {
+    if dying::is_dying() {
         return select.try_select().ok();
     }
     let first_kill = kills.iter().map(|killed| select.recv(killed)).min();
@@ -94,7 +96,6 @@ pub(crate) fn recv(
     }
     match select(&kills(), deadline, |select| _ = select.recv(receiver)) {
         Some(chosen) => chosen.recv(receiver).map_err(|_| RecvTimeoutError::Disconnected),
-        None if thread::panicking() => Err(RecvTimeoutError::Disconnected),
         None => Err(RecvTimeoutError::Timeout),
     }
 }
@@ -109,12 +110,11 @@ pub(crate) fn send(
         Some(chosen) => {
             chosen.send(sender, message).map_err(|e| SendTimeoutError::Disconnected(e.0))
         }
-        None if thread::panicking() => Err(SendTimeoutError::Disconnected(message)),
         None => Err(SendTimeoutError::Timeout(message)),
     }
 }
 
-/// Waits until `signal` is disconnected. Returns early if this task is already unwinding.
+/// Waits until `signal` is disconnected. Returns early if the caller is dying.
 pub(crate) fn wait_for_end(signal: &Receiver<Never>) {
     if let Some(chosen) = select(&kills(), None, |select| _ = select.recv(signal)) {
         let _disconnected = chosen.recv(signal);

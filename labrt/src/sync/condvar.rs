@@ -9,6 +9,8 @@ use std::time::Duration;
 use crossbeam_channel::Sender;
 
 use super::MutexGuard;
+use super::mutex::Refill;
+use crate::dying;
 use crate::kernel::{self, Kernel, Key, Kind, Waiting};
 use crate::live::Live;
 use crate::mode::{Mode, mode};
@@ -177,8 +179,7 @@ impl Condvar {
         WaitTimeoutResult { timed_out: or_unwind(self.try_wait(guard, deadline)) }
     }
 
-    /// Releases the lock, waits, and reacquires the lock. Returns `true` if the wait timed out, or was skipped because
-    /// this task is already unwinding.
+    /// Releases the lock, waits, and reacquires the lock. Returns `true` if the wait timed out.
     ///
     /// # Panics
     ///
@@ -190,6 +191,8 @@ impl Condvar {
         guard: &mut MutexGuard<'_, T>,
         deadline: Option<Instant>,
     ) -> Result<bool, Unwinding> {
+        let refill = Refill(guard);
+        let guard = &mut *refill.0;
         let timed_out = if mode() == Mode::Real {
             self.wait_real(guard.key(), &mut || guard.unlock_to_wait(), deadline)
         } else {
@@ -200,6 +203,9 @@ impl Condvar {
             guard.unlock_to_wait();
             try_park(Waiting::CONDVAR, &[key], deadline)? != Woken::Notified
         };
+        if timed_out && dying::must_stop() {
+            return Err(Unwinding);
+        }
         guard.relock();
         Ok(timed_out)
     }
@@ -208,7 +214,7 @@ impl Condvar {
     #[track_caller]
     fn use_with(&self, mutex: Key, is_waited_for: bool) {
         assert!(
-            !is_waited_for || self.mutex.load(Relaxed) == mutex.0 || std::thread::panicking(),
+            !is_waited_for || self.mutex.load(Relaxed) == mutex.0 || dying::is_unwinding(),
             "attempted to use a condition variable with more than one mutex"
         );
         self.mutex.store(mutex.0, Relaxed);

@@ -4,6 +4,7 @@ use std::panic::Location;
 use std::time::Duration;
 
 use crate::debugger;
+use crate::dying;
 use crate::foreign;
 use crate::gap;
 use crate::kernel::{self, Access, Interruption, Key, Users};
@@ -13,7 +14,7 @@ use crate::place::file_line;
 use crate::real;
 use crate::sim::FailureKind;
 use crate::stall;
-use crate::task::{self, Woken, park};
+use crate::task::{self, park};
 
 /// Acquires a mutex in any [`Mode`]. `try_take` does not block; `try_take_for` blocks for at most the given time.
 ///
@@ -91,6 +92,9 @@ pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G
         if let Some(guard) = try_take_for(pause) {
             return guard;
         }
+        if pause >= real::ABANDONED_AFTER {
+            dying::stop();
+        }
         pause = (4 * pause).min(Duration::from_secs(1));
     }
 }
@@ -100,13 +104,10 @@ pub(super) fn block_thread<G>(try_take_for: impl Fn(Duration) -> Option<G>) -> G
 #[track_caller]
 pub(super) fn wait_for(lock: Key, what: &'static str) {
     let location = Location::caller();
-    if task::must_not_block() {
-        let again = task::wait_while_unwinding();
-        assert!(
-            again,
-            "a destructor needs a lock that another task holds, at {}",
-            file_line(location)
-        );
+    if dying::is_dying() {
+        if !dying::await_other_victims() {
+            task::or_unwind::<()>(Err(task::Unwinding));
+        }
         return;
     }
     let (trouble, event) =
@@ -117,9 +118,7 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
         task::end_this_task();
     }
     assert!(!event, "an event must not block: {} waits for {what}", file_line(location));
-    if park(what, &[lock], None) == Woken::Refused {
-        task::wait_while_unwinding();
-    }
+    park(what, &[lock], None);
 }
 
 /// Records that the running task now holds `lock`. Also records the caller's source location.
@@ -143,7 +142,8 @@ pub(super) fn released(lock: Key) {
 /// Like [`released`], but never yields. Returns the reason to interrupt the running task, if there is one.
 pub(super) fn release(lock: Key) -> Option<Interruption> {
     kernel::with(|kernel| {
-        kernel.release(lock);
+        // A guard that `MutexGuard::refill` has filled must not affect the run.
+        kernel.release(lock).then_some(())?;
         kernel.wake_one(lock);
         kernel.preemption_or_gap()
     })

@@ -4,9 +4,10 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 
 use super::held;
+use crate::dying;
 use crate::kernel::{Access, Key, Kind, Users, Waiting};
 use crate::mode::{Mode, mode};
-use crate::task::preemption_point;
+use crate::task::{self, preemption_point};
 
 /// A mutual exclusion lock, like `parking_lot::Mutex`: there is no poisoning, and `lock()` returns a guard.
 ///
@@ -118,8 +119,7 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     }
 
     /// Releases the lock so that the task can wait on a condition variable. The guard stays empty until
-    /// [`relock`](Self::relock) is called. If the task unwinds before then, dropping the empty guard cannot release the
-    /// lock, which another task may now hold.
+    /// [`relock`](Self::relock) or [`refill`](Self::refill) is called.
     pub(super) fn unlock_to_wait(&mut self) {
         self.inner = None;
         if mode() == Mode::Simulated {
@@ -132,13 +132,36 @@ impl<T: ?Sized> MutexGuard<'_, T> {
     pub(super) fn relock(&mut self) {
         self.inner = Some(self.lock.take(Waiting::RELOCK));
     }
+
+    /// Reacquires the lock, if the guard is empty. A killed task takes it only if it is free, without telling the kernel:
+    /// most guards are merely dropped next. A destructor that reads through a guard that is still empty is abandoned.
+    pub(super) fn refill(&mut self) {
+        if self.inner.is_some() {
+            return;
+        }
+        if dying::is_dying() || task::is_killed() || mode() == Mode::Observing {
+            self.inner = self.lock.inner.try_lock();
+        } else {
+            self.relock();
+        }
+    }
+}
+
+/// Refills an empty guard if its task unwinds, since a destructor may read through the guard.
+pub(super) struct Refill<'g, 'a, T: ?Sized>(pub(super) &'g mut MutexGuard<'a, T>);
+
+impl<T: ?Sized> Drop for Refill<'_, '_, T> {
+    fn drop(&mut self) {
+        self.0.refill();
+    }
 }
 
 impl<T: ?Sized> crate::ext::MutexGuardExt for MutexGuard<'_, T> {
     fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U {
-        drop(MutexGuard { lock: guard.lock, inner: guard.inner.take() });
+        let refill = Refill(guard);
+        drop(MutexGuard { lock: refill.0.lock, inner: refill.0.inner.take() });
         let value = f();
-        *guard = guard.lock.lock();
+        *refill.0 = refill.0.lock.lock();
         value
     }
 }
@@ -148,14 +171,14 @@ impl<T: ?Sized> Deref for MutexGuard<'_, T> {
 
     #[inline]
     fn deref(&self) -> &T {
-        self.inner.as_ref().expect("a guard is empty only inside a wait")
+        self.inner.as_ref().unwrap_or_else(|| dying::abandon())
     }
 }
 
 impl<T: ?Sized> DerefMut for MutexGuard<'_, T> {
     #[inline]
     fn deref_mut(&mut self) -> &mut T {
-        self.inner.as_mut().expect("a guard is empty only inside a wait")
+        self.inner.as_mut().unwrap_or_else(|| dying::abandon())
     }
 }
 

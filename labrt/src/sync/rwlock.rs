@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::held;
 use crate::kernel::{self, Access, Key, Kind, Users};
 use crate::mode::{Mode, mode};
-use crate::task;
+use crate::{dying, task};
 
 /// A reader-writer lock, like `parking_lot::RwLock`.
 ///
@@ -113,7 +113,7 @@ impl<T: ?Sized> RwLock<T> {
 
 /// Acquires the lock in a simulation, after the tasks that requested it earlier.
 ///
-/// Callbacks that the scheduler runs (`event::after`) and unwinding tasks must not block, so they skip the queue.
+/// Callbacks that the scheduler runs (`event::after`) and dying tasks must not block, so they skip the queue.
 #[track_caller]
 fn take_in_turn<G>(
     lock: Key,
@@ -126,7 +126,7 @@ fn take_in_turn<G>(
         Access::Exclusive => "a rwlock (to write)",
     };
     task::preemption_point();
-    let queued = (!task::must_not_block()).then(|| Queued::join(lock, access));
+    let queued = (!dying::is_dying()).then(|| Queued::join(lock, access));
     loop {
         if !kernel::with(|kernel| kernel.must_wait_in_queue(lock))
             && let Some(guard) = try_take()

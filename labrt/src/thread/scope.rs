@@ -1,7 +1,7 @@
 //! Scoped tasks, which borrow from their *owner*: the task that called [`scope`].
 //!
 //! Soundness rests on one rule: the owner neither returns nor unwinds from `scope` while a task's closure exists. If
-//! the scheduler abandons a scoped task, it thus abandons the owner too, and the borrowed data is never dropped.
+//! a scoped task is [abandoned](crate::dying), so is its owner, and the borrowed data is never dropped.
 //!
 //! An unwinding owner must not wait for long, so its tasks unwind too. They inherit all the nodes that the owner is on,
 //! so that any kill that reaches the owner also reaches them. If the owner panics, it cancels them.
@@ -17,7 +17,7 @@ use crate::backend::Job;
 use crate::guard::Guarded;
 use crate::kernel::{self, Key, Kind, NodeId};
 use crate::mode::{Mode, act, mode};
-use crate::{oneshot, real, task};
+use crate::{dying, oneshot, real, task};
 
 /// Runs `f` with a [`Scope`] for spawning tasks that borrow local variables, then waits for all of those tasks.
 ///
@@ -53,7 +53,7 @@ where
         |kernel| {
             let owner = kernel.current_mut().expect("an event must not wait for a scope");
             let scopes = [&owner.scopes[..], &[key]].concat();
-            Lineage::Simulated { nodes: owner.nodes.clone(), scopes }
+            Lineage::Simulated { nodes: owner.nodes.clone(), owned: owner.owned, scopes }
         },
     );
     let (node, unfinished) = (here(), AtomicUsize::new(0));
@@ -91,7 +91,7 @@ pub struct Scope<'scope, 'env: 'scope> {
 /// The nodes and scopes whose end also ends a scope's tasks.
 #[derive(Debug)]
 enum Lineage {
-    Simulated { nodes: Vec<NodeId>, scopes: Vec<Key> },
+    Simulated { nodes: Vec<NodeId>, owned: usize, scopes: Vec<Key> },
     Real(real::Lineage),
 }
 
@@ -117,7 +117,7 @@ impl<'scope> Scope<'scope, '_> {
         let (send, end) = oneshot::channel();
         let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
         self.unfinished.fetch_add(1, SeqCst);
-        let body = Guarded::of_caller(move || {
+        let body = Guarded::of_task(move || {
             if let Lineage::Real(lineage) = &self.lineage {
                 lineage.inherit();
             }
@@ -133,12 +133,12 @@ impl<'scope> Scope<'scope, '_> {
             whole.0();
         });
         match &self.lineage {
-            Lineage::Real(_) => real::spawn(self.node, name, Location::caller(), job),
             // A task that a killed task's destructor spawned would miss the kill.
-            Lineage::Simulated { .. } if task::is_killed() => drop(job),
-            Lineage::Simulated { nodes, scopes } => {
+            _ if dying::is_dying() || task::is_killed() => drop(job),
+            Lineage::Real(_) => real::spawn(self.node, name, Location::caller(), job),
+            Lineage::Simulated { nodes, owned, scopes } => {
                 task::spawn_detached(self.node, name, Location::caller(), job);
-                kernel::with(|kernel| kernel.bind_new_task(nodes, scopes));
+                kernel::with(|kernel| kernel.bind_new_task(nodes, *owned, scopes));
             }
         }
         task::preemption_point();
@@ -146,7 +146,7 @@ impl<'scope> Scope<'scope, '_> {
     }
 }
 
-/// When dropped, kills a scope's remaining tasks and waits until they are gone. Nothing interrupts this wait.
+/// When dropped, kills a scope's remaining tasks and waits until they are gone. This wait never unwinds.
 struct Ending<'a> {
     lineage: &'a Lineage,
     key: Key,
@@ -157,13 +157,20 @@ impl Drop for Ending<'_> {
     fn drop(&mut self) {
         if let Lineage::Real(lineage) = self.lineage {
             lineage.cancel();
-            return self.closed.block_thread();
+            while !self.closed.block_thread(real::ABANDONED_AFTER) {
+                if dying::must_stop() {
+                    dying::abandon();
+                }
+            }
+            return;
         }
         if !self.closed.is_closed() && !task::is_killed() {
             task::cancel_scope(self.key);
         }
         while !self.closed.is_closed() {
-            task::wait_while_unwinding();
+            if !dying::await_other_victims() {
+                dying::abandon();
+            }
         }
     }
 }
@@ -174,6 +181,7 @@ fn await_kill() {
     if mode() == Mode::Real {
         real::wait_until(None);
     }
+    dying::stop();
 }
 
 /// An owned permission to join a scoped task. The scope waits for the task even if this is dropped.

@@ -9,8 +9,8 @@ use super::{
     LONG, MS, OnDrop, at_most, for_many_seeds, join_all, on_both_engines, really, spawn_all,
 };
 use labrt::channel::{
-    self, RecvTimeoutError, SendTimeoutError, Sender, TryRecvError, TrySendError, after, bounded,
-    never, select, tick, unbounded,
+    self, RecvTimeoutError, Sender, TryRecvError, TrySendError, after, bounded, never, select,
+    tick, unbounded,
 };
 use labrt::node::Node;
 use labrt::time::{Instant, sleep};
@@ -82,7 +82,7 @@ fn a_destructor_completes_the_operations_that_need_no_wait() {
                 recv(receive) -> message => message.ok(),
                 default => None,
             };
-            let _failure_disconnects = report.send((sent, selected, receive.recv_timeout(LONG)));
+            report.send((sent, selected)).unwrap();
         });
         let (started, has_started) = unbounded();
         node.spawn(move || {
@@ -92,8 +92,7 @@ fn a_destructor_completes_the_operations_that_need_no_wait() {
         });
         has_started.recv().unwrap();
         node.kill();
-        let sent = [Ok(()), Err(SendTimeoutError::Disconnected(2))];
-        assert_eq!(reports.recv(), Ok((sent, Some(1), Err(RecvTimeoutError::Disconnected))));
+        assert_eq!(reports.recv(), Ok(([Ok(()); 2], Some(1))));
     });
 }
 

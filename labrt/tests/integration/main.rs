@@ -2,6 +2,7 @@
 
 mod channel_model;
 mod channels;
+mod destructors;
 mod forbidden;
 mod guard;
 mod hash_order;

@@ -94,23 +94,6 @@ fn a_scope_waits_for_leaked_handles_and_its_panic_can_be_caught() {
 }
 
 #[test]
-fn the_owner_of_an_abandoned_task_keeps_its_data() {
-    for backend in [Backend::Coroutines, Backend::Threads] {
-        let data = Arc::new(Mutex::new(()));
-        let (held, lent) = (data.clone(), data.clone());
-        let outcome = run(Config { backend, ..Config::with_seed(1) }, move || {
-            let (node, _guard) = (Node::new("S0"), held.lock());
-            node.spawn(move || {
-                scope(|tasks| drop(tasks.spawn(|| (OnDrop(|| drop(lent.lock())), sleep(LONG)))));
-            });
-            sleep(MS);
-            node.kill();
-        });
-        assert_eq!((outcome.report.warnings.len(), Arc::strong_count(&data)), (2, 2));
-    }
-}
-
-#[test]
 fn a_named_task_takes_a_lock_that_is_released_for_a_while() {
     on_both_engines(|| {
         let count = Mutex::new(0);
@@ -122,5 +105,28 @@ fn a_named_task_takes_a_lock_that_is_released_for_a_while() {
             MutexGuard::unlocked(&mut guard, || task.join().unwrap());
         });
         assert_eq!((*guard, count.is_locked()), (1, true));
+    });
+}
+
+#[test]
+fn the_owner_of_an_abandoned_task_keeps_its_data() {
+    on_both_engines(|| {
+        let (node, data) = (Node::new("S0"), Arc::new(7));
+        let lent = data.clone();
+        node.spawn(move || {
+            let lent = [lent];
+            scope(|tasks| {
+                let _waits = OnDrop(|| sleep(LONG));
+                tasks.spawn(|| (OnDrop(|| assert_eq!(*lent[0], 7)), sleep(LONG)));
+                sleep(LONG);
+            });
+        });
+        let lent = data.clone();
+        node.spawn(move || {
+            scope(|tasks| drop(tasks.spawn(|| (OnDrop(|| sleep(*lent * MS)), sleep(LONG)))));
+        });
+        sleep(20 * MS);
+        node.kill();
+        assert_eq!(Arc::strong_count(&data), 3);
     });
 }

@@ -160,7 +160,8 @@ fn overflowing_the_stack() {
 
 #[test]
 fn panicking_in_a_destructor() {
-    let observed = "observed a task of S0 panicked in a destructor: entries are left, at staff/";
+    let observed = "observed a task of S0 panicked in a destructor: entries are left (the destructor \
+                    ran because the test ended), at staff/";
     expect_report("panics in drop", &["FAILED: a destructor panicked", observed]);
 }
 

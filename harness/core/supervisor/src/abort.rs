@@ -26,7 +26,8 @@ pub fn explain(record: &mut RunRecord, printed: &str) -> bool {
         Abort::DestructorPanic => [
             "a destructor panicked",
             "no panic",
-            "check that `Drop` implementation: it also runs when a server crashes or the test ends, in any state",
+            "check that `Drop` implementation: a simulated crash runs it, in any state. Skip its assertions if \
+             `labrt::thread::panicking()`",
         ],
         Abort::OutOfMemory => {
             record.details.stall = Some(Stall::OutOfMemory);

@@ -2,7 +2,6 @@
 //! [`Report`].
 
 use std::fmt;
-use std::panic;
 
 use labdisk::ServerId;
 use labrecord::model::{Resource, Subject};
@@ -179,7 +178,7 @@ impl Failure {
 
     /// Ends the run with this failure. No panic message is printed.
     pub fn raise(self) -> ! {
-        panic::resume_unwind(Box::new(self))
+        labrt::blame::raise(self)
     }
 
     /// Returns `true` if the run can be reproduced in order to record a timeline or shrink it.

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use labdisk::harness::Disk as _;
 use labdisk::{Persister, ServerId};
 use labrpc::Service;
+use labrt::dying::{drop_after_crash, drop_after_test, run_owned};
 use labrt::event;
 use labrt::node::Node;
 use labrt::time::{self, Duration};
@@ -34,12 +35,15 @@ pub(super) struct Incarnations {
     changing: ServerSet,
     latest: parking_lot::Mutex<Vec<Option<Node>>>,
     begun: AtomicU64,
+    /// Crashed incarnations to whose server object the scenario still has a reference.
+    crashed: parking_lot::Mutex<Vec<Incarnation>>,
 }
 
 impl Incarnations {
     pub(super) fn new(servers: usize) -> Incarnations {
         let latest = parking_lot::Mutex::new(vec![None; servers]);
-        Incarnations { changing: ServerSet::default(), latest, begun: AtomicU64::new(0) }
+        let (begun, crashed) = Default::default();
+        Incarnations { changing: ServerSet::default(), latest, begun, crashed }
     }
 
     /// Waits until no other task is crashing or starting this server, and excludes other tasks until the returned guard
@@ -57,6 +61,26 @@ impl Incarnations {
         let has_ended = latest.is_none_or(|node| !node.is_alive());
         assert!(has_ended, "{server} is started while it runs; crash it first");
         self.begun.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Drops a crashed server's object once no one else refers to it. If the scenario dropped the last reference, the
+    /// destructor would run as live code, and find the server's tasks gone.
+    fn bury(&self, incarnation: Incarnation) {
+        let mut crashed = self.crashed.lock();
+        crashed.push(incarnation);
+        let unused: Vec<_> =
+            crashed.extract_if(.., |old| Arc::strong_count(&old.running) == 1).collect();
+        drop(crashed);
+        for Incarnation { node, running, .. } in unused {
+            drop_after_crash(&node, running);
+        }
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        let (servers, crashed) = (self.servers.get_mut(), self.incarnations.crashed.get_mut());
+        drop_after_test((mem::take(servers), mem::take(crashed)));
     }
 }
 
@@ -85,7 +109,8 @@ pub(super) struct Incarnation {
 impl Incarnation {
     fn call_kill(&self) {
         // An error only means that the node is already dead.
-        let _ = self.node.run(|| self.running.kill());
+        let running = Arc::clone(&self.running);
+        let _ = run_owned(&self.node, move || running.kill());
     }
 }
 
@@ -133,7 +158,7 @@ impl Group {
             entry.incarnation.take()
         };
         let Some(mut dying) = dying else { return };
-        drop(mem::take(&mut dying.service));
+        drop_after_crash(&dying.node, mem::take(&mut dying.service));
         shared.running.set(server, false);
         tracing::info!(target: topic::FAULT, "crash {}", self.name_of(server));
         shared.monitor.crashes(server);
@@ -141,6 +166,7 @@ impl Group {
         event::after(KILL_GRACE, move || node.kill());
         dying.call_kill();
         dying.node.kill();
+        shared.incarnations.bury(dying);
     }
 
     /// Calls the server's [`kill`](Running::kill) method without crashing the server. Does nothing if the server is
@@ -247,9 +273,10 @@ impl Group {
         shared.world.measures().lives.fetch_add(1, Ordering::Relaxed);
         shared.monitor.starts(server, &node, &persister);
 
-        let started = node.run(|| {
-            let running =
-                shared.program.boot(Env { me: server, node: node.clone(), peers, persister });
+        let (program, env) =
+            (Arc::clone(&shared.program), Env { me: server, node: node.clone(), peers, persister });
+        let started = run_owned(&node, move || {
+            let running = program.boot(env);
             let service = running.service();
             (running, service)
         });

@@ -104,7 +104,7 @@ struct Shared {
     name: String,
     /// The names of the servers on the network.
     names: Vec<String>,
-    program: Box<dyn Program>,
+    program: Arc<dyn Program>,
     monitor: Arc<dyn Monitor>,
     servers: Mutex<Vec<Server>>,
     /// The servers that are actually running.
@@ -162,7 +162,7 @@ impl Group {
             world: world.clone(),
             name: name.to_owned(),
             names,
-            program,
+            program: program.into(),
             monitor,
             servers: Mutex::new((0..servers).map(|_| empty()).collect()),
             running: ServerSet::default(),

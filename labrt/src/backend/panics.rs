@@ -1,0 +1,69 @@
+//! Gives each fiber its own answer to [`std::thread::panicking`].
+//!
+//! std counts the unwinds in progress on each OS thread, but coroutines share a thread. If a destructor waits or is
+//! abandoned during an unwind, all other tasks would appear to be panicking. So the task [`take`]s its unwinds off the
+//! thread's count first.
+//!
+//! std changes that count only when a panic is raised or caught. A [`Token`] splits those two events: creating one adds
+//! to the count of the creating thread, and redeeming it subtracts from that of the redeeming thread.
+
+use std::{panic, thread};
+
+use corosensei::stack::DefaultStack;
+use corosensei::{Coroutine, Yielder};
+use parking_lot::Mutex;
+
+use super::DEFAULT_STACK_SIZE;
+
+/// A coroutine that is suspended between raising a panic and catching it.
+struct Token(Coroutine<(), (), ()>);
+
+// SAFETY: the coroutine's stack holds only `Pause` and the unwinder's pointer to a heap-allocated exception. std looks
+// up its thread-local count anew when the panic is caught.
+#[expect(unsafe_code, reason = "corosensei cannot know what a stack holds")]
+unsafe impl Send for Token {}
+
+struct Pause<'a>(&'a Yielder<(), ()>);
+
+impl Drop for Pause<'_> {
+    fn drop(&mut self) {
+        self.0.suspend(());
+    }
+}
+
+impl Token {
+    fn new() -> Token {
+        let stack = DefaultStack::new(DEFAULT_STACK_SIZE).expect("the system has a stack");
+        let mut coroutine = Coroutine::with_stack(stack, |yielder, ()| {
+            let _caught = panic::catch_unwind(panic::AssertUnwindSafe(|| {
+                let _pause = Pause(yielder);
+                panic::resume_unwind(Box::new(()))
+            }));
+        });
+        coroutine.resume(());
+        Token(coroutine)
+    }
+}
+
+/// Tokens that [`restore`] has created, so that [`take`] rarely needs another thread.
+static SPARE: Mutex<Vec<Token>> = Mutex::new(Vec::new());
+
+/// Sets this thread's count of unwinds to zero, and returns what it was.
+pub(crate) fn take() -> usize {
+    let mut unwinds = 0;
+    while thread::panicking() {
+        let spare = SPARE.lock().pop();
+        let foreign = || thread::spawn(Token::new).join().expect("the system has a stack");
+        spare.unwrap_or_else(foreign).0.resume(());
+        unwinds += 1;
+    }
+    unwinds
+}
+
+/// Adds to this thread's count of unwinds.
+pub(crate) fn restore(unwinds: usize) {
+    for _ in 0..unwinds {
+        let token = Token::new();
+        SPARE.lock().push(token);
+    }
+}
