@@ -1,4 +1,4 @@
-//! More methods from `std` and `parking_lot`. To call them, write `use labrt::ext::*`.
+//! More methods from `std`, `parking_lot` and `crossbeam_channel`. To call them, write `use labrt::ext::*`.
 //!
 //! They need this import so that they cannot conflict with a solution's own extension traits.
 
@@ -26,4 +26,10 @@ pub trait MutexGuardExt {
     /// Releases the lock, calls `f`, and reacquires the lock, even if `f` panics.
     #[track_caller]
     fn unlocked<U>(guard: &mut Self, f: impl FnOnce() -> U) -> U;
+}
+
+/// Extends [`Select`](crate::channel::Select).
+pub trait SelectExt {
+    /// Creates an empty list of operations. If several are ready, the one that was added first is selected.
+    fn new_biased() -> Self;
 }

@@ -16,7 +16,7 @@
 //!
 //! # Differences from `crossbeam_channel`
 //!
-//! Only the most common operations are provided. For example, there is no `select_biased!`, `Select::ready` or `at`.
+//! Only the most common operations are provided. For example, there is no `Select::ready`.
 //! Channels work only during a run, their messages must be `Send + 'static`, and [`tick`] rejects a period of zero.
 //!
 //! On the real engine, compute a `send` arm's message before the [`select!`] if the computation takes a lock or blocks.
@@ -49,7 +49,7 @@ use std::convert::identity;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::select;
+pub use crate::{select, select_biased};
 pub use crossbeam_channel::{
     RecvError, RecvTimeoutError, SelectTimeoutError, SendError, SendTimeoutError, TryRecvError,
     TrySelectError, TrySendError,
@@ -109,7 +109,12 @@ pub fn bounded<T: Send + 'static>(capacity: usize) -> (Sender<T>, Receiver<T>) {
 /// ```
 #[track_caller]
 pub fn after(delay: Duration) -> Receiver<Instant> {
-    Receiver { source: Source::Timer(Arc::new(Ticks::fixed(delay, None)), identity) }
+    at(Instant::now() + delay)
+}
+
+/// Like [`after`], but delivers its message at the given time.
+pub fn at(when: Instant) -> Receiver<Instant> {
+    Receiver { source: Source::Timer(Arc::new(Ticks::fixed(when, None)), identity) }
 }
 
 /// Creates a receiver that delivers a tick every `period`. Each tick's value is the time when it was due.
@@ -135,7 +140,12 @@ pub fn after(delay: Duration) -> Receiver<Instant> {
 #[track_caller]
 pub fn tick(period: Duration) -> Receiver<Instant> {
     timer::assert_is_period(period);
-    Receiver { source: Source::Timer(Arc::new(Ticks::fixed(period, Some(period))), identity) }
+    Receiver {
+        source: Source::Timer(
+            Arc::new(Ticks::fixed(Instant::now() + period, Some(period))),
+            identity,
+        ),
+    }
 }
 
 /// Creates a receiver that never delivers messages.

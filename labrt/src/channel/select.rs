@@ -34,6 +34,14 @@ pub struct Select<'a> {
     kills: Vec<crossbeam_channel::Receiver<real::Never>>,
     /// The alarm that wakes this task if a timer that it is waiting for is reset. Used only on the real engine.
     alarm: Option<Arc<Alarm>>,
+    /// `true` if the first ready operation is selected, instead of a random one.
+    is_biased: bool,
+}
+
+impl crate::ext::SelectExt for Select<'_> {
+    fn new_biased() -> Self {
+        Select { is_biased: true, ..Select::new() }
+    }
 }
 
 /// One operation of a [`Select`].
@@ -140,7 +148,7 @@ impl<T> Arm for Sender<T> {
 impl<'a> Select<'a> {
     /// Creates an empty list of operations.
     pub fn new() -> Self {
-        Select { arms: Vec::with_capacity(4), kills: Vec::new(), alarm: None }
+        Select { arms: Vec::with_capacity(4), ..Select::default() }
     }
 
     /// Adds a receive operation, and returns its index.
@@ -177,7 +185,10 @@ impl<'a> Select<'a> {
     pub fn try_select(&mut self) -> Result<SelectedOperation<'_>, TrySelectError> {
         task::preemption_point();
         if mode() == Mode::Real {
-            return self.take_real_tick().or_else(|| self.poll_real()).ok_or(TrySelectError);
+            return self
+                .take_real_tick()
+                .or_else(|| self.poll_real(usize::MAX))
+                .ok_or(TrySelectError);
         }
         self.ready().ok_or(TrySelectError)
     }
@@ -252,7 +263,7 @@ impl<'a> Select<'a> {
             let due = self.arms.iter().filter_map(|arm| arm.due()).chain(deadline).min();
             let mut added = Vec::new();
             let chosen = real::select(&self.kills, due, |select| {
-                added = self.add_real(select);
+                added = self.add_real(select, usize::MAX);
                 if let Some(alarm) = &self.alarm {
                     select.recv(&alarm.rung);
                 }
@@ -271,22 +282,29 @@ impl<'a> Select<'a> {
         }
     }
 
-    /// Selects a ready operation on a real channel, without blocking.
+    /// Selects a ready operation on a real channel from among the first `count` operations, without blocking.
     ///
     /// A blocking select with an expired deadline is not equivalent. It briefly registers as a waiter, so it could pair
     /// up with another non-blocking operation on a channel of capacity 0.
-    fn poll_real(&self) -> Option<SelectedOperation<'_>> {
+    fn poll_real(&self, count: usize) -> Option<SelectedOperation<'_>> {
         real::checkpoint();
         let mut select = crossbeam_channel::Select::new();
-        let added = self.add_real(&mut select);
+        let added = self.add_real(&mut select, count);
         let chosen = select.try_select().ok()?;
         Some(SelectedOperation::real(added[chosen.index()], chosen))
     }
 
-    /// Adds the operations on real channels to `select`. Returns the index in `self.arms` of each added operation.
-    fn add_real<'s>(&'s self, select: &mut crossbeam_channel::Select<'s>) -> Vec<usize> {
+    /// Fills `select` with those of the first `count` operations that are on real channels. Returns their indexes.
+    fn add_real<'s>(
+        &'s self,
+        select: &mut crossbeam_channel::Select<'s>,
+        count: usize,
+    ) -> Vec<usize> {
+        if self.is_biased {
+            *select = crossbeam_channel::Select::new_biased();
+        }
         let mut added = Vec::new();
-        for (index, arm) in self.arms.iter().enumerate() {
+        for (index, arm) in self.arms.iter().enumerate().take(count) {
             match arm.real() {
                 Some(RealEnd::Sending(end)) => select.send(end),
                 Some(RealEnd::Receiving(end)) => select.recv(end),
@@ -305,8 +323,9 @@ impl<'a> Select<'a> {
     fn take_real_tick(&self) -> Option<SelectedOperation<'_>> {
         loop {
             let mut chosen = self.ready()?;
-            if real::with_node_rng(|rng| rng.random_bool(0.5))
-                && let Some(channel) = self.poll_real()
+            let rivals = if self.is_biased { chosen.index } else { usize::MAX };
+            if (self.is_biased || real::with_node_rng(|rng| rng.random_bool(0.5)))
+                && let Some(channel) = self.poll_real(rivals)
             {
                 return Some(channel);
             }
@@ -322,7 +341,9 @@ impl<'a> Select<'a> {
     fn ready(&self) -> Option<SelectedOperation<'_>> {
         let mut ready = (0..self.arms.len()).filter(|&i| self.arms[i].is_ready());
         let mut index = ready.next()?;
-        if let Some(second) = ready.next() {
+        if !self.is_biased
+            && let Some(second) = ready.next()
+        {
             let all: Vec<usize> = [index, second].into_iter().chain(ready).collect();
             let by_node = || real::with_node_rng(|rng| rng.random_range(0..all.len()));
             index = all[act(by_node, |kernel| kernel.choose(all.len()))];

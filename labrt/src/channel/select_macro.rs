@@ -21,77 +21,110 @@
 /// the pattern is bound to the `Result` of the operation. If several operations are ready, the scheduler
 /// picks one.
 ///
-/// The last arm can be `default => code`, which runs if no operation is ready. With a timeout, as in
+/// One arm can be `default => code`, which runs if no operation is ready. With a timeout, as in
 /// `default(timeout) => code`, it runs if none becomes ready in time.
 #[macro_export]
 macro_rules! select {
-    ($($arms:tt)*) => {{
-        #[allow(unused_mut, reason = "a select may have nothing but a default")]
-        let mut select = $crate::channel::Select::new();
-        $crate::__select_arm!(select [] $($arms)*)
-    }};
+    ($($arms:tt)*) => {
+        $crate::__select_parse!(($crate::channel::Select::new()) [] () $($arms)*)
+    };
 }
 
-/// Parses the arms of a [`select!`](crate::select!) one at a time. `$done` accumulates the arms parsed so far.
+/// Like [`select!`](crate::select!), but if several operations are ready, it picks the first.
+#[macro_export]
+macro_rules! select_biased {
+    ($($arms:tt)*) => {
+        $crate::__select_parse!(($crate::ext::SelectExt::new_biased()) [] () $($arms)*)
+    };
+}
+
+/// Splits off one arm at a time. The first three arguments are the empty `Select`, the operations so far, and the
+/// `default` arm.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __select_parse {
+    ($new:tt $arms:tt $default:tt $(,)*) => {
+        $crate::__select_bind!($new [] [] $default $arms)
+    };
+    ($new:tt $arms:tt $default:tt , $($rest:tt)*) => {
+        $crate::__select_parse!($new $arms $default $($rest)*)
+    };
+    ($new:tt $arms:tt $default:tt default => $($rest:tt)*) => {
+        $crate::__select_parse!($new $arms $default default() => $($rest)*)
+    };
+    // Matching this as an expression would make rustc warn of unnecessary braces.
+    ($new:tt $arms:tt $default:tt $kind:ident $of:tt $(-> $result:pat)? => { $($body:tt)* } $(, $($rest:tt)*)?) => {
+        $crate::__select_arm!($new $arms $default ($kind $of $($result)?) ({ $($body)* }) $($($rest)*)?)
+    };
+    ($new:tt $arms:tt $default:tt $kind:ident $of:tt $(-> $result:pat)? => $body:expr $(, $($rest:tt)*)?) => {
+        $crate::__select_arm!($new $arms $default ($kind $of $($result)?) ($body) $($($rest)*)?)
+    };
+    // The comma after a block is optional, as in a `match`.
+    ($new:tt $arms:tt $default:tt $kind:ident $of:tt $(-> $result:pat)? => $body:block $($rest:tt)*) => {
+        $crate::__select_arm!($new $arms $default ($kind $of $($result)?) ($body) $($rest)*)
+    };
+}
+
+/// Adds an arm to those that `__select_parse!` has found.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_arm {
-    // All arms have been added, so wait for one to become ready and complete it.
-    ($select:ident [$($done:tt)*]) => {
-        $crate::__select_run!(($select.select()) $($done)*)
+    ($new:tt [$($arms:tt)*] $default:tt (recv($from:expr $(,)?) $result:pat) $body:tt $($rest:tt)*) => {
+        $crate::__select_parse!($new [$($arms)* (Receiver ($from) recv () ($result) $body)] $default $($rest)*)
     };
-    ($select:ident [$($done:tt)*] default => $body:expr $(,)?) => {
-        match $select.try_select() {
-            Ok(chosen) => $crate::__select_run!((chosen) $($done)*),
-            Err(_) => $body,
-        }
+    ($new:tt [$($arms:tt)*] $default:tt (send($to:expr, $value:expr $(,)?) $result:pat) $body:tt $($rest:tt)*) => {
+        $crate::__select_parse!($new [$($arms)* (Sender ($to) send ($value) ($result) $body)] $default $($rest)*)
     };
-    ($select:ident [$($done:tt)*] default($timeout:expr) => $body:expr $(,)?) => {
-        match $select.select_timeout($timeout) {
-            Ok(chosen) => $crate::__select_run!((chosen) $($done)*),
-            Err(_) => $body,
-        }
+    ($new:tt $arms:tt () (default($($timeout:expr $(,)?)?)) $body:tt $($rest:tt)*) => {
+        $crate::__select_parse!($new $arms ($body $($timeout)?) $($rest)*)
     };
-    // The comma after a block is optional, as in a `match`.
-    ($select:ident [$($done:tt)*] $operation:ident($($of:expr),+) -> $result:pat => $body:block $($rest:tt)*) => {
-        $crate::__select_add!($select [$($done)*] ($operation $($of),+) ($result) ($body) $($rest)*)
-    };
-    ($select:ident [$($done:tt)*] $operation:ident($($of:expr),+) -> $result:pat => $body:expr) => {
-        $crate::__select_add!($select [$($done)*] ($operation $($of),+) ($result) ($body))
-    };
-    ($select:ident [$($done:tt)*] $operation:ident($($of:expr),+) -> $result:pat => $body:expr, $($rest:tt)*) => {
-        $crate::__select_add!($select [$($done)*] ($operation $($of),+) ($result) ($body) $($rest)*)
+    ($($other:tt)*) => {
+        compile_error!(
+            "expected `recv(receiver) -> result => ..`, `send(sender, message) -> result => ..`, and at most one \
+             `default => ..` or `default(timeout) => ..`"
+        )
     };
 }
 
-/// Registers one arm's operation with the `Select`. Also appends the arm to `$done`, from which `__select_run!` later
-/// generates the code that runs it.
+/// Evaluates each operation's channel, and clones it. A timeout or a message can then borrow the channel's owner mutably.
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __select_add {
-    // Skip the optional comma after a block.
-    ($select:ident [$($done:tt)*] $operation:tt $result:tt $body:tt , $($rest:tt)*) => {
-        $crate::__select_add!($select [$($done)*] $operation $result $body $($rest)*)
-    };
-    ($select:ident [$($done:tt)*] ($operation:ident $channel:expr $(, $value:expr)?) $result:tt $body:tt $($rest:tt)*) => {
-        match &$channel { channel => {
-            let index = $select.$operation(channel);
-            $crate::__select_arm!($select [$($done)* (index ($operation channel $(, $value)?) $result $body)] $($rest)*)
+macro_rules! __select_bind {
+    ($new:tt [$($ends:tt)*] [$($bound:tt)*] $default:tt [($side:ident ($channel:expr) $($arm:tt)*) $($arms:tt)*]) => {
+        match &$channel { end => {
+            let end = $crate::channel::$side::clone(end);
+            $crate::__select_bind!($new [$($ends)* end,] [$($bound)* (index end $($arm)*)] $default [$($arms)*])
         }}
+    };
+    ($new:tt [$($ends:tt)*] [$($bound:tt)*] $default:tt []) => {
+        $crate::__select_run!($new ($($ends)*) $default $($bound)*)
     };
 }
 
-/// Completes the chosen operation.
+/// Waits for an operation, completes it, and runs its arm once the clones are gone.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_run {
-    (($chosen:expr) $(($index:ident ($operation:ident $channel:ident $(, $value:expr)?) ($result:pat) ($body:expr)))*) => {{
-        let chosen = $chosen;
-        $(if chosen.index() == $index {
-            let $result = chosen.$operation($channel $(, $value)?);
+    (@wait $select:ident ()) => { ::core::option::Option::Some($select.select()) };
+    (@wait $select:ident ($body:tt)) => { $select.try_select().ok() };
+    (@wait $select:ident ($body:tt $timeout:expr)) => { $select.select_timeout($timeout).ok() };
+    (@default ()) => { ::core::unreachable!("one of the operations was chosen") };
+    (@default (($body:expr) $($timeout:expr)?)) => { $body };
+    (($new:expr) $ends:tt $default:tt $(($index:ident $end:ident $kind:ident ($($value:expr)?) ($result:pat) ($body:expr)))*) => {{
+        let mut select: $crate::channel::Select<'_> = $new;
+        $(let $index = select.$kind(&$end);)*
+        let chosen = $crate::__select_run!(@wait select $default);
+        $(if chosen.as_ref().is_some_and(|chosen| chosen.index() == $index) {
+            let result = chosen.expect("checked above").$kind(&$end $(, $value)?);
+            ::core::mem::drop(select);
+            _ = { $ends };
+            let $result = result;
             $body
         } else)* {
-            unreachable!("one of the operations was chosen")
+            ::core::mem::drop(chosen);
+            ::core::mem::drop(select);
+            _ = { $ends };
+            $crate::__select_run!(@default $default)
         }
     }};
 }

@@ -1,4 +1,4 @@
-//! Receivers whose messages become available at given times: `after`, `tick` and [`Timer`].
+//! Receivers whose messages become available at given times: `after`, `at`, `tick` and [`Timer`].
 
 use std::convert::identity;
 use std::fmt;
@@ -155,10 +155,9 @@ struct State {
 }
 
 impl Ticks {
-    /// Creates a source that fires after `delay`, and then every `period` if there is one. It cannot be reset.
-    #[track_caller]
-    pub(super) fn fixed(delay: Duration, period: Option<Duration>) -> Self {
-        let state = State { due: Some(Instant::now() + delay), period, alarms: Vec::new() };
+    /// Creates a source that fires at `first`, and then every `period` if there is one. It cannot be reset.
+    pub(super) fn fixed(first: Instant, period: Option<Duration>) -> Self {
+        let state = State { due: Some(first), period, alarms: Vec::new() };
         Ticks { state: Mutex::new(state), can_be_reset: false }
     }
 
