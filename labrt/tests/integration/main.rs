@@ -6,6 +6,7 @@ mod destructors;
 mod forbidden;
 mod guard;
 mod hash_order;
+mod mirror;
 mod nodes;
 mod process;
 mod rwlock;
