@@ -212,6 +212,7 @@ impl Link {
         body: Body,
         answer: Option<oneshot::Sender<Answer>>,
     ) {
+        labrt::sim::may_stall();
         let message = Message {
             network,
             route: self.route.clone(),

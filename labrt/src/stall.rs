@@ -5,9 +5,11 @@
 
 use std::panic::Location;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::kernel::{self, Stalls};
+use crate::kernel::{self, Kernel, Key, Stalls};
+use crate::mode::{Mode, mode};
 use crate::sim::TaskInfo;
 use crate::{blame, dying, task};
 
@@ -26,10 +28,14 @@ pub struct Stall {
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub enum StallPlace {
-    /// Just before the lock or channel operation at this location.
+    /// Just before the operation at this location.
     Before(&'static Location<'static>),
     /// Just after releasing the lock that was acquired at this location.
     AfterUnlock(&'static Location<'static>),
+    /// Just after the operation at this location.
+    After(&'static Location<'static>),
+    /// At a moment that has no location. The text completes the phrase "the task stalls".
+    Other(&'static str),
 }
 
 pub(crate) type Hook = Arc<dyn Fn(&Stall) -> bool + Send + Sync>;
@@ -50,9 +56,74 @@ pub fn stall_tasks(happens: impl Fn(&Stall) -> bool + Send + Sync + 'static) {
     drop(before); // destructors must not run while the kernel is borrowed
 }
 
-/// Stalls the running task, unless the hook vetoes it. `before` is its next operation, or `None` after an unlock.
+/// Set once any run in this process has extra stall points. Until then, such a point costs only a read of this flag.
+static HAS_POINTS: AtomicBool = AtomicBool::new(false);
+
+/// Adds stall points on both sides of everything that another task can observe. Call this after [`stall_tasks`]. It is
+/// separate because it changes a seed's run, and older replay files must keep theirs.
+#[doc(hidden)]
+#[track_caller]
+pub fn stall_everywhere() {
+    crate::harness_only!("sim::stall_everywhere");
+    HAS_POINTS.store(true, Relaxed);
+    kernel::try_with(|kernel| kernel.stalls.as_mut().map(|stalls| stalls.is_everywhere = true));
+}
+
+/// Lets the running task stall before the caller's operation.
+#[doc(hidden)]
+#[inline]
+#[track_caller]
+pub fn may_stall() {
+    point(StallPlace::Before(Location::caller()));
+}
+
+/// Lets the running task stall after the caller's operation, and then returns that operation's result.
+#[inline]
+#[track_caller]
+pub(crate) fn after<T>(result: T) -> T {
+    point(StallPlace::After(Location::caller()));
+    result
+}
+
+/// Calls `close`, which drops one end of a channel. If that is the last end, the task may stall before and after.
+#[inline]
+pub(crate) fn around_close(is_last: impl FnOnce() -> bool, close: impl Fn()) {
+    /// Closes the channel even if the task is killed during the first stall.
+    struct Close<F: Fn()>(F);
+
+    impl<F: Fn()> Drop for Close<F> {
+        fn drop(&mut self) {
+            self.0();
+        }
+    }
+
+    let close = Close(close);
+    if HAS_POINTS.load(Relaxed) && is_last() {
+        draw(StallPlace::Other("before it closes a channel"));
+        drop(close);
+        draw(StallPlace::Other("after it closes a channel"));
+    }
+}
+
+#[inline]
+pub(crate) fn point(place: StallPlace) {
+    if HAS_POINTS.load(Relaxed) {
+        draw(place);
+    }
+}
+
 #[cold]
-pub(crate) fn offer(micros: u32, before: Option<&'static Location<'static>>) {
+fn draw(place: StallPlace) {
+    if mode() == Mode::Simulated
+        && let Some(micros) = kernel::with(Kernel::draw_extra_stall)
+    {
+        offer(micros, Some(place), None);
+    }
+}
+
+/// Stalls the running task, unless the hook vetoes it. `place` is `None` after an unlock, and `mutex` is then the mutex.
+#[cold]
+pub(crate) fn offer(micros: u32, place: Option<StallPlace>, mutex: Option<Key>) {
     if dying::is_unwinding() {
         return;
     }
@@ -60,7 +131,7 @@ pub(crate) fn offer(micros: u32, before: Option<&'static Location<'static>>) {
     let offered = kernel::with(|kernel| {
         let slot = kernel.current?;
         let unlock = kernel.task(slot).released.map(StallPlace::AfterUnlock);
-        let place = before.map(StallPlace::Before).or(unlock)?;
+        let place = place.or(unlock)?;
         let holds_a_lock = kernel.holds_a_lock(slot);
         let stall = Stall { task: kernel.task_info(slot), length, place, holds_a_lock };
         Some((Arc::clone(&kernel.stalls.as_ref()?.happens), stall))
@@ -68,6 +139,6 @@ pub(crate) fn offer(micros: u32, before: Option<&'static Location<'static>>) {
     if let Some((happens, stall)) = offered
         && blame::on_the_harness(|| happens(&stall))
     {
-        task::suspend_unless_killed(|kernel| kernel.begin_stall(length));
+        task::suspend_unless_killed(|kernel| kernel.begin_stall(length, mutex));
     }
 }

@@ -18,7 +18,7 @@ use crate::mode::{Mode, mode};
 use crate::node::Killed;
 use crate::observe::{self, ObserveError};
 use crate::real;
-use crate::stall;
+use crate::stall::{self, StallPlace};
 use crate::time::Instant;
 
 /// The panic payload of a killed task.
@@ -212,7 +212,9 @@ fn interrupt(interruption: Interruption) {
     match interruption {
         Interruption::Polls => stop_polling(Location::caller()),
         Interruption::Preempted => preempt(),
-        Interruption::Stall(micros) => stall::offer(micros, Some(Location::caller())),
+        Interruption::Stall(micros) => {
+            stall::offer(micros, Some(StallPlace::Before(Location::caller())), None);
+        }
         Interruption::Gap => {}
     }
     if kernel::with(|kernel| kernel.gap_hook.is_some()) {

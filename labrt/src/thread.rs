@@ -19,6 +19,7 @@ use crate::mode::ask;
 use crate::node::Killed;
 use crate::oneshot;
 use crate::real;
+use crate::stall::{self, StallPlace};
 use crate::task;
 
 pub use crate::time::sleep;
@@ -106,13 +107,19 @@ where
     F: FnOnce() -> T + Send + 'static,
     T: Send + 'static,
 {
+    stall::point(StallPlace::Before(at));
     let (send, end) = oneshot::channel();
     let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
     // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
-    let body = Guarded::of_task(move || send.send(f()));
+    let body = Guarded::of_task(move || send.send(before_end(f())));
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
     task::preemption_point();
     handle
+}
+
+fn before_end<T>(result: T) -> T {
+    stall::point(StallPlace::Other("before it ends"));
+    result
 }
 
 /// Yields to the scheduler.
@@ -167,8 +174,9 @@ impl<T> JoinHandle<T> {
     }
 
     /// Returns `true` if the task has finished.
+    #[track_caller]
     pub fn is_finished(&self) -> bool {
-        self.end.is_closed()
+        stall::after(self.end.is_closed())
     }
 
     /// Returns a handle to the task.

@@ -3,9 +3,10 @@
 use std::env;
 use std::process::Command;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use raftlab::net::{Rpc, Service};
-use raftlab::sync::{Mutex, RwLock};
+use raftlab::sync::{Condvar, Mutex, RwLock};
 use raftlab::test::{ServerId, World, scenario, start};
 use raftlab::time::{Duration, Instant};
 use raftlab::{channel, thread};
@@ -82,6 +83,61 @@ fn races_between_handlers_are_found_only_with_stalls() {
     }
     test.run(|world| tokens(world, no_gap));
     test.without_stalls().run(|world| tokens(world, gap_between_mutexes));
+}
+
+/// Each race needs one task to lose its core on one particular side of an operation.
+const NARROW_RACES: [fn(); 6] = [
+    || {
+        let (is_ready, lock, changed) = (AtomicBool::new(false), Mutex::new(()), Condvar::new());
+        race(
+            || changed.wait_while(&mut lock.lock(), |()| !is_ready.load(SeqCst)),
+            || _ = (is_ready.store(true, SeqCst), changed.notify_all()),
+        );
+    },
+    || {
+        let ((send, receive), is_set) = (channel::unbounded(), AtomicBool::new(false));
+        race(
+            || assert!(receive.recv().is_ok() && is_set.load(SeqCst)),
+            || _ = (send.send(()), is_set.store(true, SeqCst)),
+        );
+    },
+    || {
+        let ((send, receive), is_set) = (channel::unbounded::<()>(), AtomicBool::new(false));
+        race(
+            || assert!(receive.recv().is_err() && is_set.load(SeqCst)),
+            || _ = (drop(send), is_set.store(true, SeqCst)),
+        );
+    },
+    || {
+        let ((send, receive), is_busy) = (channel::unbounded(), AtomicBool::new(false));
+        assert!(send.send(()).is_ok());
+        race(
+            || is_busy.store(receive.recv().is_ok(), SeqCst),
+            || assert!(!send.is_empty() || is_busy.load(SeqCst)),
+        );
+    },
+    || {
+        let lock = Mutex::new(());
+        race(|| drop(lock.lock()), || assert!(lock.try_lock().is_some()));
+    },
+    || {
+        let (send, receive) = channel::unbounded();
+        let task = thread::spawn(move || send.send(()));
+        assert!(!(receive.is_empty() && task.is_finished()));
+    },
+];
+
+fn race(first: impl FnOnce() + Send, second: impl FnOnce() + Send) {
+    thread::scope(|tasks| _ = (tasks.spawn(first), tasks.spawn(second)));
+}
+
+#[test]
+fn a_task_can_stall_on_both_sides_of_what_others_observe() {
+    for (number, bug) in NARROW_RACES.into_iter().enumerate() {
+        let test = scenario("a narrow race").default_runs(1000);
+        let tally = test.count_failures(move |world| world.client().begin(bug).wait());
+        assert!(tally.failed.len() >= 10, "race {number}: {tally}");
+    }
 }
 
 #[test]
@@ -165,6 +221,10 @@ fn the_stall_is_in_the_report_and_the_replay_file() {
     const STALL: &str = "S0: task `Next` stalls for";
     let (_, report) = run("racy", &[("LAB_SHRINK", "60")]);
     assert!(report.contains(STALL) && report.contains("tests/stalls.rs:"), "{report}");
+    assert!(
+        report.contains("timing is involved") && report.contains("`without_stalls()`"),
+        "{report}"
+    );
     let replay = word_after(&report, "LAB_REPLAY=");
     let (passes, replayed) = run("racy", &[("LAB_REPLAY", replay)]);
     assert!(!passes && replayed.contains(TWICE) && replayed.contains(STALL), "{replayed}");
@@ -175,7 +235,7 @@ fn the_stall_is_in_the_report_and_the_replay_file() {
 fn a_replay_file_of_an_earlier_release_has_no_stalls() {
     let seed = word_after(&run("racy", &[("LAB_SHRINK", "no")]).1, "LAB_SEED=").to_owned();
     let file = format!("{}/stalls.replay", env!("CARGO_TARGET_TMPDIR"));
-    for version in 1..=4 {
+    for version in [1, 2, 3, 5] {
         let all = "fault all\ncommand all\nmessage all";
         std::fs::write(&file, format!("version {version}\ntest racy\nseed {seed}\n{all}")).unwrap();
         let (passes, printed) = run("racy", &[("LAB_REPLAY", &file)]);
@@ -188,7 +248,9 @@ fn a_report_shows_no_stalls_that_the_failure_does_not_need() {
     for seed in ["1", "2", "3", "4"] {
         let (_, report) = run("wrong_without_a_race", &[("LAB_SEED", seed)]);
         assert!(
-            report.contains("wrong on every seed") && !report.contains("stalls for"),
+            report.contains("wrong on every seed")
+                && !report.contains("stalls for")
+                && !report.contains("timing"),
             "{report}"
         );
     }

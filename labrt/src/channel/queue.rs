@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use parking_lot::Mutex;
 
 use super::tap::Tap;
+use super::waiter::Side;
 use super::{TryRecvError, TrySendError};
 use crate::kernel::{self, Key, Kind};
 use crate::live::Live;
@@ -101,6 +102,12 @@ impl<T> Queue<T> {
         self.capacity?;
         self.reserved.fetch_add(1, Relaxed);
         Some(Reservation { reserved: &self.reserved, send_key: self.send_key() })
+    }
+
+    /// Returns the number of live senders or receivers.
+    pub(super) fn ends(&self, side: Side) -> usize {
+        let state = self.state.lock();
+        if side == Side::Sending { state.senders } else { state.receivers }
     }
 
     pub(super) fn add_sender(&self) {

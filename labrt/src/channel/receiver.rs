@@ -17,6 +17,7 @@ use crate::debugger;
 use crate::dying;
 use crate::mode::{Mode, mode};
 use crate::real;
+use crate::stall;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
@@ -55,7 +56,7 @@ impl<T> Receiver<T> {
     pub fn try_recv(&self) -> Result<T, TryRecvError> {
         task::preemption_point();
         // To a dying destructor, the senders are frozen and not gone.
-        self.try_take()
+        stall::after(self.try_take())
             .map_err(|error| if dying::must_stop() { TryRecvError::Empty } else { error })
     }
 
@@ -82,7 +83,7 @@ impl<T> Receiver<T> {
     #[track_caller]
     fn recv_until(&self, deadline: Option<Instant>) -> Result<T, RecvTimeoutError> {
         task::preemption_point();
-        let received = self.take(deadline);
+        let received = stall::after(self.take(deadline));
         debugger::point();
         received.inspect_err(|_| dying::stop())
     }
@@ -161,16 +162,18 @@ impl<T> Receiver<T> {
     }
 
     /// Returns the number of messages in the channel.
+    #[track_caller]
     pub fn len(&self) -> usize {
-        match &self.source {
+        stall::after(match &self.source {
             Source::Queue(queue) => queue.len(),
             Source::Real(receive) => receive.end.len(),
             Source::Timer(..) => usize::from(self.is_ready()),
             Source::Rendezvous(_) | Source::Never => 0,
-        }
+        })
     }
 
     /// Returns `true` if the channel is empty.
+    #[track_caller]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -198,7 +201,9 @@ impl<T> Clone for Receiver<T> {
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
         match &self.source {
-            Source::Queue(queue) => queue.drop_receiver(),
+            Source::Queue(queue) => {
+                stall::around_close(|| queue.ends(Side::Receiving) == 1, || queue.drop_receiver());
+            }
             Source::Rendezvous(channel) => channel.end.drop_end(Side::Receiving),
             Source::Real(_) | Source::Timer(..) | Source::Never => {}
         }

@@ -19,6 +19,7 @@ use super::{RecvTimeoutError, SendTimeoutError, TryRecvError, TrySendError};
 use crate::kernel;
 use crate::live::Live;
 use crate::real::Parcel;
+use crate::stall;
 use crate::task::{Woken, park};
 use crate::time::Instant;
 
@@ -162,6 +163,13 @@ impl Rendezvous {
     }
 
     pub(super) fn drop_end(&self, side: Side) {
+        stall::around_close(
+            || self.state.lock().ends[side as usize] == 1,
+            || self.remove_end(side),
+        );
+    }
+
+    fn remove_end(&self, side: Side) {
         let mut state = self.state.lock();
         state.ends[side as usize] -= 1;
         if state.ends[side as usize] == 0 {

@@ -22,6 +22,7 @@ use crate::dying;
 use crate::kernel::{self, Key};
 use crate::mode::{Mode, act, mode};
 use crate::real;
+use crate::stall;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
@@ -190,7 +191,8 @@ impl<'a> Select<'a> {
                 .or_else(|| self.poll_real(usize::MAX))
                 .ok_or(TrySelectError);
         }
-        self.ready().ok_or(TrySelectError)
+        let Some(chosen) = self.ready() else { return stall::after(Err(TrySelectError)) };
+        Ok(chosen)
     }
 
     /// Like [`select`](Self::select), but blocks for at most `timeout`.
@@ -212,6 +214,7 @@ impl<'a> Select<'a> {
         let chosen = self.choose(deadline);
         debugger::point();
         if chosen.is_none() {
+            stall::after(());
             dying::stop();
         }
         chosen
@@ -480,7 +483,7 @@ impl<'s> SelectedOperation<'s> {
     /// Returns [`RecvError`] if the channel is disconnected.
     #[track_caller]
     pub fn recv<T>(self, receiver: &Receiver<T>) -> Result<T, RecvError> {
-        self.take(receiver).inspect_err(|_| dying::stop())
+        stall::after(self.take(receiver)).inspect_err(|_| dying::stop())
     }
 
     #[track_caller]
@@ -511,7 +514,7 @@ impl<'s> SelectedOperation<'s> {
     /// Returns a [`SendError`] containing the message if the channel is disconnected.
     #[track_caller]
     pub fn send<T>(self, sender: &Sender<T>, message: T) -> Result<(), SendError<T>> {
-        unless_dying(self.put(sender, message))
+        unless_dying(stall::after(self.put(sender, message)))
     }
 
     #[track_caller]

@@ -12,6 +12,7 @@ use super::waiter::Side;
 use super::{SendError, SendTimeoutError, TrySendError};
 use crate::debugger;
 use crate::dying;
+use crate::stall;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
 
@@ -45,7 +46,7 @@ impl<T> Sender<T> {
     #[track_caller]
     pub fn try_send(&self, message: T) -> Result<(), TrySendError<T>> {
         task::preemption_point();
-        let sent = self.try_put(message);
+        let sent = stall::after(self.try_put(message));
         // Failure reports quote this line. A message without contents is a wake-up call, which is dropped by design.
         if size_of::<T>() > 0 && matches!(sent, Err(TrySendError::Full(_))) {
             let at = std::panic::Location::caller();
@@ -76,7 +77,7 @@ impl<T> Sender<T> {
     #[track_caller]
     fn send_until(&self, message: T, deadline: Option<Instant>) -> Result<(), SendTimeoutError<T>> {
         task::preemption_point();
-        let sent = self.put(message, deadline);
+        let sent = stall::after(self.put(message, deadline));
         debugger::point();
         unless_dying(sent)
     }
@@ -110,22 +111,25 @@ impl<T> Sender<T> {
     }
 
     /// Returns the number of messages in the channel.
+    #[track_caller]
     pub fn len(&self) -> usize {
-        match &self.target {
+        stall::after(match &self.target {
             Target::Queue(queue) => queue.len(),
             Target::Rendezvous(_) => 0,
             Target::Real(send) => send.end.len(),
-        }
+        })
     }
 
     /// Returns `true` if the channel is empty.
+    #[track_caller]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// Returns `true` if the channel is full.
+    #[track_caller]
     pub fn is_full(&self) -> bool {
-        self.capacity().is_some_and(|capacity| self.len() >= capacity)
+        self.len() >= self.capacity().unwrap_or(usize::MAX)
     }
 
     /// Returns the capacity of the channel; `None` if it is unbounded.
@@ -174,7 +178,9 @@ impl<T> Clone for Sender<T> {
 impl<T> Drop for Sender<T> {
     fn drop(&mut self) {
         match &self.target {
-            Target::Queue(queue) => queue.drop_sender(),
+            Target::Queue(queue) => {
+                stall::around_close(|| queue.ends(Side::Sending) == 1, || queue.drop_sender());
+            }
             Target::Rendezvous(channel) => channel.end.drop_end(Side::Sending),
             Target::Real(_) => {}
         }

@@ -10,8 +10,8 @@ use parking_lot::Mutex;
 
 use super::receiver::{Receiver, Source};
 use crate::kernel::{self, Key, Kind};
-use crate::task;
 use crate::time::Instant;
+use crate::{stall, task};
 
 /// A timer that can be reset and stopped, like `time.Timer` and `time.Ticker` in Go.
 ///
@@ -105,10 +105,10 @@ impl Timer {
             for alarm in state.alarms.iter().filter_map(Weak::upgrade) {
                 let _rung_already = alarm.ring.try_send(());
             }
-            drop(state);
             kernel::wake_all(self.ticks.key());
         }
-        replaced.is_some()
+        drop(state);
+        stall::after(replaced.is_some())
     }
 
     /// Stops the timer until it is reset. Tasks waiting on the timer remain blocked. This call never blocks.
@@ -117,7 +117,8 @@ impl Timer {
     #[track_caller]
     pub fn stop(&self) -> bool {
         task::preemption_point();
-        self.ticks.state.lock().due.take().is_some()
+        let due = self.ticks.state.lock().due.take();
+        stall::after(due.is_some())
     }
 }
 

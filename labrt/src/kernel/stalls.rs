@@ -6,7 +6,7 @@ use rand::RngExt as _;
 
 use super::nodes::NodeId;
 use super::tasks::State;
-use super::{Kernel, Runnable, to_nanos};
+use super::{Kernel, Key, Runnable, to_nanos};
 use crate::rand::{Rng, Stream};
 use crate::stall::Hook;
 
@@ -23,6 +23,13 @@ const SHARE: u64 = 10;
 
 pub(crate) struct Stalls {
     pub(crate) happens: Hook,
+    /// See [`stall_everywhere`](crate::stall::stall_everywhere).
+    pub(crate) is_everywhere: bool,
+    /// The mutexes that tasks released just before they stalled, and that no task has acquired since.
+    ///
+    /// These still look locked, as if the stall had come just before the unlock. A real stall at that point would also
+    /// hold up events, which must not block.
+    lingering: Vec<(Key, u32)>,
     seed: u64,
     one_in: u32,
     /// Indexed by node. Each has its own stream, so that omitting a stall does not move those of other nodes.
@@ -39,11 +46,35 @@ impl Stalls {
     /// Returns `None` if the seed selects no stalls.
     pub(crate) fn new(seed: u64, happens: Hook) -> Option<Box<Stalls>> {
         let one_in = ONE_IN[Stream::new(seed, "stalls").rng().random_range(0..4_u32) as usize]?;
-        Some(Box::new(Stalls { happens, seed, one_in, nodes: Vec::new() }))
+        Some(Box::new(Stalls {
+            happens,
+            is_everywhere: false,
+            lingering: Vec::new(),
+            seed,
+            one_in,
+            nodes: Vec::new(),
+        }))
     }
 }
 
 impl Kernel {
+    pub(crate) fn draw_extra_stall(&mut self) -> Option<u32> {
+        self.stalls.as_ref().filter(|stalls| stalls.is_everywhere)?;
+        self.draw_stall()
+    }
+
+    /// Returns `true` if a free mutex looks locked; see [`Stalls::lingering`].
+    pub(crate) fn lingers(&self, mutex: Key) -> bool {
+        let mut lingering = self.stalls.iter().flat_map(|stalls| &stalls.lingering);
+        lingering.any(|&(key, slot)| key == mutex && self.task(slot).is_stalled)
+    }
+
+    pub(crate) fn stop_lingering(&mut self, mutex: Key) {
+        if let Some(stalls) = &mut self.stalls {
+            stalls.lingering.retain(|&(key, _)| key != mutex);
+        }
+    }
+
     /// Decides whether the running task stalls at this operation, and for how many microseconds.
     #[cold]
     #[inline(never)]
@@ -77,11 +108,15 @@ impl Kernel {
     ///
     /// The task counts as runnable and not as waiting. So it is not blamed for holding a lock during a wait, and a stall
     /// does not hide a polling loop.
-    pub(crate) fn begin_stall(&mut self, length: Duration) -> bool {
+    pub(crate) fn begin_stall(&mut self, length: Duration, mutex: Option<Key>) -> bool {
         let calls = self.calls;
         let Some(slot) = self.current.filter(|&slot| self.task(slot).unwind_to.is_none()) else {
             return false;
         };
+        if let Some(stalls) = self.stalls.as_mut().filter(|stalls| stalls.is_everywhere) {
+            stalls.lingering.retain(|&(_, other)| other != slot);
+            stalls.lingering.extend(mutex.map(|mutex| (mutex, slot)));
+        }
         let task = self.task_mut(slot);
         (task.state, task.calls, task.is_stalled) = (State::Ready, calls, true);
         let serial = task.serial;

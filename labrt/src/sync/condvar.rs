@@ -16,6 +16,7 @@ use crate::live::Live;
 use crate::mode::{Mode, mode};
 use crate::observe;
 use crate::real::{self, Parcel};
+use crate::stall;
 use crate::task::{Unwinding, Woken, or_unwind, preemption_point, try_park};
 use crate::time::Instant;
 
@@ -135,6 +136,7 @@ impl Condvar {
     }
 
     /// Wakes one waiting task, chosen by the scheduler. Returns `true` if a task was woken.
+    #[track_caller]
     pub fn notify_one(&self) -> bool {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_one);
@@ -143,6 +145,7 @@ impl Condvar {
     }
 
     /// Wakes all waiting tasks, and returns how many were woken.
+    #[track_caller]
     pub fn notify_all(&self) -> usize {
         if mode() != Mode::Real {
             return self.notify(Kernel::wake_all);
@@ -161,10 +164,12 @@ impl Condvar {
         woken
     }
 
+    #[track_caller]
     fn notify<R>(&self, wake: impl FnOnce(&mut Kernel, Key) -> R) -> R {
         observe::abort_if_observing();
+        stall::may_stall();
         let woken = kernel::with(|kernel| wake(kernel, self.key()));
-        preemption_point();
+        after_notify();
         woken
     }
 
@@ -197,6 +202,7 @@ impl Condvar {
             self.wait_real(guard.key(), &mut || guard.unlock_to_wait(), deadline)
         } else {
             observe::abort_if_observing();
+            stall::may_stall();
             self.live.note();
             let key = self.key();
             self.use_with(guard.key(), kernel::with(|kernel| kernel.is_waited_for(key)));
@@ -249,6 +255,11 @@ impl Condvar {
     fn key(&self) -> Key {
         Key::of(&raw const self.waiters, Kind::Condvar)
     }
+}
+
+/// Without the caller's location, so that this is not a pause point of the labs.
+fn after_notify() {
+    preemption_point();
 }
 
 impl fmt::Debug for Condvar {

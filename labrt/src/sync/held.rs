@@ -125,7 +125,10 @@ pub(super) fn wait_for(lock: Key, what: &'static str) {
 #[track_caller]
 pub(super) fn note(lock: Key, users: &Users, access: Access) {
     let taken_at = Location::caller();
-    kernel::with(|kernel| kernel.hold(lock, users, access, taken_at));
+    kernel::with(|kernel| {
+        kernel.hold(lock, users, access, taken_at);
+        kernel.stop_lingering(lock);
+    });
     debugger::point();
 }
 
@@ -135,7 +138,7 @@ pub(super) fn released(lock: Key) {
     if mode() == Mode::Simulated
         && let Some(interruption) = release(lock)
     {
-        interrupt_after_unlock(interruption);
+        interrupt_after_unlock(interruption, lock);
     }
 }
 
@@ -150,10 +153,10 @@ pub(super) fn release(lock: Key) -> Option<Interruption> {
 }
 
 #[inline(never)]
-pub(super) fn interrupt_after_unlock(interruption: Interruption) {
+pub(super) fn interrupt_after_unlock(interruption: Interruption, lock: Key) {
     match interruption {
         Interruption::Preempted => task::preempt(),
-        Interruption::Stall(micros) => stall::offer(micros, None),
+        Interruption::Stall(micros) => stall::offer(micros, None, Some(lock)),
         Interruption::Polls | Interruption::Gap => {}
     }
     gap::offer_unlock();

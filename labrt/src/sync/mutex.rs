@@ -5,8 +5,9 @@ use std::ops::{Deref, DerefMut};
 
 use super::held;
 use crate::dying;
-use crate::kernel::{Access, Key, Kind, Users, Waiting};
+use crate::kernel::{self, Access, Key, Kind, Users, Waiting};
 use crate::mode::{Mode, mode};
+use crate::stall;
 use crate::task::{self, preemption_point};
 
 /// A mutual exclusion lock, like `parking_lot::Mutex`: there is no poisoning, and `lock()` returns a guard.
@@ -58,7 +59,9 @@ impl<T: ?Sized> Mutex<T> {
         if matches!(mode(), Mode::Simulated | Mode::Real) {
             preemption_point();
         }
-        let inner = self.inner.try_lock()?;
+        let Some(inner) = self.inner.try_lock().filter(|_| !self.lingers()) else {
+            return stall::after(None);
+        };
         if mode() == Mode::Simulated {
             held::note(self.key(), &self.users, Access::Exclusive);
         }
@@ -71,8 +74,13 @@ impl<T: ?Sized> Mutex<T> {
     }
 
     /// Returns `true` if the mutex is locked.
+    #[track_caller]
     pub fn is_locked(&self) -> bool {
-        self.inner.is_locked()
+        stall::after(self.inner.is_locked() || self.lingers())
+    }
+
+    fn lingers(&self) -> bool {
+        mode() == Mode::Simulated && kernel::with(|kernel| kernel.lingers(self.key()))
     }
 
     #[track_caller]

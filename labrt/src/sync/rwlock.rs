@@ -212,7 +212,7 @@ impl Drop for Released {
             kernel.preemption_or_gap()
         });
         if let Some(interruption) = interruption {
-            held::interrupt_after_unlock(interruption);
+            held::interrupt_after_unlock(interruption, self.0);
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::backend::Job;
 use crate::guard::Guarded;
 use crate::kernel::{self, Key, Kind, NodeId};
 use crate::mode::{Mode, act, mode};
-use crate::{dying, oneshot, real, task};
+use crate::{dying, oneshot, real, stall, task};
 
 /// Runs `f` with a [`Scope`] for spawning tasks that borrow local variables, then waits for all of those tasks.
 ///
@@ -113,6 +113,7 @@ impl<'scope> Scope<'scope, '_> {
         name: Option<Arc<str>>,
         f: impl FnOnce() -> T + Send + 'scope,
     ) -> ScopedJoinHandle<'scope, T> {
+        stall::may_stall();
         let open = self.open.upgrade().expect("the caller keeps the scope open");
         let (send, end) = oneshot::channel();
         let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
@@ -121,7 +122,7 @@ impl<'scope> Scope<'scope, '_> {
             if let Lineage::Real(lineage) = &self.lineage {
                 lineage.inherit();
             }
-            send.send(f());
+            send.send(super::before_end(f()));
             self.unfinished.fetch_sub(1, SeqCst);
         });
         let body: Box<dyn FnOnce() + Send + 'scope> = Box::new(move || body.run_task());
@@ -201,6 +202,7 @@ impl<T> ScopedJoinHandle<'_, T> {
     }
 
     /// Returns `true` if the task has finished.
+    #[track_caller]
     pub fn is_finished(&self) -> bool {
         self.0.is_finished()
     }

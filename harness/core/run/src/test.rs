@@ -138,8 +138,8 @@ impl Test {
         Test { seeds_std_hashers: true, ..self }
     }
 
-    /// Lets the seed *stall* any task but the scenario's own: take it off its core for up to a millisecond, at any lock
-    /// or channel operation. Messages and timers can then get between two of the task's steps.
+    /// Lets the seed *stall* any task but the scenario's own: take it off its core for up to a millisecond, before or after
+    /// anything that another task can observe. Messages and timers can then get between two of the task's steps.
     ///
     /// In any period, the stalls that begin on one node add up to at most a millisecond plus a tenth of that period.
     /// A quarter of the seeds have none. `raftlab::test::scenario` turns stalls on, and [`new`](Self::new) does not.

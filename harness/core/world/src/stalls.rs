@@ -66,6 +66,8 @@ fn describe(Stall { task, length, place, .. }: &Stall) -> String {
     };
     let place = match place {
         StallPlace::Before(at) => format!("before {}", file_line(at)),
+        StallPlace::After(at) => format!("after {}", file_line(at)),
+        StallPlace::Other(moment) => (*moment).to_owned(),
         StallPlace::AfterUnlock(at) => format!("after it releases the lock of {}", file_line(at)),
     };
     format!("{}: task {name} stalls for {} µs {place}", task.node, length.as_micros())

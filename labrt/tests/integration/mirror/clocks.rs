@@ -1,5 +1,7 @@
 //! Clock arithmetic and deadlines.
 
+#![allow(clippy::unchecked_time_subtraction, reason = "this is the habit")]
+
 use super::channel::{at, never, select, tick};
 use super::sync::{Condvar, Mutex};
 use super::time::{Duration, Instant};

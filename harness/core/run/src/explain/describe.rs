@@ -29,8 +29,11 @@ const LONGEST_OBSERVED: usize = 50_000;
 /// How many times a short run is rerun to check that its failure depends only on the seed.
 const RERUNS: u64 = 6;
 
-const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, the holder may have \
-    stalled at a simulated lock or channel. Use raftlab's locks, or call `without_stalls()` on the scenario";
+const STALLED_WITH_STD_LOCK: &str = "if this task waits for one of std's locks, timing is involved: the holder \
+    may have stalled in a call to raftlab. Use raftlab's locks, or call `without_stalls()` on the scenario";
+
+const NEEDS_STALLS: &str = "timing is involved: this run passes if no task stalls. That points to a race, \
+    unless the scenario relies on exact times or order. In that case, call `without_stalls()` on it";
 
 /// Makes the record's report describe this run's failure.
 pub(super) fn add_report(record: &mut RunRecord, run: &Run, failure: &Failure, rerun: String) {
@@ -156,6 +159,9 @@ impl TestCase {
             record.does_not_repeat = Some(self.warning_of_chance(seed, record));
         }
         let shrunk = self.explain(seed, options, run, record);
+        if self.needs_stalls(seed, shrunk.as_ref().unwrap_or(options), run) {
+            record.warnings.push(NEEDS_STALLS.to_owned());
+        }
         drop(muted);
 
         // The report quotes the output of the most recent run, so run the shrunk version once more.
@@ -165,6 +171,24 @@ impl TestCase {
             worker::separate_output();
             self.play(seed, &RunOptions { quiet: options.quiet, ..shrunk });
         }
+    }
+
+    /// Returns `true` if a failed run passes without its stalls.
+    fn needs_stalls(&self, seed: Seed, options: &RunOptions, run: &Run) -> bool {
+        let calm = RunOptions {
+            may_stall: false,
+            quiet: true,
+            time_limit: None,
+            step_limit: None,
+            ..options.clone()
+        };
+        self.has_stalls(options)
+            && options.settings.engine == Engine::Simulated
+            && run.failure.is_some()
+            && !run.is_vacuous
+            && run.stall.is_none()
+            && run.cause != Some(Cause::StuckTask)
+            && self.run(seed, &calm).failure.is_none()
     }
 
     /// Returns a passing record with no measurements.

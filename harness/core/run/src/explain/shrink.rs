@@ -314,7 +314,8 @@ impl Search<'_> {
             seed: self.seed,
             fails: self.failure.title.clone(),
             kept: self.options.kept.clone(),
-        };
+        }
+        .of_this_release();
         let replay =
             artefacts::replay(&replay.test, self.seed, &replay.annotated(&observed, all, left));
         let number = |from: usize, to: usize| Reduction { from, to };

@@ -25,6 +25,7 @@
 //! - Version 3 adds the disk fault `fault torn-size 1`, and `fault short-wait 4`, which cuts the scenario's fourth long
 //!   wait to a tenth of its length.
 //! - Version 4 adds stalls, such as `fault preempt 12`. The run of an earlier version has none, even with `fault all`.
+//! - Version 5 has more points at which a task can stall, so `preempt 12` is a different stall than in version 4.
 
 mod fit;
 
@@ -35,7 +36,7 @@ use std::str::FromStr;
 use labrecord::{Seed, excerpt};
 use labrpc::{MessageId, MessageKind};
 use labrt::time::Duration;
-use labworld::choices::{Events, Happened, ScenarioFault, Step, Subset};
+use labworld::choices::{Events, Happened, ScenarioFault, Step, Subset, Verb};
 use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
@@ -46,6 +47,9 @@ use crate::settings::Settings;
 /// The maximum length in bytes of a line in a replay file, excluding its comment. Warnings quote these lines, so the
 /// limit keeps the warnings short.
 const MAX_LINE: usize = 1000;
+
+/// Marks a [`Replay`] of version 5, as one of its faults. No run has this step.
+const VERSION_5: Step = Step { verb: Verb::Stall, n: 0 };
 
 /// The contents of a replay file: everything needed to reproduce a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -161,7 +165,7 @@ impl Line<'_> {
 /// Describes the valid values for a key, for use in error messages.
 fn what_is_accepted(key: &str) -> &'static str {
     match key {
-        "version" => "this tester supports versions 1 to 4",
+        "version" => "this tester supports versions 1 to 5",
         "seed" => "expected a number, such as 0x5eed",
         "fault" => "expected `all`, or a verb and a number, such as `crash 17`",
         "command" => "expected `all`, or a verb and a number, such as `agree 3`",
@@ -207,8 +211,22 @@ impl Replay {
 
     /// Returns the options that replay this file, whose contents are `text`.
     pub(crate) fn options(&self, text: &str, settings: &Settings) -> RunOptions {
-        let may_stall = lines(text).any(|line| line.key == "version" && line.value == "4");
-        RunOptions { kept: self.kept.clone(), may_stall, ..RunOptions::usual(settings) }
+        let is = |version| lines(text).any(|line| line.key == "version" && line.value == version);
+        let (may_stall, stalls_everywhere) = (is("4") || is("5"), is("5"));
+        RunOptions {
+            kept: self.kept.clone(),
+            may_stall,
+            stalls_everywhere,
+            ..RunOptions::usual(settings)
+        }
+    }
+
+    /// Returns the replay of a run that this release has made.
+    pub(crate) fn of_this_release(mut self) -> Replay {
+        if self.lists(ScenarioFault::PREEMPT) {
+            self.kept.faults.get_or_insert_default().insert(VERSION_5);
+        }
+        self
     }
 
     fn lists(&self, kind: ScenarioFault) -> bool {
@@ -221,6 +239,7 @@ impl Replay {
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
             "version" if value == "1" => add(&mut kept.faults, value, Some(ScenarioFault::ALL))?,
+            "version" if value == "5" => add(&mut kept.faults, value, Some(VERSION_5))?,
             "version" if ["2", "3", "4"].contains(&value) => {}
             "test" => crate::compat::current_test_name(value).clone_into(test),
             "seed" => *seed = value.parse().ok()?,
@@ -304,7 +323,9 @@ impl Display for Replay {
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
             faults.as_mut().is_none_or(|faults| faults.remove(&ScenarioFault::ALL));
-        let version = if self.lists(ScenarioFault::PREEMPT) {
+        let version = if faults.as_mut().is_some_and(|faults| faults.remove(&VERSION_5)) {
+            5
+        } else if self.lists(ScenarioFault::PREEMPT) {
             4
         } else if has_all_scenario_faults {
             1
@@ -336,7 +357,7 @@ fn list<T: Display>(
 
 #[cfg(test)]
 mod tests {
-    use labworld::choices::{Choices, Verb};
+    use labworld::choices::Choices;
 
     use super::*;
 
