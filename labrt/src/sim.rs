@@ -196,6 +196,14 @@ pub fn seed_std_hashers() {
     kernel::try_with(Kernel::seed_std_hashers);
 }
 
+/// Sets how many labrt calls a task may make without waiting, for the rest of this simulation. A task that makes more
+/// fails the run as a [livelock](FailureKind::Livelock). The default is 200,000.
+#[track_caller]
+pub fn set_max_calls_without_wait(calls: u32) {
+    crate::harness_only!("sim::set_max_calls_without_wait");
+    kernel::try_with(|kernel| kernel.max_calls = calls);
+}
+
 /// Returns `true` if the calling thread is inside a simulation.
 #[track_caller]
 pub fn active() -> bool {

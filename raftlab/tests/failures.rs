@@ -62,3 +62,16 @@ fn a_label_is_reported_but_not_sent() {
     assert!(printed.contains("{ping 7:[2 1 255]}"), "{printed}");
     assert!(printed.contains("got [2, 1, 255]"), "{printed}");
 }
+
+#[test]
+fn a_long_loop_that_ends_needs_only_a_higher_limit() {
+    fn load(world: &World, records: u32) {
+        let table = raftlab::sync::Mutex::new(0);
+        world.client().run(|| (0..records).for_each(|_| *table.lock() += 1));
+    }
+    let test = scenario("a large recovery").default_runs(1);
+    test.run(|world| load(world, 250_000));
+    let tally = test.count_failures(|world| load(world, 1_100_000));
+    assert!(tally.failed[0].failure.hint.contains("max_calls_without_wait"), "{tally}");
+    test.max_calls_without_wait(1_200_000).run(|world| load(world, 1_100_000));
+}

@@ -5,7 +5,7 @@ use std::panic::Location;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::tasks::Waiting;
-use super::{Kernel, Key, MAX_OPERATIONS};
+use super::{Kernel, Key};
 use crate::place;
 
 /// Whether a task shares a lock with other readers. A mutex is always exclusive.
@@ -93,7 +93,7 @@ impl Kernel {
         }
     }
 
-    /// The fast path for acquiring a mutex. Records the lock as held, and counts the call towards `MAX_OPERATIONS`.
+    /// The fast path for acquiring a mutex. Records the lock as held, and counts the call towards `max_calls`.
     ///
     /// Does nothing and returns `false` if the task might be [interrupted](Self::interruption) first, or if recording
     /// the lock would allocate.
@@ -104,7 +104,7 @@ impl Kernel {
         users: &Users,
         taken_at: &'static Location<'static>,
     ) -> bool {
-        let is_undisturbed = self.calls < MAX_OPERATIONS
+        let is_undisturbed = self.calls < self.max_calls
             && !self.is_watching_locks()
             && !self.chooser.may_preempt(&self.queue)
             && self.held.len() < self.held.capacity();

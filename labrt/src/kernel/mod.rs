@@ -145,7 +145,7 @@ pub(crate) enum Interruption {
     Gap,
 }
 
-/// The limit for detecting livelock. It applies to two counts: the labrt calls that a task makes without blocking, and
+/// The default limit for detecting livelock. It applies to two counts: the labrt calls that a task makes without blocking, and
 /// the events at one instant. A run fails if either count exceeds the limit. A polling loop reaches the limit within a
 /// fraction of a second.
 const MAX_OPERATIONS: u32 = 200_000;
@@ -171,6 +171,8 @@ pub(crate) struct Kernel {
     pub(crate) node: NodeId,
     /// Number of labrt calls since the running task last waited.
     calls: u32,
+    /// The run fails if `calls` exceeds this.
+    pub(crate) max_calls: u32,
     /// The locks that tasks hold, in the order in which they were acquired.
     held: Vec<Held>,
     /// The value of [`Users`] for a lock that several tasks of this run have acquired.
@@ -240,6 +242,7 @@ impl Kernel {
             current: None,
             node: MAIN_NODE,
             calls: 0,
+            max_calls: MAX_OPERATIONS,
             held: Vec::new(),
             several_users: Users::several_in_a_new_run(),
             requests: Vec::new(),
@@ -412,7 +415,7 @@ impl Kernel {
             return false;
         }
         self.progress.at(Some(location));
-        if self.calls < MAX_OPERATIONS {
+        if self.calls < self.max_calls {
             self.calls += 1;
             return false;
         }
@@ -423,10 +426,10 @@ impl Kernel {
     #[cold]
     #[inline(never)]
     pub(crate) fn fail_polling(&mut self, location: &'static Location<'static>) {
-        let place = file_line(location);
+        let (calls, place) = (self.max_calls, file_line(location));
         self.fail(
             FailureKind::Livelock,
-            format!("made {MAX_OPERATIONS} labrt calls without waiting for anything, the last at {place}"),
+            format!("made {calls} labrt calls without waiting for anything, the last at {place}"),
         );
     }
 

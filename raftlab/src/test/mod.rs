@@ -59,7 +59,7 @@ pub fn scenario(title: &'static str) -> Test {
             );
         });
     }
-    Test::new("", title).with_stalls()
+    Test::new("", title).with_stalls().max_calls_without_wait(1_000_000)
 }
 
 /// Starts a group of servers named `S0`, `S1`, and so on.

@@ -57,6 +57,7 @@ pub struct Test {
     pub(crate) virtual_time_only: bool,
     pub(crate) seeds_std_hashers: bool,
     pub(crate) has_stalls: bool,
+    pub(crate) max_calls: Option<u32>,
     pub(crate) method: Method,
     pub(crate) place: &'static Location<'static>,
 }
@@ -89,6 +90,7 @@ impl Test {
             virtual_time_only: false,
             seeds_std_hashers: false,
             has_stalls: false,
+            max_calls: None,
             method: Method::Seeds,
             place: Location::caller(),
         }
@@ -97,6 +99,12 @@ impl Test {
     /// Sets the limit on each run's virtual time. The default is [`TIME_LIMIT`](Self::TIME_LIMIT).
     pub const fn time_limit(self, time_limit: Duration) -> Test {
         Test { time_limit, ..self }
+    }
+
+    /// Sets how many calls to locks, channels and the clock a task may make without waiting. A task that makes more is
+    /// reported as a polling loop. `raftlab::test::scenario` allows a million, and [`new`](Self::new) 200,000.
+    pub const fn max_calls_without_wait(self, calls: u32) -> Test {
+        Test { max_calls: Some(calls), ..self }
     }
 
     /// Sets the number of seeds to run. `LAB_RUNS` and `LAB_SEED` override it.

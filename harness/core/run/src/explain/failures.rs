@@ -41,13 +41,19 @@ pub(crate) fn unforeseen(
             .observed(format!("{}: {message}", at(when)))
             .hint("what should wake each of these tasks, and which locks they hold while they wait")
             .always(),
-        FailureKind::Livelock => Failure::new(Verdict::Stuck, "a loop polls without waiting")
-            .expected("a waiting task sleeps, or blocks on a condition variable or channel")
-            .observed(format!("{}, {} {message}", at(when), of(task)))
-            .hint(
-                "the loop around that line: virtual time advances only while tasks wait, so what \
-                 it polls for never happens",
-            ),
+        FailureKind::Livelock => {
+            let mut hint =
+                "the loop around that line: virtual time advances only while tasks wait, \
+                            so what it polls for never happens"
+                    .to_owned();
+            if !test.is_lab() && task.is_some() {
+                hint += ". If the loop does end, raise the limit: `scenario(..).max_calls_without_wait(n)`";
+            }
+            Failure::new(Verdict::Stuck, "a loop polls without waiting")
+                .expected("a waiting task sleeps, or blocks on a condition variable or channel")
+                .observed(format!("{}, {} {message}", at(when), of(task)))
+                .hint(hint)
+        }
         FailureKind::TimeLimit => {
             let limit = Failure::liveness(labrecord::TOO_LONG)
                 .expected(format!("the test ends within {} of virtual time", span(test.time_limit)))
