@@ -2,7 +2,7 @@ use std::any::type_name;
 
 use serde::Serialize;
 
-use crate::wire;
+use crate::sink;
 
 /// Initial capacity, in bytes. Most messages of the labs fit, so they need only one allocation.
 const FIRST_ALLOCATION: usize = 64;
@@ -11,8 +11,7 @@ const FIRST_ALLOCATION: usize = 64;
 ///
 /// # Panics
 ///
-/// Panics if the value contains a sequence of unknown length, or if a `Serialize` implementation fails. Both
-/// indicate a problem with the type's definition rather than with this particular value.
+/// Panics if the value [could not be decoded](crate#unsupported-types), or if a `Serialize` implementation fails.
 #[track_caller]
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut encoder = Encoder::new();
@@ -24,7 +23,7 @@ pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
 #[doc(hidden)]
 pub fn try_to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, String> {
     let mut output = Encoder::new().output;
-    wire::write(value, &mut output)?;
+    sink::write(value, &mut output)?;
     Ok(output)
 }
 
@@ -61,7 +60,7 @@ impl Encoder {
 
 #[track_caller]
 fn append<T: Serialize + ?Sized>(value: &T, output: &mut Vec<u8>) {
-    if let Err(reason) = wire::write(value, output) {
+    if let Err(reason) = sink::write(value, output) {
         panic!("a value of type {} cannot be encoded: {reason}", type_name::<T>());
     }
 }

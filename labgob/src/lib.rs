@@ -37,7 +37,7 @@
 //!
 //! You can encode any type that implements serde's `Serialize` and `DeserializeOwned`. The encoding stores only
 //! values, with no field names or type information, so you must decode the same types in the same order.
-//! [Some serde attributes](#unsupported-serde-attributes) are not supported.
+//! [Some types](#unsupported-types) are not supported.
 //!
 //! - [`to_bytes`] and [`from_bytes`] encode and decode a single value.
 //! - [`Encoder`] and [`Decoder`] encode and decode a sequence of values.
@@ -47,13 +47,18 @@
 //! The [format](#format) is stable across releases. The real server, `raftd`, uses it on disk and over the network, and
 //! must stay compatible with the data and messages of earlier releases.
 //!
-//! # Unsupported serde attributes
+//! # Unsupported types
 //!
-//! | attribute | problem | what to do instead |
+//! | type | problem | what to do instead |
 //! | --- | --- | --- |
-//! | `flatten`, `untagged`, `tag` | encoding or decoding fails, because these attributes need field names | use a plain struct or enum |
-//! | `skip_serializing_if` | the decoder still expects the field, so it fails or reads the next field in its place | remove the attribute: `None` and an empty `Vec` take only one byte |
-//! | `skip` on a variant | every later variant is **decoded as the variant that follows it**, often without an error | put skipped variants last |
+//! | a field with `skip_serializing_if` | encoding panics when the field is left out | remove the attribute: `None` and an empty `Vec` take only one byte |
+//! | a field with `flatten` | encoding panics | use a plain field |
+//! | more than 64 levels of nesting | encoding panics | keep the nodes of a list or tree in a `Vec` |
+//! | an enum with `untagged` or `tag` | decoding fails | use a plain enum |
+//! | a field with only one of `skip_serializing` and `skip_deserializing` | decoding fails, or reads the wrong fields | use `skip` |
+//! | a variant with `skip` | every later variant is **decoded as the variant that follows it** | put skipped variants last |
+//!
+//! serde hides the last three from an encoder, so in the labs, the source scan warns of them.
 //!
 //! Using `skip` on a field is fine: the field gets its default value when decoded.
 //!
@@ -70,6 +75,7 @@ mod bytes;
 mod decode;
 mod encode;
 mod error;
+mod sink;
 mod source;
 mod wire;
 

@@ -1,32 +1,20 @@
 //! The interface to bincode, which no other file uses.
 //!
-//! Values are written by bincode's serde encoder. They are not read by its serde decoder, which trusts every
-//! length: it allocates a string or byte buffer before checking that the bytes are present (and panics or
-//! aborts for a length like 2^60), loops through a `Vec<()>` of any length, and recurses as deeply as the
-//! bytes demand. `source` reads values within limits, and uses bincode only for single numbers.
+//! The format is that of bincode's serde support, but only single numbers go through bincode. Its decoder trusts every
+//! length: it allocates a string or byte buffer before checking that the bytes are present (and panics or aborts for a
+//! length like 2^60), loops through a `Vec<()>` of any length, and recurses as deeply as the bytes demand. `source`
+//! reads values within limits instead, and `sink` writes only what `source` can read.
 
 use bincode::{
     config::Configuration,
     enc::write::Writer,
     error::{DecodeError as BincodeError, EncodeError},
 };
-use serde::Serialize;
 
 use crate::DecodeError;
 
 /// See "Format" in the crate's documentation.
 const CONFIG: Configuration = bincode::config::standard();
-
-/// Appends the encoding of `value` to `output`. The error describes what cannot be encoded.
-pub(crate) fn write<T: Serialize + ?Sized>(value: &T, output: &mut Vec<u8>) -> Result<(), String> {
-    bincode::serde::encode_into_writer(value, Output(output), CONFIG).map_err(|error| match error {
-        EncodeError::Serde(bincode::serde::EncodeError::SequenceMustHaveLength) => {
-            "the length of a sequence or map must be known before it is written".to_owned()
-        }
-        EncodeError::OtherString(message) => message,
-        other => format!("{other:?}"),
-    })
-}
 
 struct Output<'a>(&'a mut Vec<u8>);
 
@@ -45,10 +33,11 @@ impl Writer for Output<'_> {
     }
 }
 
-/// A number, boolean or character, which bincode decodes.
+/// A number, boolean or character, which bincode encodes and decodes.
 pub(crate) trait Primitive: Sized {
     /// Reads a value, and removes it from `input`.
     fn read(input: &mut &[u8]) -> Result<Self, DecodeError>;
+    fn write(self, output: &mut Vec<u8>);
 }
 
 /// Implements [`Primitive`] for each type, so that it is compiled here, and not again after every edit of lab code.
@@ -60,13 +49,17 @@ macro_rules! primitives {
                 *input = &input[length..];
                 Ok(value)
             }
+
+            fn write(self, output: &mut Vec<u8>) {
+                bincode::encode_into_writer(self, Output(output), CONFIG).expect("a `Vec` takes any bytes");
+            }
         }
     )*};
 }
 
 primitives! { bool i8 i16 i32 i64 i128 u16 u32 u64 u128 usize f32 f64 char }
 
-/// Inlined, because serde reads a `Vec<u8>` byte by byte.
+/// Inlined, because serde reads and writes a `Vec<u8>` byte by byte.
 impl Primitive for u8 {
     #[inline]
     fn read(input: &mut &[u8]) -> Result<u8, DecodeError> {
@@ -74,6 +67,11 @@ impl Primitive for u8 {
             return Err(DecodeError::UnexpectedEnd { missing: 1 });
         };
         Ok(byte)
+    }
+
+    #[inline]
+    fn write(self, output: &mut Vec<u8>) {
+        output.push(self);
     }
 }
 

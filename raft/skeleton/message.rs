@@ -1,7 +1,7 @@
 //! The RPCs: arguments and replies (Figures 2 and 13).
 //!
-//! A field can have any type that serde can serialize: numbers, `Option`, `Vec`, and your own structs
-//! and enums with `#[derive(Serialize, Deserialize)]`. Use `labgob::Bytes` for commands, and in part 3D
+//! A field can be a number, an `Option`, a collection, or your own struct or enum with a plain
+//! `#[derive(Serialize, Deserialize)]`. Use `labgob::Bytes` for commands, and in part 3D
 //! for snapshots: it is cheap to clone, and much faster to encode than `Vec<u8>`.
 
 use labrpc::Rpc;

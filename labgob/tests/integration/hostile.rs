@@ -96,9 +96,8 @@ fn deep_values_are_refused_before_the_stack_is_full() {
             }
             let bytes = labgob::to_bytes(&list);
             assert!(labgob::from_bytes::<List>(&bytes).is_ok());
-            list = List(Some(Box::new(List(Some(Box::new(list))))));
-            let bytes = labgob::to_bytes(&list);
-            assert_eq!(labgob::from_bytes::<List>(&bytes).err(), Some(DecodeError::TooDeep));
+            let deeper = [&[1], &bytes[..]].concat();
+            assert_eq!(labgob::from_bytes::<List>(&deeper).err(), Some(DecodeError::TooDeep));
         })
         .expect("the system has threads")
         .join()

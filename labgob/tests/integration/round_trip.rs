@@ -248,23 +248,63 @@ impl Serialize for Unsized {
 }
 
 #[test]
-fn skipping_does_what_the_documentation_warns_of() {
+fn a_field_that_is_left_out_is_refused_by_name() {
     #[derive(Serialize, Deserialize, PartialEq, Debug)]
-    enum Op {
-        Get,
-        #[serde(skip)]
-        _Local,
-        Put(u8),
-        Append(u8),
-    }
-
-    #[derive(Serialize, Deserialize, Default, Debug)]
     struct Vote {
+        #[serde(skip)]
+        cache: u8,
         #[serde(skip_serializing_if = "Option::is_none")]
         candidate: Option<u8>,
     }
 
-    assert_eq!(labgob::from_bytes(&labgob::to_bytes(&Op::Get)), Ok(Op::Get));
-    assert_eq!(labgob::from_bytes(&labgob::to_bytes(&Op::Put(1))), Ok(Op::Append(1)));
-    assert!(labgob::from_bytes::<Vote>(&labgob::to_bytes(&Vote::default())).is_err());
+    #[derive(Serialize)]
+    enum Saved {
+        Nested {
+            vote: Vote,
+        },
+        Flat {
+            #[serde(flatten)]
+            vote: Vote,
+        },
+    }
+
+    let vote = |candidate| Vote { cache: 0, candidate };
+    assert_eq!(labgob::from_bytes(&labgob::to_bytes(&vote(Some(1)))), Ok(vote(Some(1))));
+    let reason = labgob::try_to_bytes(&Saved::Nested { vote: vote(None) }).unwrap_err();
+    assert!(
+        reason.ends_with("`#[serde(skip_serializing_if)]`, in the field `Vote::candidate`"),
+        "{reason}"
+    );
+    let reason = labgob::try_to_bytes(&Saved::Flat { vote: vote(Some(1)) }).unwrap_err();
+    assert!(reason.contains("`#[serde(flatten)]`"), "{reason}");
+}
+
+/// Nests in every way that serde has.
+#[derive(Serialize, Deserialize, Debug)]
+enum Nest {
+    End,
+    Units(Vec<Vec<()>>),
+    Optional(Option<Box<Nest>>),
+    Tuple(u8, (Box<Nest>,)),
+    Fields { map: BTreeMap<u8, Nest> },
+    List(Vec<Nest>),
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    #[test]
+    fn exactly_what_can_be_read_is_written(levels in vec(0..4_u8, 25..35), units in vec(0..600_usize, 0..4)) {
+        let units = Nest::Units(units.iter().map(|&count| vec![(); count]).collect());
+        let end = if levels[0] == 0 { Nest::End } else { units };
+        let value = levels.iter().fold(end, |inner, kind| match kind {
+            0 => Nest::Optional(Some(Box::new(inner))),
+            1 => Nest::Tuple(0, (Box::new(inner),)),
+            2 => Nest::Fields { map: [(0, inner)].into() },
+            _ => Nest::List(vec![inner]),
+        });
+        let bytes = bincode::serde::encode_to_vec(&value, bincode::config::standard()).unwrap();
+        let is_readable = labgob::from_bytes::<Nest>(&bytes).is_ok();
+        prop_assert_eq!(labgob::try_to_bytes(&value).ok(), is_readable.then_some(bytes));
+    }
 }
