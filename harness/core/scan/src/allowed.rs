@@ -20,7 +20,7 @@ pub struct Allowance {
 /// they only compute.
 pub(crate) const ALLOWED: [(&str, &str); 7] = [
     ("std", STD),
-    ("labrt", "channel collections ext println rand select sync thread time"),
+    ("labrt", "channel collections ext println rand select select_biased sync thread time"),
     ("labgob", "self"),
     ("labrpc", "ClientEnd Dialer LastReply NoReply Rpc Service"),
     ("log", "self"),

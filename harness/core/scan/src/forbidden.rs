@@ -97,7 +97,7 @@ pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
     ),
     ("labrt::oneshot::", "Use `labrt::channel::bounded(1)`."),
     (
-        "labrpc::Network labrt::blame:: labrt::budget:: labrt::debugger:: labrt::event:: labrt::guard::
+        "labrpc::Network labrt::blame:: labrt::budget:: labrt::debugger:: labrt::dying:: labrt::event:: labrt::guard::
          labrt::harness_only labrt::node:: labrt::place:: labrt::print:: labrt::sim:: labrt::simulate",
         HARNESS,
     ),
