@@ -22,6 +22,7 @@ pub struct Assessment {
     pub rejected: Vec<Objection>,
     pub flagged: Vec<Objection>,
     pub hash_order: HashOrder,
+    pub(crate) undecodable: Vec<String>,
 }
 
 impl Assessment {
@@ -55,6 +56,7 @@ impl Assessment {
         let allowances: Vec<_> = labs.iter().map(Lab::allowance).collect();
         let report = scanner::report_with(&work.files_of(crates), &allowances, outlines);
         assessment.hash_order = report.hash_order;
+        assessment.undecodable = report.undecodable;
         for objection in report.objections {
             // Unsafe code is rejected whatever the rubric says, because the grader compiles with `forbid(unsafe_code)`.
             let is_unsafe = objection.is_sure() && objection.finding.kind == Kind::Unsafe;

@@ -5,6 +5,7 @@
 
 mod attributes;
 mod cfg;
+mod encoding;
 mod paths;
 mod tokens;
 mod tree;
@@ -60,6 +61,8 @@ pub(crate) enum Code {
     /// Code that the scan could not fully parse. The string is a description of that code, for the scan's report.
     Unparsed(String),
     Refused(Refusal),
+    /// A type or field that `labgob` cannot read back. The string names it, and says why.
+    Undecodable(String),
 }
 
 #[derive(Debug, Clone)]

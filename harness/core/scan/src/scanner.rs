@@ -104,6 +104,8 @@ pub struct Report {
     /// The findings. Those that the scan is sure about come first.
     pub objections: Vec<Objection>,
     pub hash_order: HashOrder,
+    /// The types and fields that `labgob` cannot read back, each with its line.
+    pub undecodable: Vec<String>,
 }
 
 /// Scans a submission. Code that is never compiled, such as unit tests, is skipped.
@@ -152,7 +154,11 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
     }
     objections.sort();
     objections.dedup();
-    Report { objections, hash_order: HashOrder::of(program) }
+    let undecodable = program.sites.iter().filter_map(|Site { source, fact, .. }| {
+        let Code::Undecodable(what) = &fact.code else { return None };
+        Some(format!("{}:{}: {what}", source.file, fact.line))
+    });
+    Report { objections, hash_order: HashOrder::of(program), undecodable: undecodable.collect() }
 }
 
 /// Returns `true` if these files definitely cannot compile without the crate `library`.

@@ -149,7 +149,7 @@ fn assess(course: &Course, crates: &[&str], cache: Option<Cache>) -> Option<(Wor
 }
 
 fn text(
-    Assessment { unreadable, added, rejected, flagged, .. }: &Assessment,
+    Assessment { unreadable, added, rejected, flagged, undecodable, .. }: &Assessment,
     course: &Course,
 ) -> String {
     let mut costly = unreadable.clone();
@@ -160,6 +160,9 @@ fn text(
         } else {
             notes += &added.note();
         }
+    }
+    for place in undecodable.iter().take(SHOWN) {
+        notes.extend(["warning: labgob cannot decode this: ", place, "\n"]);
     }
     costly.extend(rejected.iter().map(ToString::to_string));
     let flagged = flagged.iter().map(ToString::to_string).collect();
@@ -228,6 +231,30 @@ mod tests {
         assert_eq!(check(root, "2A", "scan.static = 'allow'").text, "");
         assert_eq!(check(root, "2A", "").forfeits.len(), 1);
         assert_eq!(check(root, "1A", "").text, "");
+
+        for (code, problems) in [
+            (
+                "struct A { #[serde(skip)] a: u8, #[serde(skip_serializing, skip_deserializing)] b: u8 }",
+                0,
+            ),
+            (
+                "#[serde(tag = \"t\", content = \"c\")] enum A { B, #[serde(skip)] C, #[serde(skip)] D }",
+                0,
+            ),
+            (
+                "#[serde(untagged)] enum A { #[serde(skip)] B, C { #[serde(skip_serializing)] d: u8 } }",
+                3,
+            ),
+        ] {
+            fs::write(root.join("a/src/lib.rs"), code).unwrap();
+            let said = check(root, "1A", "");
+            assert_eq!(
+                said.text.matches("cannot decode this: a/src/lib.rs:1: `").count(),
+                problems,
+                "{code}"
+            );
+            assert!(said.forfeits.is_empty());
+        }
         fs::write(root.join("a/src/lib.rs"), "use std::fs::File; type F = File;\n".repeat(5))
             .unwrap();
         assert_eq!(check(root, "1A", "").forfeits.len(), 1);

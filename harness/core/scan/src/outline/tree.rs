@@ -58,6 +58,7 @@ impl VisitMut for Collector {
             }
             visit_mut::visit_item_mut(this, item);
             this.declare(item);
+            this.check_encoding(item);
         });
     }
 

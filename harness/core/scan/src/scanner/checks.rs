@@ -59,7 +59,11 @@ impl Checks<'_> {
             Code::Linkage(what) => self.found(Kind::Linking, what, Sure),
             Code::Unparsed(what) => self.found(Kind::Unreadable, what, Unsure),
             Code::Refused(refusal) => self.found(Kind::Unreadable, &refusal.to_string(), Sure),
-            Code::Definition(..) | Code::Binding(..) | Code::Conditional | Code::Ability(_) => {}
+            Code::Definition(..)
+            | Code::Binding(..)
+            | Code::Conditional
+            | Code::Ability(_)
+            | Code::Undecodable(_) => {}
         }
     }
 
