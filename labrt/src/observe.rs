@@ -62,6 +62,12 @@ pub fn try_observe<T>(look: impl FnOnce() -> T) -> Result<T, ObserveError> {
     seen.map_err(|payload| payload.downcast_ref().copied().unwrap_or(ObserveError::Unavailable))
 }
 
+/// Returns `true` inside [`observe`].
+#[doc(hidden)]
+pub fn is_observing() -> bool {
+    mode() == Mode::Observing
+}
+
 /// Aborts the current observation by unwinding, without printing a panic message.
 #[cold]
 pub(crate) fn abort(reason: ObserveError) -> ! {

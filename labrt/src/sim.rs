@@ -25,7 +25,7 @@ use crate::kernel::{self, Kernel, Trace, TraceStep, TraceWhat};
 #[doc(hidden)]
 pub use crate::local::local;
 use crate::mode::{Mode, ask, mode};
-pub use crate::observe::{ObserveError, observe, try_observe};
+pub use crate::observe::{ObserveError, is_observing, observe, try_observe};
 pub use crate::outcome::{
     Difference, Failure, FailureKind, OutOfThreads, Outcome, Summary, TaskInfo,
 };

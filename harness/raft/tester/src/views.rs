@@ -9,8 +9,10 @@
 //! ignores that server's views from then on.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::AtomicBool;
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use labrt::sim::{self, ObserveError};
 use labrt::time::Duration;
 pub use labworld::view::{USED, ViewUse};
 use raftapi::{EntryId, LogIndex, RaftView, RoleView, ServerId, Term};
@@ -31,12 +33,32 @@ pub const VIEW_LAG: Duration = Duration::from_millis(50);
 pub fn of(raft: &dyn RaftServer) -> Option<RaftView> {
     let used = USED.get().unwrap_or(&ViewUse::All);
     let RaftView { current_term, role, voted_for, commit_index, last_applied, .. } = match used {
-        ViewUse::All => return raft.view(),
-        ViewUse::WithoutLog => raft.view()?,
+        ViewUse::All => return read(raft),
+        ViewUse::WithoutLog => read(raft)?,
         ViewUse::Nothing => return None,
     };
     let shown = RaftView { current_term, role, voted_for, ..RaftView::default() };
     Some(RaftView { commit_index, last_applied, ..shown })
+}
+
+/// Calls `view`. If it cannot be observed, say because it asks an event loop, it counts as `None` for the rest of the run.
+/// A held lock is different: it aborts only this observation.
+fn read(raft: &dyn RaftServer) -> Option<RaftView> {
+    #[derive(Default)]
+    struct Unreadable(AtomicBool);
+
+    let unreadable = sim::is_observing().then(sim::local::<Unreadable>).flatten();
+    let Some(unreadable) = unreadable else { return raft.view() };
+    if unreadable.0.load(Relaxed) {
+        return None;
+    }
+    panic::catch_unwind(AssertUnwindSafe(|| raft.view())).unwrap_or_else(|payload| {
+        if payload.downcast_ref() == Some(&ObserveError::Unavailable) {
+            panic::resume_unwind(payload);
+        }
+        unreadable.0.store(true, Relaxed);
+        None
+    })
 }
 
 /// Returns `true` if a view's log starts with a sentinel: an entry from term 0, which no leader can have created.
