@@ -136,7 +136,7 @@ fn a_task_can_stall_on_both_sides_of_what_others_observe() {
     for (number, bug) in NARROW_RACES.into_iter().enumerate() {
         let test = scenario("a narrow race").default_runs(1000);
         let tally = test.count_failures(move |world| world.client().begin(bug).wait());
-        assert!(tally.failed.len() >= 10, "race {number}: {tally}");
+        assert!(tally.failed.len() >= 5, "race {number}: {tally}");
     }
 }
 

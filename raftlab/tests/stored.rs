@@ -112,10 +112,25 @@ fn a_stalled_task() {
     });
 }
 
+/// Its failure needs a stall at one of the points that version 5 added.
 #[test]
-fn a_stored_replay_file_reproduces_a_stall() -> io::Result<()> {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored/stalls-4.replay");
-    expect_failure("a_stalled_task", Path::new(file), STALLED)
+#[ignore = "it fails on purpose, on some seeds"]
+fn a_stall_after_a_read() {
+    scenario("a stall after a read").run(|world| {
+        let task = world.client().begin(|| {
+            let (lock, began) = (Mutex::new(()), Instant::now());
+            (0..100).for_each(|_| assert!(!lock.is_locked()));
+            began.elapsed()
+        });
+        assert!(task.wait() < Duration::from_micros(20), "{STALLED}");
+    });
+}
+
+#[test]
+fn stored_replay_files_reproduce_their_stalls() -> io::Result<()> {
+    let stored = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../staff/stored"));
+    expect_failure("a_stalled_task", &stored.join("stalls-4.replay"), STALLED)?;
+    expect_failure("a_stall_after_a_read", &stored.join("stalls-5.replay"), STALLED)
 }
 
 #[test]

@@ -60,7 +60,8 @@ impl Stalls {
 impl Kernel {
     pub(crate) fn draw_extra_stall(&mut self) -> Option<u32> {
         self.stalls.as_ref().filter(|stalls| stalls.is_everywhere)?;
-        self.draw_stall()
+        // These points matter only in windows of a single operation, so they get two chances.
+        self.draw_stall().or_else(|| self.draw_stall())
     }
 
     /// Returns `true` if a free mutex looks locked; see [`Stalls::lingering`].
