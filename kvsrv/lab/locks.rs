@@ -94,7 +94,7 @@ impl Locks {
         clerk: Arc<dyn KvClerk>,
         name: &str,
     ) -> Handle {
-        let lock = client.client().run(|| Guarded::new(|| Lock::new(clerk, name)));
+        let lock = client.client().run(|| Guarded::of_node(|| Lock::new(clerk, name)));
         Handle { locks: self.clone(), client: client.client().clone(), name: name.to_owned(), lock }
     }
 

@@ -38,7 +38,7 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) fn start(world: &World) -> Service {
-        let boot = |_: Env| Arc::new(Adapter(Guarded::new(KvServer::new))) as Arc<dyn Running>;
+        let boot = |_: Env| Arc::new(Adapter(Guarded::of_node(KvServer::new))) as Arc<dyn Running>;
         world.set_patience(PATIENCE);
         let server = world.start_group("", 1, boot);
         let clients = Clients::of_one_server(world);

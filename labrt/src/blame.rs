@@ -104,7 +104,7 @@ impl Drop for Claim {
 pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     let place = PLACE.take().or(info.location()).map(file_line);
     let mut message = kernel::panic_message(info.payload());
-    if let Some(cause) = dying::is_dying().then(dying::cause).flatten() {
+    if let Some(cause) = dying::cause() {
         message = format!("{message} ({cause})");
     }
 

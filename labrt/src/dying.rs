@@ -95,9 +95,10 @@ fn discard_boxed(crashed: NodeId, value: Box<dyn Any>) {
     }
 }
 
-/// Explains why the calling destructor runs, if it is dying.
+/// Explains why the calling destructor runs, if it is dying or a check has failed.
 pub(crate) fn cause() -> Option<String> {
-    let crashed = crashed(None)?;
+    let has_failed = || kernel::try_with_unborrowed(|kernel| kernel.is_raising()) == Some(true);
+    let crashed = crashed(None).or_else(|| has_failed().then_some(MAIN_NODE))?;
     let is_over = crashed == MAIN_NODE || self::crashed(Some(MAIN_NODE)) == Some(MAIN_NODE);
     let event =
         if is_over { "the test ended".into() } else { format!("{} crashed", name(crashed)?) };

@@ -172,8 +172,6 @@ impl Drop for Section {
 
 /// A wrapper for a value that may belong to a solution. If the value does belong to a solution, its methods and its
 /// destructor run as solution code, as with [`as_solution`].
-///
-/// The harness may hold the value for longer than its node lives. Its destructor then runs as that of a killed task does.
 #[derive(Debug)]
 pub struct Guarded<T> {
     /// The wrapped value. This is `None` only while the wrapper is being dropped or consumed.
@@ -186,13 +184,17 @@ pub struct Guarded<T> {
 type Owner<T> = (NodeId, fn(NodeId, T));
 
 impl<T: 'static> Guarded<T> {
-    /// Calls `create`, a solution's constructor, and wraps the result as a value that belongs to the solution.
+    /// Like [`new`](Self::new), for a value that the harness may hold for longer than the calling node lives. Its
+    /// destructor then runs as that of a killed task does.
     #[track_caller]
-    pub fn new(create: impl FnOnce() -> T) -> Guarded<T> {
-        Guarded { value: Some(as_solution(create)), entry: Some(Location::caller()), owner: here() }
+    pub fn of_node(create: impl FnOnce() -> T) -> Guarded<T> {
+        let mut guarded = Guarded::new(create);
+        guarded.owner = here();
+        guarded
     }
 
-    /// Wraps a value supplied by the caller. The value belongs to the solution if solution code is currently running.
+    /// Wraps a value supplied by the caller. The value belongs to the solution if solution code is currently running,
+    /// and to the calling node as with [`of_node`](Self::of_node).
     #[inline]
     pub fn of_caller(value: T) -> Guarded<T> {
         Guarded { value: Some(value), entry: IN_SOLUTION.get(), owner: here() }
@@ -200,6 +202,12 @@ impl<T: 'static> Guarded<T> {
 }
 
 impl<T> Guarded<T> {
+    /// Calls `create`, a solution's constructor, and wraps the result as a value that belongs to the solution.
+    #[track_caller]
+    pub fn new(create: impl FnOnce() -> T) -> Guarded<T> {
+        Guarded { value: Some(as_solution(create)), entry: Some(Location::caller()), owner: None }
+    }
+
     /// Like [`of_caller`](Self::of_caller), for the body of a task, which ends with its node anyway.
     #[inline]
     pub(crate) fn of_task(value: T) -> Guarded<T> {

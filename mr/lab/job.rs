@@ -158,7 +158,7 @@ impl Job {
 
     fn coordinator(self: Arc<Job>) -> Service {
         let files = self.plan.inputs.iter().map(|(name, _)| name.clone()).collect();
-        let coordinator = Guarded::new(|| Coordinator::new(files, self.plan.reduces));
+        let coordinator = Guarded::of_node(|| Coordinator::new(files, self.plan.reduces));
         let service = coordinator.enter().service();
         thread::spawn(move || {
             while !coordinator.enter().done() {

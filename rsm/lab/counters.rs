@@ -111,8 +111,8 @@ impl Counters {
         let boot = move |Env { me, node, peers, persister }| {
             let counter =
                 Counter::new(me, persister.snapshot_size() > 0, Arc::clone(&shared_ledger));
-            let rsm =
-                Guarded::new(|| Rsm::new(peers, me.0, persister, shape.max_raft_state, counter));
+            let limit = shape.max_raft_state;
+            let rsm = Guarded::of_node(|| Rsm::new(peers, me.0, persister, limit, counter));
             let incarnation = Arc::new(Incarnation { node, rsm });
             // Dropping an incarnation runs the student's code, which must not happen under the tester's lock.
             let earlier = shared_incarnations.lock()[me.0].replace(Arc::clone(&incarnation));

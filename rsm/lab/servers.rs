@@ -96,7 +96,7 @@ impl KvServer for Server {
     }
 
     fn raft(&self) -> Arc<dyn RaftServer> {
-        Arc::new(Guarded::new(|| OurRaft(self.raft.clone())))
+        Arc::new(Guarded::of_node(|| OurRaft(self.raft.clone())))
     }
 
     fn kill(&self) {
@@ -116,12 +116,12 @@ pub(crate) fn start(
 ) -> KvCluster {
     let Shape { servers, max_raft_state, conditions: &conditions, as_in_go, .. } = shape;
     let system = System::of_raft(|peers, me, persister, apply| {
-        Arc::new(Guarded::new(|| OurRaft(Raft::new(peers, me, persister, apply))))
+        Arc::new(Guarded::of_node(|| OurRaft(Raft::new(peers, me, persister, apply))))
     });
     let setup = Setup { system, servers, conditions, service: ServiceKind::Kv { max_raft_state } };
     let boot = Boot::Service(Arc::new(move |env| {
         let server = boot(env);
-        Arc::new(Guarded::new(|| server))
+        Arc::new(Guarded::of_node(|| server))
     }));
     world.tolerate_flaws();
     let cluster = KvCluster::of(&labrunner::start_cluster(world, "", &setup, boot));

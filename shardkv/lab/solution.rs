@@ -11,14 +11,16 @@ use shardkv::{Clerk, Config, Controller, ShardServer};
 
 pub(crate) const SOLUTION: Solution = Solution {
     raft: System::of_raft(|peers, me, persister, apply| {
-        Arc::new(Guarded::new(|| OurRaft(Raft::new(peers, me, persister, apply))))
+        Arc::new(Guarded::of_node(|| OurRaft(Raft::new(peers, me, persister, apply))))
     }),
     server: |env, group, limit| {
         let (peers, me, disk) = (env.peers, env.me.0, env.persister);
-        Arc::new(Guarded::new(|| OurShardServer(ShardServer::new(peers, group, me, disk, limit))))
+        let server =
+            Guarded::of_node(|| OurShardServer(ShardServer::new(peers, group, me, disk, limit)));
+        Arc::new(server)
     },
     controller: |dialer, store| {
-        Arc::new(OurController(Guarded::new(|| Controller::new(dialer, store))))
+        Arc::new(OurController(Guarded::of_node(|| Controller::new(dialer, store))))
     },
     clerk: |dialer, store| {
         Arc::new(GuardedClerk::new(|| Clerk::new(dialer.clone(), Controller::new(dialer, store))))
@@ -27,7 +29,7 @@ pub(crate) const SOLUTION: Solution = Solution {
     single_store_clerk: |end| Arc::new(GuardedClerk::new(|| kvsrv::Clerk::new(end))),
     replicated_store: |env, limit| {
         let (peers, me, disk) = (env.peers, env.me.0, env.persister);
-        Arc::new(Guarded::new(|| OurStoreServer(kvrsm::KvServer::new(peers, me, disk, limit))))
+        Arc::new(Guarded::of_node(|| OurStoreServer(kvrsm::KvServer::new(peers, me, disk, limit))))
     },
     replicated_store_clerk: |ends| Arc::new(GuardedClerk::new(|| kvrsm::Clerk::new(ends))),
 };

@@ -541,10 +541,13 @@ impl Kernel {
         }
     }
 
-    /// Returns the payload that was raised in this step. An earlier one has been caught.
+    /// Returns `true` if a payload was raised in this step. An earlier one has been caught.
+    pub(crate) fn is_raising(&self) -> bool {
+        self.raised.as_ref().is_some_and(|&(_, step)| step == self.switches)
+    }
+
     pub(crate) fn take_raised(&mut self) -> Option<Box<dyn Any + Send>> {
-        let (payload, step) = self.raised.take()?;
-        (step == self.switches).then_some(payload)
+        self.is_raising().then(|| Some(self.raised.take()?.0))?
     }
 
     /// Removes and returns the run queue and the timers. Do not drop them while the kernel is borrowed, because that

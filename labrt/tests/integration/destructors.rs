@@ -57,7 +57,7 @@ fn a_wait_in_a_destructor_never_returns() {
             })
         });
         let kept =
-            node.run(|| WAITS.map(|wait| Guarded::new(|| [wait; 2].map(waits_when_dropped))));
+            node.run(|| WAITS.map(|wait| Guarded::of_node(|| [wait; 2].map(waits_when_dropped))));
         // On the real engine, every task must have started.
         sleep(50 * MS);
         node.kill();
@@ -129,7 +129,7 @@ fn sends_and_guards_work_and_leak_nothing() {
             OnDrop(move || task.lock().take().unwrap().join().unwrap())
         };
         let kept =
-            node.run(|| Guarded::new(|| (joins(thread::spawn(|| sleep(LONG))), owned.clone())));
+            node.run(|| Guarded::of_node(|| (joins(thread::spawn(|| sleep(LONG))), owned.clone())));
         let waits: [fn(&mut MutexGuard<'_, u32>); 2] = [
             |guard| Condvar::new().wait(guard),
             |guard| MutexGuard::unlocked(guard, || sleep(LONG)),
@@ -175,7 +175,7 @@ fn failures(scenario: fn()) -> [labrt::sim::Failure; 3] {
 fn an_assertion_in_a_destructor_names_the_crash() {
     for failure in failures(|| {
         let node = Node::new("S1");
-        let kept = node.run(|| Guarded::new(|| OnDrop(|| panic!("not flushed"))));
+        let kept = node.run(|| Guarded::of_node(|| OnDrop(|| panic!("not flushed"))));
         node.kill();
         drop(kept);
     }) {

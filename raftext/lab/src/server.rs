@@ -41,8 +41,9 @@ impl Server {
         on_configuration: impl Fn(EntryId, &Configuration) + Send + 'static,
     ) -> Server {
         let (deliver, delivered) = channel::bounded(0);
+        let disk = persister;
         let raft =
-            Guarded::new(|| OurRaft(Raft::with_options(peers, me, persister, deliver, options)));
+            Guarded::of_node(|| OurRaft(Raft::with_options(peers, me, disk, deliver, options)));
         task::start("entries", move || {
             for entry in delivered {
                 let message = match entry {

@@ -148,7 +148,9 @@ fn wrapped_entries(source: &str) -> Vec<usize> {
     let lines: Vec<&str> = source.lines().map(str::trim).collect();
     let mut wrapped = Vec::new();
     for (index, line) in lines.iter().enumerate().filter(|(_, line)| !line.starts_with("//")) {
-        let takes_closure = line.contains("as_solution(") || line.contains("Guarded::new(");
+        let takes_closure = line.contains("as_solution(")
+            || line.contains("Guarded::new(")
+            || line.contains("Guarded::of_node(");
         let is_unclosed = line.matches('(').count() > line.matches(')').count();
 
         let borrows = line.contains(".enter()") || line.contains(".enter_mut()");

@@ -10,11 +10,11 @@ use labtester::system::{self, NewKvServer};
 use crate::OurRaft;
 
 pub(crate) const SERVER: NewKvServer = |peers, me, persister, max_raft_state| {
-    Arc::new(Guarded::new(|| OurKvServer(KvServer::new(peers, me, persister, max_raft_state))))
+    Arc::new(Guarded::of_node(|| OurKvServer(KvServer::new(peers, me, persister, max_raft_state))))
 };
 
 pub(crate) const CLERK: fn(Vec<ClientEnd>) -> Box<dyn system::Clerk> =
-    |ends| Box::new(Guarded::new(|| OurClerk(Clerk::new(ends))));
+    |ends| Box::new(Guarded::of_node(|| OurClerk(Clerk::new(ends))));
 
 labtester::adapt_server!(OurKvServer, KvServer, OurRaft);
 

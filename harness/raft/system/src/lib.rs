@@ -21,7 +21,7 @@ pub const SYSTEM: System = System {
     clerk: kv::CLERK,
     // lab 4: to here
     ..System::of_raft(|peers, me, persister, apply| {
-        Arc::new(Guarded::new(|| OurRaft(Raft::new(peers, me, persister, apply))))
+        Arc::new(Guarded::of_node(|| OurRaft(Raft::new(peers, me, persister, apply))))
     })
 };
 

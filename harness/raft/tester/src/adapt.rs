@@ -63,7 +63,7 @@ macro_rules! adapt_server {
             }
 
             fn raft(&self) -> std::sync::Arc<dyn $crate::system::RaftServer> {
-                let raft = $crate::adapt::names::Guarded::new(|| $raft(self.0.raft().clone()));
+                let raft = $crate::adapt::names::Guarded::of_node(|| $raft(self.0.raft().clone()));
                 std::sync::Arc::new(raft)
             }
 
