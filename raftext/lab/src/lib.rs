@@ -18,48 +18,62 @@
 //! ```
 //!
 //! - [`lab`] declares a test, and passes an [`ExtCluster`] to its scenario.
-//! - The cluster's methods are grouped by part: `leaders` (6A), `transfers` (6B), `reads` and
-//!   `service` (6C), and `membership`, `configurations` and `majorities` (6D). All parts use
-//!   `faults`.
-//! - `tenure` runs in every scenario. It checks that a leader steps down only for a valid reason, using the RPC timings
-//!   that `round_trips` records.
-//! - [`premises`] lists the coverage conditions: what a graded test must observe for a pass to
-//!   count. `ending` runs the final checks after each graded scenario.
-//! - `explanations` extends Lab 3's failure reports with causes that are specific to Lab 6. `tracks` draws
-//!   membership and leases in the timeline.
-//! - `contexts` varies the state in which followers enter a scenario.
+//! - [`premises`] lists the coverage conditions: what a graded test must observe for a pass to count.
 //! - [`generated`] builds random runs from a seed.
 //!
-//! The tester does not depend on the names or contents of messages, or on the internals of the Raft under test.
+//! This crate only connects the `raft` crate to the tester. The rest is in `raftextcheck`, so that an edit to `raft` does
+//! not rebuild it.
 
-mod cluster;
-mod compat;
-mod configurations;
-mod contexts;
-mod ending;
-mod explanations;
-mod faults;
-pub mod generated;
-pub mod hints;
-mod lab;
-mod leaders;
-mod majorities;
-mod membership;
-pub mod premises;
-mod reads;
-mod round_trips;
-mod server;
-mod service;
-mod tenure;
-mod tracks;
-mod traffic;
-mod transfers;
+use std::sync::Arc;
 
-pub use cluster::{ExtCluster, Repeated, TIMEOUT};
-pub use faults::Drift;
-pub use lab::{Lab, lab};
-pub use leaders::HEARTBEAT;
-pub use membership::{add_learner, configuration};
-pub use reads::INSTANTLY;
-pub use service::Clients;
-pub use transfers::{PROMPT_TRANSFER, SLOW_TRANSFER};
+use labrt::guard::Guarded;
+use labtester::system::System;
+use raft::Raft;
+use raftapi::{LogIndex, ServerId};
+#[allow(unused_imports, reason = "it supplies the functions that a Raft does not have yet")]
+use raftext::Extensions as _;
+use raftext::{Change, ExtendedView, Refused};
+use raftextcheck::server::{self, ExtendedRaft, Start};
+#[doc(inline)]
+pub use raftextcheck::{
+    Clients, Drift, ExtCluster, HEARTBEAT, INSTANTLY, Lab, PROMPT_TRANSFER, Repeated,
+    SLOW_TRANSFER, TIMEOUT, add_learner, configuration, generated, hints, premises,
+};
+
+/// Creates a test with the given part (such as `6A`) and title.
+///
+/// By default, the test is worth no points and has three servers, all voters, without leases or snapshots. Calls over a
+/// disconnected link fail within 100 ms.
+#[track_caller]
+pub const fn lab(part: &'static str, title: &'static str) -> Lab {
+    raftextcheck::lab(SYSTEM, START, part, title)
+}
+
+const START: Start = |peers, me, disk, deliver, options| {
+    let raft = Guarded::of_node(|| OurRaft(Raft::with_options(peers, me, disk, deliver, options)));
+    Arc::new(Server(raft))
+};
+
+const SYSTEM: System =
+    System::of_raft(|peers, me, disk, apply| server::start_aside(START, peers, me, disk, apply));
+
+labtester::adapt_raft!(Server, Guarded<OurRaft>);
+labtester::adapt_raft!(OurRaft, Raft);
+
+impl ExtendedRaft for Server {
+    fn transfer_leadership(&self, target: ServerId) -> Result<(), Refused> {
+        Raft::transfer_leadership(&self.0.enter().0, target)
+    }
+
+    fn read_index(&self) -> Result<LogIndex, Refused> {
+        Raft::read_index(&self.0.enter().0)
+    }
+
+    fn change_membership(&self, change: Change) -> Result<(), Refused> {
+        Raft::change_membership(&self.0.enter().0, change)
+    }
+
+    fn extended_view(&self) -> Option<ExtendedView> {
+        Raft::extended_view(&self.0.enter().0)
+    }
+}

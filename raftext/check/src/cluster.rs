@@ -15,6 +15,7 @@ use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labtester::cluster::{Boot, PROMPT, ServiceKind, Setup, WeakCluster};
 use labtester::service::Hooks;
+use labtester::system::System;
 use labtester::text::{at, span};
 use labtester::{Cluster, Extension, Failure, Quorum, task, topic};
 use labworld::token::{Hold, Token};
@@ -25,7 +26,7 @@ use raftext::{Configuration, Options};
 use crate::configurations::Configurations;
 use crate::ending::Asked;
 use crate::round_trips::RoundTrips;
-use crate::server::{SYSTEM, Server};
+use crate::server::{self, ExtendedRaft, Start};
 use crate::tenure::{self, Tenure};
 use crate::traffic::{Counts, Traffic};
 use crate::transfers::Transfer;
@@ -92,7 +93,7 @@ pub(crate) struct Shared {
 #[derive(Clone)]
 pub(crate) struct Incarnation {
     pub(crate) node: Node,
-    pub(crate) raft: Arc<Server>,
+    pub(crate) raft: Arc<dyn ExtendedRaft>,
 }
 
 /// The history that the Lab 6 checks need, in addition to what the Lab 3 checker records.
@@ -144,7 +145,7 @@ impl Deref for ExtCluster {
 }
 
 impl ExtCluster {
-    pub(crate) fn start_in(world: &World, plan: Plan) -> ExtCluster {
+    pub(crate) fn start_in(world: &World, system: System, start: Start, plan: Plan) -> ExtCluster {
         let mut options = Options::new(plan.voters.unwrap_or(plan.servers));
         options.max_clock_ratio = plan.max_clock_ratio;
         let history = History {
@@ -170,13 +171,13 @@ impl ExtCluster {
         });
 
         let setup = Setup {
-            system: SYSTEM,
+            system,
             servers: plan.servers,
             conditions: Conditions::reliable(),
             service: ServiceKind::Tester { snapshots: plan.snapshots != Snapshots::Never },
         };
         let booting = Arc::clone(&shared);
-        let boot = Boot::Raft(Arc::new(move |env, apply| booting.boot(env, apply)));
+        let boot = Boot::Raft(Arc::new(move |env, apply| booting.boot(start, env, apply)));
         let cluster =
             ExtCluster { cluster: labrunner::start_cluster(world, "", &setup, boot), shared };
         cluster.prepare(plan);
@@ -250,11 +251,11 @@ impl ExtCluster {
         &self,
         server: ServerId,
         name: &str,
-        method: impl FnOnce(&Server) -> T,
+        method: impl FnOnce(&dyn ExtendedRaft) -> T,
     ) -> Option<T> {
         let incarnation = self.incarnation(server).filter(|_| !self.is_paused(server))?;
         let began = sim::elapsed();
-        let answer = incarnation.node.run(|| method(&incarnation.raft)).ok()?;
+        let answer = incarnation.node.run(|| method(&*incarnation.raft)).ok()?;
         let took = sim::elapsed().saturating_sub(began);
         if took > PROMPT && !self.relaxes_deadlines() {
             Failure::liveness(&format!("{name}() blocked"))
@@ -326,7 +327,12 @@ impl ExtCluster {
 }
 
 impl Shared {
-    fn boot(self: &Arc<Self>, env: Env, apply: Sender<ApplyMsg>) -> Arc<Server> {
+    fn boot(
+        self: &Arc<Self>,
+        start: Start,
+        env: Env,
+        apply: Sender<ApplyMsg>,
+    ) -> Arc<dyn ExtendedRaft> {
         let Env { me, node, peers, persister, .. } = env;
         let (shared, disk) = (Arc::clone(self), Arc::clone(&persister));
         let deliver = move |id, configuration: &Configuration| {
@@ -334,8 +340,8 @@ impl Shared {
                 shared.deliver(me, id, configuration);
             }
         };
-        let raft =
-            Arc::new(Server::start(peers, me.0, persister, apply, self.options.clone(), deliver));
+        let start = |entries| start(peers, me.0, persister, entries, self.options.clone());
+        let raft = server::with_entries(start, apply, deliver);
         let earlier =
             self.incarnations.lock()[me.0].replace(Incarnation { node, raft: Arc::clone(&raft) });
         drop(earlier); // outside the lock, because a destructor may yield to another task

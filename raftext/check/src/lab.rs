@@ -4,12 +4,14 @@ use labrt::rand::Stream;
 use labrt::time::Duration;
 use labrun::hunt::HuntTarget;
 use labrun::{Test, name_of_test};
+use labtester::system::System;
 use labworld::Premise;
 use rand::RngExt as _;
 
 use crate::cluster::{ExtCluster, Plan, Snapshots};
 use crate::ending;
 use crate::generated::{Part, Setting};
+use crate::server::Start;
 use crate::tenure::TENURE;
 
 /// The virtual time limit for a run. Scenarios spend most of their time waiting for timeouts.
@@ -21,6 +23,8 @@ const TIME_LIMIT: Duration = Duration::from_mins(10);
 #[must_use = "a test does nothing before `run`"]
 pub struct Lab {
     pub(crate) test: Test,
+    system: System,
+    start: Start,
     plan: Plan,
     chosen_by: ChosenBy,
     has_premises: bool,
@@ -37,12 +41,9 @@ enum ChosenBy {
     Hunt,
 }
 
-/// Creates a test with the given part (such as `6A`) and title.
-///
-/// By default, the test is worth no points and has three servers, all voters, without leases or snapshots. Calls over a
-/// disconnected link fail within 100 ms.
+/// Creates a test of the Raft that `start` starts. `system` starts the same Raft outside the run.
 #[track_caller]
-pub const fn lab(part: &'static str, title: &'static str) -> Lab {
+pub const fn lab(system: System, start: Start, part: &'static str, title: &'static str) -> Lab {
     let test = Test::new(part, title).solution(&["raft"]).guarded().kit(&labrunner::RAFT);
     let test = test.time_limit(TIME_LIMIT).virtual_time_only();
     let plan =
@@ -52,6 +53,8 @@ pub const fn lab(part: &'static str, title: &'static str) -> Lab {
     let is_about_leaders = !matches!(part.as_bytes(), b"6C");
     Lab {
         test,
+        system,
+        start,
         plan,
         chosen_by: ChosenBy::Scenario,
         has_premises: false,
@@ -134,7 +137,7 @@ impl Lab {
             if self.is_about_leaders {
                 world.enforce(TENURE);
             }
-            let cluster = ExtCluster::start_in(world, plan);
+            let cluster = ExtCluster::start_in(world, self.system, self.start, plan);
             if let Some(part) = self.lost_elections {
                 cluster.draw_lost_elections(part >= Part::Transfer);
             }
