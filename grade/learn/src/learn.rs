@@ -176,11 +176,18 @@ fn select(labs: Labs, handout: &Handout, options: &Options) -> Result<Labs> {
 
     let labs = labs.choose(&[&kept[..], &options.labs].concat())?;
     let labs = labs.supply(&before.supplied())?.supply(&supplied)?;
-    for name in labs.needlessly_supplied() {
+    let (earlier, later) = (handout.labs()?, labs.and_needed_unless_supplied());
+    for name in before.supplied() {
+        let first = labs.writing(name)[0];
+        let gets_skeleton = later.is_chosen(first) && !earlier.contains(&first.name);
         ensure!(
-            !before.supplied().contains(&name) || !handout.crates_with_work()?.contains(name),
-            "a skeleton would replace the supplied {name}, which you have edited; add that lab to a new DIR"
+            !gets_skeleton || !handout.crates_with_work()?.contains(name),
+            "a skeleton would replace the supplied {name}, which you have edited; undo your edits in \
+             {name}/src, or add Lab {} to a new DIR",
+            first.name
         );
+    }
+    for name in labs.needlessly_supplied() {
         if named.iter().any(|named| named == name) {
             ensure!(!extends_own(&labs, name), "cannot supply {name}: you write it. {ELSEWHERE}");
             bail!("cannot supply {name}: none of your labs depends on it; add a lab that does");

@@ -229,6 +229,25 @@ fn a_skeleton_replaces_a_supplied_crate_only_until_the_learner_extends_it() {
 }
 
 #[test]
+fn a_skeleton_never_replaces_a_supplied_crate_with_an_edit() {
+    for labs in ["--labs=4", "--labs=4,6"] {
+        let learner = Learner::new("edited");
+        learner.learn(&[labs, "--supplied=raft"]);
+        let supplied = learner.read("raft/src/lib.rs");
+        write(&learner.folder, "raft/src/lib.rs", &format!("{supplied}// A debug line."));
+        let before = workspace::read(&learner.folder).unwrap();
+        let said =
+            refused(&learner.raftlab, &["learn", learner.folder.to_str().unwrap(), "--labs=3"]);
+        assert!(said.contains("which you have edited"), "{said}");
+        assert_eq!(workspace::read(&learner.folder).unwrap(), before);
+
+        write(&learner.folder, "raft/src/lib.rs", &supplied);
+        learner.learn(&["--labs=3"]);
+        assert!(learner.read("raft/src/lib.rs").ends_with(FAILS));
+    }
+}
+
+#[test]
 fn a_learner_with_their_own_crate_is_told_how_to_extend_the_supplied_one() {
     let learner = Learner::without_kvraft("own");
     learner.learn(&["--labs=3"]);
