@@ -15,7 +15,7 @@ use crate::calls::{Call, Phase};
 use crate::job::Job;
 
 pub(crate) const TASK_IS_TAKEN_OVER: Premise = Premise::new(
-    "a task is run again after its worker has crashed or stalled",
+    "a task is run again after its worker has crashed or paused",
     "that the coordinator hands a task out again if it is unfinished after 10 s",
 );
 

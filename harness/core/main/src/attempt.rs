@@ -81,7 +81,7 @@ impl Supervisor<'_> {
             let warning = format!("warning: {test} passed only when rerun. First attempt: {how}\n");
             terminal::err(&terminal::fit(&warning));
         } else if second.failed.is_none() && !self.session.is_captured {
-            let note = format!("note: {test} stalled and was rerun, so its output is incomplete\n");
+            let note = format!("note: {test} hung and was rerun, so its output is incomplete\n");
             terminal::err(&terminal::fit(&note));
         }
         // If the first attempt seemed to be in an infinite loop, the second attempt shows whether it really was. Pass
