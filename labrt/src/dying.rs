@@ -138,8 +138,8 @@ pub(crate) struct Frame {
     pub(crate) locks: usize,
 }
 
-/// Continues the unwind that was caught.
-#[inline]
+/// Starts or continues an unwind. This is inlined so that a killed task has one less frame to unwind.
+#[inline(always)]
 pub(crate) fn resume(payload: Box<dyn Any + Send>) -> ! {
     if thread::panicking() && payload.is::<Unwinding>() {
         abandon();
