@@ -4,7 +4,7 @@
 
 use std::io;
 
-use crate::thread::{Scope, ScopedJoinHandle};
+use crate::thread::{Scope, ScopedJoinHandle, ThreadId};
 
 /// Extends [`Builder`](crate::thread::Builder).
 pub trait BuilderExt {
@@ -32,4 +32,14 @@ pub trait MutexGuardExt {
 pub trait SelectExt {
     /// Creates an empty list of operations. If several are ready, the one that was added first is selected.
     fn new_biased() -> Self;
+}
+
+/// Extends [`Thread`](crate::thread::Thread).
+pub trait ThreadExt {
+    /// Returns the task's ID.
+    fn id(&self) -> ThreadId;
+
+    /// Ends the task's current or next [`park`](crate::thread::park).
+    #[track_caller]
+    fn unpark(&self);
 }

@@ -14,6 +14,12 @@ pub(crate) type Locals = Vec<Arc<dyn Any + Send + Sync>>;
 #[track_caller]
 pub fn local<T: Any + Default + Send + Sync>() -> Option<Arc<T>> {
     crate::harness_only!("sim::local");
+    of_labrt()
+}
+
+/// Like [`local`], for labrt's own use on behalf of lab code.
+#[track_caller]
+pub(crate) fn of_labrt<T: Any + Default + Send + Sync>() -> Option<Arc<T>> {
     let find_or_add = |locals: &mut Locals| {
         locals.iter().find_map(|local| Arc::clone(local).downcast().ok()).unwrap_or_else(|| {
             let new = Arc::<T>::default();

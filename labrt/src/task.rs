@@ -49,6 +49,7 @@ pub(crate) fn run(job: Job, signal: Signal) {
     };
     let ended = panic::catch_unwind(AssertUnwindSafe(body));
     IN_SOLUTION.set(None);
+    crate::thread::release_handle();
     if let Err(payload) = ended {
         fail_unless_killed(payload);
     }

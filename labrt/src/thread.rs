@@ -4,6 +4,7 @@
 //! what a `std` thread gets. Keep large arrays on the heap, and avoid deep recursion. In a simulation, a stack
 //! overflow aborts the whole process with a message that identifies the task, the run and the seed.
 
+mod handle;
 mod scope;
 
 use std::any::Any;
@@ -23,6 +24,8 @@ use crate::stall::{self, StallPlace};
 use crate::task;
 
 pub use crate::time::sleep;
+pub(crate) use handle::release_handle;
+pub use handle::{Thread, ThreadId, current, park, park_timeout};
 pub use scope::{Scope, ScopedJoinHandle, scope};
 
 /// The result of [`JoinHandle::join`]: the task's return value, or the reason why it ended early.
@@ -109,9 +112,13 @@ where
 {
     stall::point(StallPlace::Before(at));
     let (send, end) = oneshot::channel();
-    let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
+    let thread = Thread::new(name.clone());
+    let handle = JoinHandle { end, thread: thread.clone() };
     // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
-    let body = Guarded::of_task(move || send.send(before_end(f())));
+    let body = Guarded::of_task(move || {
+        thread.adopt();
+        send.send(before_end(f()));
+    });
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
     task::preemption_point();
     handle
@@ -132,27 +139,6 @@ pub fn yield_now() {
 /// node was [killed](crate#node-lifecycle).
 pub fn panicking() -> bool {
     dying::is_unwinding()
-}
-
-/// Returns a handle to the running task.
-#[track_caller]
-pub fn current() -> Thread {
-    let name =
-        ask(real::task_name, |kernel| kernel.current_mut().and_then(|task| task.name.clone()));
-    Thread { name }
-}
-
-/// A handle to a task.
-#[derive(Debug, Clone)]
-pub struct Thread {
-    name: Option<Arc<str>>,
-}
-
-impl Thread {
-    /// Returns the name of the task, if it has one.
-    pub fn name(&self) -> Option<&str> {
-        self.name.as_deref()
-    }
 }
 
 /// An owned permission to join a task. Dropping it detaches the task.

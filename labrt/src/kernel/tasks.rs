@@ -10,6 +10,7 @@ use super::{Kernel, Runnable};
 use crate::backend::Job;
 use crate::dying::Frame;
 use crate::sim::TaskInfo;
+use crate::thread::Thread;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum State {
@@ -55,6 +56,7 @@ pub(crate) struct Task {
     /// The body of the task, or `None` once the task has started.
     pub(crate) job: Option<Job>,
     pub(crate) name: Option<Arc<str>>,
+    pub(crate) handle: Option<Thread>,
     pub(crate) spawned_at: &'static Location<'static>,
     /// The node that the task was spawned on, followed by the nodes that it has entered with `Node::run`, innermost
     /// last. A scoped task starts with all the nodes of its owner.
@@ -98,6 +100,7 @@ impl Task {
             state: State::Free,
             job: None,
             name: None,
+            handle: None,
             spawned_at,
             nodes: Vec::new(),
             owned: 1,
@@ -187,7 +190,7 @@ impl Kernel {
         task.state = State::Free;
         task.epoch = task.epoch.wrapping_add(1);
         (task.wait.what, task.wait.location, task.released) = ("", None, None);
-        (task.unwind_to, task.swallowed) = (None, 0);
+        (task.unwind_to, task.swallowed, task.handle) = (None, 0, None);
         if self.holds_a_lock(slot) {
             self.forget_locks(slot, 0);
         }

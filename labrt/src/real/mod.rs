@@ -28,6 +28,7 @@ use crate::outcome::seconds;
 use crate::rand::Rng;
 use crate::sim::{Config, Failure, FailureKind, Outcome, Summary, TaskInfo};
 use crate::task::{self, Unwinding};
+use crate::thread::Thread;
 
 use node::Node;
 
@@ -60,6 +61,7 @@ struct Context {
     run: Arc<Run>,
     serial: u64,
     name: Option<Arc<str>>,
+    handle: Option<Thread>,
     spawned_at: &'static Location<'static>,
     /// The node that the task was spawned on, followed by any nodes that it has entered with `Node::run`, innermost
     /// last.
@@ -169,8 +171,8 @@ pub(crate) fn with_locals<R>(f: impl FnOnce(&mut Locals) -> R) -> R {
     with(|context| f(&mut context.run.locals.lock()))
 }
 
-pub(crate) fn task_name() -> Option<Arc<str>> {
-    with(|context| context.name.clone())
+pub(crate) fn with_handle<R>(f: impl FnOnce(&mut Option<Thread>, &Option<Arc<str>>) -> R) -> R {
+    with(|context| f(&mut context.handle, &context.name))
 }
 
 pub(crate) fn current_node() -> NodeId {
@@ -301,8 +303,17 @@ fn start(
     let serial = run.spawned.fetch_add(1, Relaxed);
     let (home, stack_size) = (task.home.clone(), run.config.stack_size);
     let (nodes, live) = (vec![home.clone()], Some(task));
-    let context =
-        Context { run, serial, name, spawned_at, nodes, owned: 1, last_panic: None, live };
+    let context = Context {
+        run,
+        serial,
+        name,
+        handle: None,
+        spawned_at,
+        nodes,
+        owned: 1,
+        last_panic: None,
+        live,
+    };
     context.start(stack_size, move || {
         home.wait_while_paused();
         task::run(job, if home.is_alive() { Signal::Run } else { Signal::Kill });

@@ -20,6 +20,7 @@ pub(super) fn start(
 ) -> Receiver<Never> {
     let (ended, wait) = crossbeam_channel::bounded(0);
     let context = Context {
+        handle: None,
         run: run.clone(),
         serial: u64::MAX,
         name: Some("events".into()),

@@ -116,12 +116,14 @@ impl<'scope> Scope<'scope, '_> {
         stall::may_stall();
         let open = self.open.upgrade().expect("the caller keeps the scope open");
         let (send, end) = oneshot::channel();
-        let handle = JoinHandle { end, thread: Thread { name: name.clone() } };
+        let thread = Thread::new(name.clone());
+        let handle = JoinHandle { end, thread: thread.clone() };
         self.unfinished.fetch_add(1, SeqCst);
         let body = Guarded::of_task(move || {
             if let Lineage::Real(lineage) = &self.lineage {
                 lineage.inherit();
             }
+            thread.adopt();
             send.send(super::before_end(f()));
             self.unfinished.fetch_sub(1, SeqCst);
         });

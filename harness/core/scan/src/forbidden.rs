@@ -75,7 +75,7 @@ pub(crate) const FORBIDDEN: [(&str, &str); 11] = [
         "std::thread::Builder std::thread::JoinHandle std::thread::LocalKey std::thread::Scope std::thread::park
          std::thread::park_timeout std::thread::park_timeout_ms std::thread::scope std::thread::sleep
          std::thread::sleep_ms std::thread::sleep_until std::thread::spawn std::thread::yield_now",
-        "Use `labrt::thread`, which provides simulated `spawn`, `scope` and `sleep`.",
+        "Use `labrt::thread`, which provides simulated `spawn`, `scope`, `sleep` and `park`.",
     ),
     (
         "std::fs:: std::env::current_dir std::env::current_exe std::env::home_dir std::env::set_current_dir

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use super::channel::{Receiver, Sender, bounded, select, tick, unbounded};
+#[allow(unused_imports, clippy::wildcard_imports, reason = "only labrt has extension traits")]
+use super::ext::*;
 use super::sync::{Condvar, Mutex};
 use super::thread::{self, JoinHandle};
 use crate::{LONG, MS};
@@ -111,6 +113,27 @@ programs! {
             });
         }
         thread::sleep(MS);
+    }
+
+    fn a_parked_thread_is_unparked_and_knows_its_id() {
+        let stop = Arc::new(AtomicBool::new(false));
+        let own = Arc::clone(&stop);
+        let worker = thread::spawn(move || {
+            thread::park_timeout(MS);
+            while !own.load(SeqCst) {
+                thread::park();
+            }
+            thread::current().id()
+        });
+        let id = worker.thread().id();
+        assert_ne!(id, thread::current().id());
+        thread::sleep(MS);
+        stop.store(true, SeqCst);
+        worker.thread().unpark();
+        assert_eq!(worker.join().unwrap(), id);
+
+        thread::current().unpark();
+        thread::park();
     }
 
     fn a_flag_stops_a_thread() {
