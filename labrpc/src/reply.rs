@@ -2,13 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
+use labrt::dying::{Heir, name_heir};
 use labrt::event;
 
 use crate::{
     Decision, MessageKind, NetEventKind,
     calls::{Answer, Phase},
-    delivery::{Message, report_aborted},
+    delivery::{Message, Shared, report_aborted},
     fate::Fate,
+    order::Turn,
     service::Handler,
     state::Server,
 };
@@ -24,6 +26,10 @@ impl Execution {
     /// Runs the handler, in a task of the server's node.
     pub(crate) fn run(mut self, handle: &Handler) {
         let Some(message) = &mut self.message else { return };
+        match &message.turn {
+            Some(turn) => name_heir(Arc::<Turn>::downgrade(turn)),
+            None => name_heir(Arc::<Shared>::downgrade(&message.network)),
+        }
         let with_content = message.network.watch.shows_contents();
         let result = handle(&message.body.bytes, with_content).map(|reply| {
             message.body = reply;
@@ -44,6 +50,17 @@ impl Drop for Execution {
         if let Some(message) = self.message.take() {
             message.cut_off();
         }
+    }
+}
+
+/// Aborts the calls of dead servers, since an abandoned handler never drops its [`Execution`].
+impl Heir for Shared {
+    fn release(self: Arc<Self>) {
+        let mut state = self.state.lock();
+        let dead = state.dead_servers();
+        let aborted = state.calls.abort(|route| dead.contains(&route.to));
+        drop(state);
+        report_aborted(&self, aborted);
     }
 }
 

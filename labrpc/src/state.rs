@@ -245,6 +245,12 @@ impl State {
         self.servers[id.0].0.as_ref()
     }
 
+    pub(crate) fn dead_servers(&self) -> Vec<ServerId> {
+        let is_dead =
+            |&id: &ServerId| self.server(id).is_some_and(|server| !server.node.is_alive());
+        (0..self.servers.len()).map(ServerId).filter(is_dead).collect()
+    }
+
     /// Release all locks before dropping the previous server. Its handlers may own values with arbitrary destructors.
     #[must_use]
     pub(crate) fn replace_server(

@@ -114,7 +114,7 @@ pub(crate) fn describe(info: &PanicHookInfo<'_>) -> Panic {
     let backtrace = needs_backtrace.then(|| Arc::new(Backtrace::force_capture()));
     let is_in_a_library = place.as_deref().is_some_and(|place| !is_in_workspace(place));
     let caller = backtrace.as_deref().filter(|_| is_in_a_library).and_then(caller);
-    Panic { message, place, caller, backtrace }
+    Panic { message, place, caller, backtrace, ..Panic::default() }
 }
 
 /// Returns the `file:line` of a backtrace's innermost workspace frame, or only its file if the line was optimized out.

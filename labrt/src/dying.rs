@@ -13,10 +13,12 @@
 use std::any::Any;
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
+use std::sync::Weak;
 use std::{mem, thread};
 
 use crate::backend::{self, Signal, panics};
 use crate::guard::IN_SOLUTION;
+use crate::hook::Panic;
 use crate::kernel::{self, Kernel, MAIN_NODE, NodeId, State};
 use crate::mode::{Mode, ask, mode};
 use crate::node::{Killed, Node};
@@ -64,6 +66,31 @@ pub fn run_owned<T: 'static>(node: &Node, f: impl FnOnce() -> T + 'static) -> Re
     node.run(|| catch(f).unwrap_or_else(|payload| resume(payload)))
 }
 
+/// Something that live tasks wait for, and that a destructor would release when the task ends.
+pub trait Heir: Send + Sync {
+    /// Does that destructor's work.
+    fn release(self: std::sync::Arc<Self>);
+}
+
+/// Arranges for `heir` to be released if the running task is abandoned. A task has at most one heir.
+pub fn name_heir(heir: Weak<dyn Heir>) {
+    if mode() == Mode::Real {
+        return real::name_heir(heir);
+    }
+    kernel::with(|kernel| kernel.current_mut().map(|task| task.heir = Some(heir)));
+}
+
+pub(crate) fn release(heir: Option<Weak<dyn Heir>>) {
+    if let Some(heir) = heir.and_then(|heir| heir.upgrade()) {
+        heir.release();
+    }
+}
+
+/// Returns `true` if the running task has caught the unwind of its kill. A panic is then only a consequence of the kill.
+pub(crate) fn has_caught_kill() -> bool {
+    ask(real::has_unwound, |kernel| kernel.current_mut().is_some_and(|task| task.swallowed > 0))
+}
+
 /// Returns the dead node on whose account a value is being dropped, if the value's `owner` or the caller is dead.
 pub(crate) fn crashed(owner: Option<NodeId>) -> Option<NodeId> {
     let simulated = || kernel::try_with_unborrowed(|kernel| kernel.dead_node(owner)).flatten();
@@ -85,14 +112,29 @@ fn discard_boxed(crashed: NodeId, value: Box<dyn Any>) {
     // With the caller's own unwinds out of the way, a destructor that has to wait can unwind, which leaks nothing.
     let unwinds = panics::take();
     let outer = DISCARDING.replace(Some(crashed));
+    let earlier = recorded_panics();
     let result = catch(|| drop(value));
     DISCARDING.set(outer);
     panics::restore(unwinds);
     if let Err(payload) = result
         && !is_failing
     {
-        task::fail_unless_killed(payload);
+        // If one destructor panics and the next is abandoned, the panic's own payload never arrives.
+        let is_lost = payload.is::<Unwinding>() && recorded_panics() > earlier;
+        if is_lost { fail_unfinished() } else { task::fail_unless_killed(payload) }
     }
+}
+
+fn recorded_panics() -> usize {
+    ask(real::recorded_panics, |kernel| kernel.panics.len())
+}
+
+/// Fails the run with the running task's panic, whose unwind will never finish.
+pub(crate) fn fail_unfinished() {
+    ask(
+        || real::fail_with_panic(Box::new("a task panicked")),
+        |kernel| kernel.fail_with_panic(None),
+    );
 }
 
 /// Explains why the calling destructor runs, if it is dying or a check has failed.
@@ -190,6 +232,14 @@ pub(crate) fn await_other_victims() -> bool {
     may_retry
 }
 
+/// Like [`await_other_victims`], but only for a killed task that cannot be abandoned.
+pub(crate) fn visitor_waits() -> bool {
+    mode() == Mode::Simulated
+        && DISCARDING.get().is_none()
+        && !can_abandon()
+        && await_other_victims()
+}
+
 /// Calls `switch`, which suspends a task in the middle of an unwind.
 ///
 /// A live task's destructors may wait, because its panic might yet be caught. But the panic must not get lost: if the
@@ -208,7 +258,10 @@ pub(crate) fn switch_while_unwinding(switch: fn() -> Signal) -> Signal {
     panics::restore(unwinds);
     let _replaced = kernel::with(|kernel| {
         kernel.panics = recorded;
-        let is_lost = !is_settled && kernel.is_killed() && kernel.fatal_panic.is_none();
+        let began = kernel.panics.last().map(|(panic, _)| panic.step);
+        let is_first = |(other, _): &(Panic, _)| began.is_some_and(|began| began < other.step);
+        let is_lost =
+            !is_settled && kernel.is_killed() && kernel.fatal_panic.as_ref().is_none_or(is_first);
         is_lost.then(|| {
             let later = kernel.failure.take();
             kernel.fail_with_panic(None);

@@ -33,6 +33,9 @@ pub struct Panic {
     /// The backtrace, whose symbols are resolved only if needed. This is `None` for a panic raised by a failed harness
     /// check.
     pub backtrace: Option<Arc<Backtrace>>,
+    /// The virtual time and the step at which a simulated task panicked. Its destructors may finish much later.
+    pub(crate) at: Duration,
+    pub(crate) step: u64,
 }
 
 impl Panic {
@@ -175,7 +178,8 @@ fn note(panic: Panic) -> Option<String> {
     // `None`.
     kernel::try_with_unborrowed(|kernel| {
         let task = kernel.current.map(|slot| kernel.task_info(slot));
-        kernel.panics.push((panic.clone(), task.clone()));
+        let (at, step) = (Duration::from_nanos(kernel.now), kernel.switches);
+        kernel.panics.push((Panic { at, step, ..panic.clone() }, task.clone()));
         if let Some(place) = kernel.current.and_then(|slot| kernel.just_woken_at(slot)) {
             let place = file_line(place);
             kernel.warnings.insert(format!(
@@ -183,7 +187,7 @@ fn note(panic: Panic) -> Option<String> {
                  is not in a loop, the condition may not hold"
             ));
         }
-        let now = seconds(Duration::from_nanos(kernel.now));
+        let now = seconds(at);
         task.map(|task| format!("[{now}] {task} panicked: {panic}"))
     })
     .flatten()

@@ -77,13 +77,16 @@
 //!   locks are released without poisoning. If the task catches the unwind, it unwinds again at its next labrt call.
 //! - A real crash runs no destructors, so these ones never notice the kill: the node's other tasks appear frozen. Sends
 //!   succeed, but a destructor that would have to wait, as in a `join`, `recv` or `sleep`, is *abandoned*: it never
-//!   continues, and what its task still owns on that node is leaked. The same holds at the end of a run.
-//!   A live task that is inside [`Node::run`](node::Node::run) is not abandoned. Its waits fail instead.
+//!   continues, and what its task still owns is leaked, including lock guards and channel ends. Joining the task still
+//!   returns [`Killed`](node::Killed). The same holds at the end of a run.
+//! - A live task that is inside [`Node::run`](node::Node::run) is not abandoned, since it may have lent out its data. The
+//!   waits of its destructors fail instead. To avoid that, use [`Node::spawn`](node::Node::spawn) and join the task.
 //! - A destructor can still find its own data half updated. Skip its assertions if [`thread::panicking`], since a panic
 //!   during an unwind aborts the process.
 //! - Restarting a node creates a new *incarnation* with the same name. The new incarnation shares nothing with the
 //!   old one, except what the harness hands to it, such as a disk.
-//! - A panic fails the whole run, unless it is caught before its task ends or is killed. A kill does not count as a panic, and prints no message.
+//! - A panic fails the whole run, unless it is caught before its task ends or is killed. A kill does not count as a
+//!   panic, and neither does a panic of a task that has caught its kill.
 
 #![expect(clippy::inline_always, reason = "only in every step or operation, where it was measured")]
 

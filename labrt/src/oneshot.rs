@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::debugger;
-use crate::dying;
+use crate::dying::{self, Heir};
 use crate::kernel::{self, TaskRef};
 use crate::mode::{Mode, mode};
 use crate::node::LiveTask;
@@ -17,9 +17,10 @@ use crate::task::{Unwinding, Woken, or_unwind, try_park};
 
 /// Creates a channel for a single value.
 pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
-    let slot = Arc::new(Mutex::new(Slot { value: None, is_closed: false, waiter: None }));
     let (end, ended) = (mode() == Mode::Real).then(|| crossbeam_channel::bounded(0)).unzip();
-    (Sender { slot: Some(slot.clone()), _end: end }, Receiver { slot, ended })
+    let slot =
+        Arc::new(Mutex::new(Slot { value: None, is_closed: false, waiter: None, _end: end }));
+    (Sender { slot: Some(slot.clone()) }, Receiver { slot, ended })
 }
 
 /// The sending side of the channel. If it is dropped without sending, the receiver gets `None`.
@@ -27,9 +28,6 @@ pub fn channel<T: Send>() -> (Sender<T>, Receiver<T>) {
 pub struct Sender<T> {
     /// The state shared with the receiver, or `None` once the value has been sent.
     slot: Option<Arc<Mutex<Slot<T>>>>,
-    /// The sending end of a crossbeam channel, or `None` in a simulation. On real threads, the receiver blocks on that
-    /// channel. This field is dropped after `slot` is closed. The drop disconnects the channel and wakes the receiver.
-    _end: Option<crossbeam_channel::Sender<Never>>,
 }
 
 /// The receiving side of the channel.
@@ -45,6 +43,31 @@ struct Slot<T> {
     /// `true` once the value has been sent or the sender has been dropped.
     is_closed: bool,
     waiter: Option<TaskRef>,
+    /// On real threads, the receiver blocks on this channel until it is disconnected. `None` in a simulation.
+    _end: Option<crossbeam_channel::Sender<Never>>,
+}
+
+/// Stores the value, if there is one, and wakes the waiting task.
+#[inline]
+fn close<T>(slot: &Mutex<Slot<T>>, value: Option<T>) {
+    let closed = Slot { value, is_closed: true, waiter: None, _end: None };
+    let open = mem::replace(&mut *slot.lock(), closed);
+    if let Some(waiter) = open.waiter {
+        kernel::try_with(|kernel| kernel.wake(waiter, false));
+    }
+}
+
+impl<T: Send> Heir for Mutex<Slot<T>> {
+    fn release(self: Arc<Self>) {
+        close(&self, None);
+    }
+}
+
+impl<T: Send + 'static> Sender<T> {
+    /// Makes the receiver get `None` if the running task is abandoned.
+    pub(crate) fn close_if_abandoned(&self) {
+        self.slot.iter().for_each(|slot| dying::name_heir(Arc::<Mutex<_>>::downgrade(slot)));
+    }
 }
 
 impl<T> Sender<T> {
@@ -54,13 +77,10 @@ impl<T> Sender<T> {
         self.close(Some(value));
     }
 
-    /// Stores the value, if there is one, and wakes the waiting task.
     #[inline]
     fn close(&mut self, value: Option<T>) {
-        let Some(slot) = self.slot.take() else { return };
-        let open = mem::replace(&mut *slot.lock(), Slot { value, is_closed: true, waiter: None });
-        if let Some(waiter) = open.waiter {
-            kernel::try_with(|kernel| kernel.wake(waiter, false));
+        if let Some(slot) = self.slot.take() {
+            close(&slot, value);
         }
     }
 }
@@ -75,6 +95,10 @@ impl<T> Receiver<T> {
     /// Returns `true` if the value has been sent, or the sender has been dropped.
     pub(crate) fn is_closed(&self) -> bool {
         self.slot.lock().is_closed
+    }
+
+    pub(crate) fn has_value(&self) -> bool {
+        self.slot.lock().value.is_some()
     }
 
     /// Blocks a task of the real engine, even a killed one, for at most `timeout`. Returns `true` if the channel is closed.

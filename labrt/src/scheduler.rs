@@ -79,7 +79,7 @@ impl Scheduler {
         if step != Step::Suspended {
             match self.tasks[slot as usize].take() {
                 Some(fiber) if step == Step::Finished => self.fibers.recycle(fiber),
-                Some(fiber) => fiber.leak(),
+                Some(fiber) => abandon(fiber, slot),
                 None => {}
             }
             kernel::with(|kernel| kernel.remove_task(slot));
@@ -195,6 +195,15 @@ impl Scheduler {
         // node through `Node::run`, unwound out of that call, and continued normally.
         self.step(slot, signal) == Step::Suspended && is_stuck(slot)
     }
+}
+
+#[cold]
+fn abandon(fiber: Fiber, slot: u32) {
+    fiber.leak();
+    dying::release(kernel::with(|kernel| {
+        kernel.abandoned = Some(kernel.task_info(slot));
+        kernel.task_mut(slot).heir.take()
+    }));
 }
 
 fn is_stuck(slot: u32) -> bool {

@@ -50,7 +50,9 @@ pub(crate) fn run(job: Job, signal: Signal) {
     let ended = panic::catch_unwind(AssertUnwindSafe(body));
     IN_SOLUTION.set(None);
     crate::thread::release_handle();
-    if let Err(payload) = ended {
+    if let Err(payload) = ended
+        && !dying::has_caught_kill()
+    {
         fail_unless_killed(payload);
     }
 }
@@ -95,11 +97,14 @@ pub(crate) fn spawn_detached(
 
 /// Unwinds the running task after it has caused the run to fail. Returns normally if the task is already unwinding.
 pub(crate) fn end_this_task() {
-    let in_task =
-        kernel::with(|kernel| kernel.current_mut().map(|task| task.unwind_to = Some(0)).is_some());
-    if in_task && !dying::is_unwinding() {
+    if mark_killed() && !dying::is_unwinding() {
         or_unwind(check_killed());
     }
+}
+
+/// Makes the running task count as killed. Returns `false` in an event.
+pub(crate) fn mark_killed() -> bool {
+    kernel::with(|kernel| kernel.current_mut().map(|task| task.unwind_to = Some(0)).is_some())
 }
 
 /// Ends a task that has made too many calls without waiting. That fails the run, unless the task is dying: a destructor
@@ -318,7 +323,7 @@ fn visit(node: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed> {
     });
     match result {
         Ok(()) if !unwound => Ok(()),
-        Err(payload) if !unwound || !payload.is::<Unwinding>() => dying::resume(payload),
+        Err(payload) if !unwound => dying::resume(payload),
         _ => {
             assert!(depth > 0, "the home of a task is not a visit");
             yield_now(); // let the task that killed the node continue first

@@ -117,6 +117,7 @@ where
     // If the new task ends early or never starts, `send` is dropped. Dropping it wakes any task that waits in `join`.
     let body = Guarded::of_task(move || {
         thread.adopt();
+        send.close_if_abandoned();
         send.send(before_end(f()));
     });
     task::spawn_detached(node, name, at, Box::new(move || body.run_task()));
@@ -162,7 +163,7 @@ impl<T> JoinHandle<T> {
     /// Returns `true` if the task has finished.
     #[track_caller]
     pub fn is_finished(&self) -> bool {
-        stall::after(self.end.is_closed())
+        stall::after(self.end.is_closed() && (self.end.has_value() || !dying::must_stop()))
     }
 
     /// Returns a handle to the task.

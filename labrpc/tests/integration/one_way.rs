@@ -96,3 +96,28 @@ fn a_programs_own_method_send_is_not_hidden() {
     assert_eq!(arrivals(|end, note| end.send(note)), 100);
     assert!((30..70).contains(&arrivals(ClientEnd::send::<Note>)));
 }
+
+#[test]
+fn an_abandoned_handler_blocks_neither_its_caller_nor_its_link() {
+    struct Waits;
+    impl Drop for Waits {
+        fn drop(&mut self) {
+            sleep(Duration::from_secs(1));
+        }
+    }
+    let run = sim::run(Config::with_seed(1), || {
+        let network = Network::new();
+        network.keep_order(true);
+        let end = network.client_end(&Node::current(), "S0");
+        for is_one_way in [true, false] {
+            let (server, service) = (Node::new("S0"), Service::new());
+            let own = server.clone();
+            network.serve(&server, service.on(move |Note(_)| (Waits, own.kill()).1));
+            if is_one_way {
+                end.send(&Note(0));
+            }
+            assert!(end.call(&Note(1)).is_err());
+        }
+    });
+    run.result.unwrap();
+}

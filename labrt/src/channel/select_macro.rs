@@ -44,7 +44,7 @@ macro_rules! select_biased {
 #[macro_export]
 macro_rules! __select_parse {
     ($new:tt $arms:tt $default:tt $(,)*) => {
-        $crate::__select_bind!($new [] [] $default $arms)
+        $crate::__select_bind!($new $default $arms)
     };
     ($new:tt $arms:tt $default:tt , $($rest:tt)*) => {
         $crate::__select_parse!($new $arms $default $($rest)*)
@@ -70,10 +70,10 @@ macro_rules! __select_parse {
 #[macro_export]
 macro_rules! __select_arm {
     ($new:tt [$($arms:tt)*] $default:tt (recv($from:expr $(,)?) $result:pat) $body:tt $($rest:tt)*) => {
-        $crate::__select_parse!($new [$($arms)* (Receiver ($from) recv () ($result) $body)] $default $($rest)*)
+        $crate::__select_parse!($new [$($arms)* (Receiver ($from) index end recv () ($result) $body)] $default $($rest)*)
     };
     ($new:tt [$($arms:tt)*] $default:tt (send($to:expr, $value:expr $(,)?) $result:pat) $body:tt $($rest:tt)*) => {
-        $crate::__select_parse!($new [$($arms)* (Sender ($to) send ($value) ($result) $body)] $default $($rest)*)
+        $crate::__select_parse!($new [$($arms)* (Sender ($to) index end send ($value) ($result) $body)] $default $($rest)*)
     };
     ($new:tt $arms:tt () (default($($timeout:expr $(,)?)?)) $body:tt $($rest:tt)*) => {
         $crate::__select_parse!($new $arms ($body $($timeout)?) $($rest)*)
@@ -90,14 +90,11 @@ macro_rules! __select_arm {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __select_bind {
-    ($new:tt [$($ends:tt)*] [$($bound:tt)*] $default:tt [($side:ident ($channel:expr) $($arm:tt)*) $($arms:tt)*]) => {
-        match &$channel { end => {
-            let end = $crate::channel::$side::clone(end);
-            $crate::__select_bind!($new [$($ends)* end,] [$($bound)* (index end $($arm)*)] $default [$($arms)*])
+    ($new:tt $default:tt [$(($side:ident ($channel:expr) $index:ident $end:ident $($arm:tt)*))*]) => {
+        match ($(&$channel,)*) { ($($end,)*) => {
+            $(let $end = $crate::channel::$side::clone($end);)*
+            $crate::__select_run!($new ($($end,)*) $default $(($index $end $($arm)*))*)
         }}
-    };
-    ($new:tt [$($ends:tt)*] [$($bound:tt)*] $default:tt []) => {
-        $crate::__select_run!($new ($($ends)*) $default $($bound)*)
     };
 }
 

@@ -1,5 +1,6 @@
 //! The sending end of a channel. `Sender` provides one API for queues, rendezvous channels and real channels.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use super::waiter::Side;
 use super::{SendError, SendTimeoutError, TrySendError};
 use crate::debugger;
 use crate::dying;
+use crate::mode::{Mode, mode};
 use crate::stall;
 use crate::task::{self, Woken, park};
 use crate::time::Instant;
@@ -152,10 +154,21 @@ impl<T> Sender<T> {
     }
 }
 
+thread_local! {
+    /// Stops a destructor that sends until it gets an error. In a simulation, the limit on calls does that.
+    static HIDDEN_FAILURES: Cell<u32> = const { Cell::new(0) };
+}
+
 /// Hides a failed send from a [dying](crate::dying) destructor. To it, the receiver is frozen and has yet to react.
 #[inline]
 pub(super) fn unless_dying<E>(sent: Result<(), E>) -> Result<(), E> {
-    if sent.is_err() && (dying::is_dying() || task::is_killed()) { Ok(()) } else { sent }
+    if sent.is_ok() || !dying::is_dying() && !task::is_killed() {
+        return sent;
+    }
+    if mode() == Mode::Real && HIDDEN_FAILURES.replace(HIDDEN_FAILURES.get() + 1) > 1000 {
+        dying::stop();
+    }
+    Ok(())
 }
 
 impl<T> Clone for Sender<T> {

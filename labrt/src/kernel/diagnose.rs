@@ -71,6 +71,13 @@ impl Kernel {
         };
         let tasks = self.live_tasks().into_iter().map(live).collect();
         let is_first = self.failure.is_none();
+        // The servers of a lab share no locks or channels.
+        if let Some(task) = self.abandoned.take().filter(|_| is_first && self.solution.is_empty()) {
+            self.warnings.insert(format!(
+                "a destructor of {task} had to wait after a crash, so that task never dropped its \
+                 lock guards and channel ends"
+            ));
+        }
         self.fail(kind, message);
         if let Some(failure) = self.failure.as_mut().filter(|_| is_first) {
             failure.tasks = tasks;
@@ -335,7 +342,9 @@ impl Kernel {
     /// itself waiting for `what` at line `at`.
     fn note_blocked_by(&mut self, holder: u32, what: &str, at: &Location<'_>) {
         let holder_since = self.task(holder).wait.since;
-        let blocked = self.held_by(holder).find_map(|held| {
+        // The tester may hold a lock of its own while it calls a solution that waits.
+        let is_own = |held: &&super::Held| !crate::place::is_in(held.taken_at, "harness/");
+        let blocked = self.held_by(holder).filter(is_own).find_map(|held| {
             let wait = &self.task(self.first_waiter(held.lock)?).wait;
             let waited = Duration::from_nanos(self.now - wait.since.max(holder_since));
             (waited >= LONG_WAIT).then_some((held.taken_at, wait.location?, waited))

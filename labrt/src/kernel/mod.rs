@@ -216,6 +216,8 @@ pub(crate) struct Kernel {
     /// The panic that failed the run, and the task that raised it. If a destructor later aborts the process during
     /// teardown, the abort message reports this panic.
     pub(crate) fatal_panic: Option<(Panic, Option<TaskInfo>)>,
+    /// The latest task that was abandoned.
+    pub(crate) abandoned: Option<TaskInfo>,
     /// Where the harness wants a copy of the fatal panic.
     pub(crate) panic_slot: Arc<OnceLock<Panic>>,
     /// The nodes and scopes that the running task or event has asked to kill.
@@ -267,6 +269,7 @@ impl Kernel {
             panics: Vec::new(),
             raised: None,
             fatal_panic: None,
+            abandoned: None,
             panic_slot: Arc::default(),
             kill_requests: Vec::new(),
             warnings: BTreeSet::new(),
@@ -527,15 +530,13 @@ impl Kernel {
         let fatal = self.panics.iter().rfind(|(panic, _)| is_fatal(panic));
         self.fatal_panic = fatal.or(self.panics.last()).cloned();
         let (message, place, task) = match self.fatal_panic.clone() {
-            Some((panic, task)) => {
-                let _ = self.panic_slot.set(panic.clone());
-                (panic.message_with_caller(), panic.place, task)
-            }
+            Some((panic, task)) => (panic.message_with_caller(), panic.place, task),
             None => (said.unwrap_or_else(|| "a task panicked".to_owned()), None, None),
         };
         self.fail(FailureKind::Panic, message);
         if let Some(failure) = &mut self.failure {
             failure.task = task.or(failure.task.take());
+            failure.at = self.fatal_panic.as_ref().map_or(failure.at, |(panic, _)| panic.at);
             failure.place = place;
             failure.payload = payload;
         }
@@ -557,6 +558,9 @@ impl Kernel {
     }
 
     pub(crate) fn into_report(self) -> Summary {
+        if let Some((panic, _)) = self.fatal_panic {
+            let _ = self.panic_slot.set(panic);
+        }
         Summary {
             virtual_time: Duration::from_nanos(self.now),
             switches: self.switches,

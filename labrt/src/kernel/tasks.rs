@@ -2,13 +2,13 @@
 
 use std::mem;
 use std::panic::Location;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::nodes::{MAIN_NODE, NodeId};
 use super::waits::Key;
 use super::{Kernel, Runnable};
 use crate::backend::Job;
-use crate::dying::Frame;
+use crate::dying::{Frame, Heir};
 use crate::sim::TaskInfo;
 use crate::thread::Thread;
 
@@ -57,6 +57,7 @@ pub(crate) struct Task {
     pub(crate) job: Option<Job>,
     pub(crate) name: Option<Arc<str>>,
     pub(crate) handle: Option<Thread>,
+    pub(crate) heir: Option<Weak<dyn Heir>>,
     pub(crate) spawned_at: &'static Location<'static>,
     /// The node that the task was spawned on, followed by the nodes that it has entered with `Node::run`, innermost
     /// last. A scoped task starts with all the nodes of its owner.
@@ -101,6 +102,7 @@ impl Task {
             job: None,
             name: None,
             handle: None,
+            heir: None,
             spawned_at,
             nodes: Vec::new(),
             owned: 1,
@@ -190,7 +192,7 @@ impl Kernel {
         task.state = State::Free;
         task.epoch = task.epoch.wrapping_add(1);
         (task.wait.what, task.wait.location, task.released) = ("", None, None);
-        (task.unwind_to, task.swallowed, task.handle) = (None, 0, None);
+        (task.unwind_to, task.swallowed, task.handle, task.heir) = (None, 0, None, None);
         if self.holds_a_lock(slot) {
             self.forget_locks(slot, 0);
         }

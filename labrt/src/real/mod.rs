@@ -10,7 +10,7 @@ use std::any::Any;
 use std::cell::RefCell;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed, Ordering::SeqCst};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ use crossbeam_channel::Sender;
 use parking_lot::Mutex;
 
 use crate::backend::{Job, Signal};
-use crate::dying::{self, Frame};
+use crate::dying::{self, Frame, Heir};
 use crate::hook::Panic;
 use crate::kernel::{self, MAIN_NODE, NodeId, to_nanos};
 use crate::local::Locals;
@@ -62,6 +62,9 @@ struct Context {
     serial: u64,
     name: Option<Arc<str>>,
     handle: Option<Thread>,
+    heir: Option<Weak<dyn Heir>>,
+    /// Set once a kill has unwound the task, unless the task has survived that by leaving a node.
+    has_unwound: bool,
     spawned_at: &'static Location<'static>,
     /// The node that the task was spawned on, followed by any nodes that it has entered with `Node::run`, innermost
     /// last.
@@ -175,6 +178,18 @@ pub(crate) fn with_handle<R>(f: impl FnOnce(&mut Option<Thread>, &Option<Arc<str
     with(|context| f(&mut context.handle, &context.name))
 }
 
+pub(crate) fn name_heir(heir: Weak<dyn Heir>) {
+    with(|context| context.heir = Some(heir));
+}
+
+pub(crate) fn has_unwound() -> bool {
+    with(|context| context.has_unwound)
+}
+
+pub(crate) fn recorded_panics() -> usize {
+    with(|context| context.last_panic.iter().len())
+}
+
 pub(crate) fn current_node() -> NodeId {
     with(|context| context.node().id)
 }
@@ -187,9 +202,12 @@ pub(crate) fn dead_node(owner: Option<NodeId>) -> Option<NodeId> {
     })
 }
 
-/// Returns `true` if a kill ends this task, or its innermost [`Frame`].
+/// Returns `true` if a kill ends this task, or its innermost [`Frame`]. A cancelled scope does not count, because its
+/// owner could not tell an abandoned task from a slow one.
 pub(crate) fn can_abandon() -> bool {
-    with(|context| context.nodes[..context.owned].iter().any(|node| !node.is_alive()))
+    with(|context| {
+        context.nodes[..context.owned].iter().any(|node| !context.run.node(node.id).is_alive())
+    })
 }
 
 pub(crate) fn enter_frame() -> Frame {
@@ -253,7 +271,8 @@ pub(crate) fn visit(id: NodeId, f: Box<dyn FnOnce() + '_>) -> Result<(), Killed>
     node.leave();
     match result {
         Ok(()) => Ok(()),
-        Err(payload) if payload.is::<Unwinding>() && !node.is_alive() => {
+        Err(payload) if (payload.is::<Unwinding>() || has_unwound()) && !node.is_alive() => {
+            with(|context| context.has_unwound = false);
             checkpoint(); // unwinds further if a node that the task entered earlier is dead too
             Err(Killed)
         }
@@ -267,7 +286,7 @@ pub(crate) struct Lineage(Vec<Arc<Node>>, usize);
 
 impl Lineage {
     pub(crate) fn of_new_scope() -> Self {
-        let scope = Node::new(0, current_node(), "scope".into(), 0);
+        let scope = Node::new(0, MAIN_NODE, "scope".into(), 0);
         with(|context| Lineage([&[scope], &context.nodes[..]].concat(), context.owned + 1))
     }
 
@@ -308,6 +327,8 @@ fn start(
         serial,
         name,
         handle: None,
+        heir: None,
+        has_unwound: false,
         spawned_at,
         nodes,
         owned: 1,
@@ -322,9 +343,10 @@ fn start(
 
 /// Ends this task without unwinding it. Its thread blocks forever.
 pub(crate) fn abandon_thread() -> ! {
-    if with(|context| context.last_panic.is_some()) {
-        fail_with_panic(Box::new(()));
+    if recorded_panics() > 0 {
+        dying::fail_unfinished();
     }
+    dying::release(with(|context| context.heir.take()));
     drop(with(|context| context.live.take()));
     loop {
         thread::park();

@@ -21,6 +21,8 @@ pub(super) fn start(
     let (ended, wait) = crossbeam_channel::bounded(0);
     let context = Context {
         handle: None,
+        heir: None,
+        has_unwound: false,
         run: run.clone(),
         serial: u64::MAX,
         name: Some("events".into()),

@@ -26,6 +26,7 @@ pub(crate) fn checkpoint() {
     let (killed, paused) = with(|context| {
         context.last_panic = None; // it was caught
         let killed = context.nodes.iter().any(|node| !node.is_alive());
+        context.has_unwound |= killed;
         let node = context.node();
         (killed, node.is_paused().then(|| node.clone()))
     });
@@ -74,6 +75,9 @@ pub(crate) fn select<'s>(
         None => Some(chosen),
         Some(kill) => {
             let _disconnected = chosen.recv(&kills[kill]);
+            if thread::panicking() {
+                dying::fail_unfinished();
+            }
             checkpoint(); // unwinds, because the task has been killed
             None
         }

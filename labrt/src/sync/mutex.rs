@@ -149,6 +149,10 @@ impl<T: ?Sized> MutexGuard<'_, T> {
         }
         if dying::is_dying() || task::is_killed() || mode() == Mode::Observing {
             self.inner = self.lock.inner.try_lock();
+            // A task that only visits the dead node must survive, so it lets the lock's holder unwind first.
+            while self.inner.is_none() && dying::visitor_waits() {
+                self.inner = self.lock.inner.try_lock();
+            }
         } else {
             self.relock();
         }

@@ -6,6 +6,7 @@
 //! An unwinding owner must not wait for long, so its tasks unwind too. They inherit all the nodes that the owner is on,
 //! so that any kill that reaches the owner also reaches them. If the owner panics, it cancels them.
 
+use std::any::Any;
 use std::marker::PhantomData;
 use std::mem;
 use std::panic::{self, AssertUnwindSafe, Location};
@@ -61,12 +62,14 @@ where
 
     let result = panic::catch_unwind(AssertUnwindSafe(|| f(&scope)));
     drop(open);
-    let ending = Ending { lineage: &scope.lineage, key, closed };
+    let (value, mut panic) =
+        result.map_or_else(|payload| (None, Some(payload)), |v| (Some(v), None));
+    let ending = Ending { lineage: &scope.lineage, key, closed, panic: &mut panic };
     let waited =
-        if result.is_ok() { ending.closed.try_wait_for("its scoped tasks") } else { Ok(None) };
+        if value.is_some() { ending.closed.try_wait_for("its scoped tasks") } else { Ok(None) };
     drop(ending);
 
-    let value = result.unwrap_or_else(|payload| panic::resume_unwind(payload));
+    let value = value.unwrap_or_else(|| panic::resume_unwind(panic.expect("`f` has panicked")));
     task::or_unwind(waited);
     if scope.unfinished.load(SeqCst) > 0 {
         await_kill();
@@ -154,6 +157,8 @@ struct Ending<'a> {
     lineage: &'a Lineage,
     key: Key,
     closed: oneshot::Receiver<()>,
+    /// The owner's panic. It fails the run if the owner can never leave the scope.
+    panic: &'a mut Option<Box<dyn Any + Send>>,
 }
 
 impl Drop for Ending<'_> {
@@ -172,6 +177,10 @@ impl Drop for Ending<'_> {
         }
         while !self.closed.is_closed() {
             if !dying::await_other_victims() {
+                if let Some(payload) = self.panic.take().filter(|_| !task::is_killed()) {
+                    task::fail_unless_killed(payload);
+                    task::mark_killed();
+                }
                 dying::abandon();
             }
         }

@@ -75,6 +75,8 @@ fn a_live_task_that_joins_a_killed_one_gets_an_error() {
     on_both_engines(|| {
         let node = Node::new("S1");
         let (task, errors) = (Mutex::new(Some(node.spawn(|| sleep(LONG)))), Mutex::new(0));
+        let abandoned = node.spawn(|| (waits_when_dropped(WAITS[0]), sleep(LONG)).1);
+        sleep(20 * MS);
         let result = node.run(|| {
             let _joins = OnDrop(|| {
                 let error = task.lock().take().unwrap().join().unwrap_err();
@@ -83,7 +85,25 @@ fn a_live_task_that_joins_a_killed_one_gets_an_error() {
             node.kill();
         });
         assert_eq!((result, errors.into_inner()), (Err(Killed), 1));
+        assert!(abandoned.join().unwrap_err().is::<Killed>());
     });
+}
+
+#[test]
+fn a_visitor_survives_a_guard_that_another_victim_holds() {
+    struct Reads<'a>(MutexGuard<'a, u8>);
+    impl Drop for Reads<'_> {
+        fn drop(&mut self) {
+            assert_eq!(*self.0, 7);
+        }
+    }
+    let outcome = run(Config::default(), || {
+        let (node, lock) = (Node::new("S1"), Arc::new(Mutex::new(7)));
+        let (own_node, own_lock) = (node.clone(), Arc::clone(&lock));
+        node.spawn(move || (sleep(MS), own_lock.lock(), own_node.kill()).2);
+        node.run(|| Condvar::new().wait(&mut Reads(lock.lock()).0))
+    });
+    assert_eq!(outcome.result.unwrap(), Err(Killed));
 }
 
 #[test]
@@ -186,15 +206,39 @@ fn an_assertion_in_a_destructor_names_the_crash() {
 
 #[test]
 fn a_panic_fails_the_run_even_if_its_destructors_never_finish() {
-    for failure in failures(|| {
+    let scenarios: [fn(); 3] = [
+        || {
+            let (send, receive) = unbounded::<()>();
+            thread::spawn(|| {
+                let _fields = (send, waits_when_dropped(WAITS[0]));
+                panic!("the cause");
+            });
+            assert!(receive.recv().is_err());
+            sleep(300 * MS);
+        },
+        || {
+            thread::scope(|tasks| {
+                tasks.spawn(|| (OnDrop(|| _ = never::<()>().recv()), sleep(LONG)).1);
+                sleep(MS);
+                panic!("the cause");
+            });
+        },
+        || labrt::dying::drop_after_test((OnDrop(|| panic!("the cause")), OnDrop(WAITS[0]))),
+    ];
+    for failure in scenarios.into_iter().flat_map(failures) {
+        assert!(failure.message.starts_with("the cause"), "{failure}");
+    }
+    let outcome = run(Config { quiet: true, ..Config::default() }, || {
+        let (send, receive) = unbounded::<()>();
         thread::spawn(|| {
-            let _waits = waits_when_dropped(WAITS[0]);
+            let _fields = (send, waits_when_dropped(WAITS[0]));
             panic!("the cause");
         });
-        sleep(200 * MS);
-    }) {
-        assert_eq!(failure.message, "the cause");
-    }
+        sleep(LONG / 2);
+        receive.recv().expect("a consequence");
+    });
+    let failure = outcome.result.unwrap_err();
+    assert!(failure.at < MS && failure.message == "the cause", "{failure}");
     let outcome = run(Config::default(), || {
         thread::spawn(|| {
             let _waits = waits_when_dropped(WAITS[0]);

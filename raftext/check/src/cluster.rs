@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use labrecord::model::Operation;
 use labrpc::{Conditions, NetEventKind};
 use labrt::channel::Sender;
+use labrt::dying::run_owned;
 use labrt::node::Node;
 use labrt::sync::{Condvar, Mutex};
 use labrt::time::{self, Duration, Instant};
@@ -247,15 +248,15 @@ impl ExtCluster {
     /// Calls `method` on a server. Returns `None` if the server is down or paused, or crashes during the call.
     ///
     /// Fails the run if `method` does not return promptly, unless the scenario has called `relax_deadlines`.
-    pub(crate) fn call<T>(
+    pub(crate) fn call<T: 'static>(
         &self,
         server: ServerId,
         name: &str,
-        method: impl FnOnce(&dyn ExtendedRaft) -> T,
+        method: impl FnOnce(&dyn ExtendedRaft) -> T + 'static,
     ) -> Option<T> {
         let incarnation = self.incarnation(server).filter(|_| !self.is_paused(server))?;
         let began = sim::elapsed();
-        let answer = incarnation.node.run(|| method(&*incarnation.raft)).ok()?;
+        let answer = run_owned(&incarnation.node, move || method(&*incarnation.raft)).ok()?;
         let took = sim::elapsed().saturating_sub(began);
         if took > PROMPT && !self.relaxes_deadlines() {
             Failure::liveness(&format!("{name}() blocked"))

@@ -110,8 +110,9 @@ impl ExtCluster {
             at: sim::elapsed(),
             applied_term: applied_term.unwrap_or_default(),
         });
+        let asked = change.clone();
         let answer =
-            self.call(server, "change_membership", |raft| raft.change_membership(change.clone()))?;
+            self.call(server, "change_membership", |raft| raft.change_membership(asked))?;
         let is_same_term = self.look(server) == Some((term, true));
 
         let mut history = self.history();

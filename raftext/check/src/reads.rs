@@ -45,7 +45,9 @@ impl ExtCluster {
         self.choices().given(step, || format!("a read at {server}"));
         let recorded = self.record_read(server);
         self.measures().count_direct_call();
-        let answer = incarnation.node.run(|| incarnation.raft.read_index()).ok()?.ok();
+        let raft = incarnation.raft.clone();
+        let answer =
+            labrt::dying::run_owned(&incarnation.node, move || raft.read_index()).ok()?.ok();
         let missed = write.filter(|write| answer.is_some_and(|index| index < write.id.index));
         // Ignore the answer if the server crashed during the call. After `kill`, it is allowed to return anything.
         if self.incarnation(server).is_none_or(|now| now.node != incarnation.node) {

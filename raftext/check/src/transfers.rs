@@ -38,7 +38,7 @@ impl ExtCluster {
         self.history().last_transfer_term = newest;
         let at = sim::elapsed();
         let answer =
-            self.call(server, "transfer_leadership", |raft| raft.transfer_leadership(target));
+            self.call(server, "transfer_leadership", move |raft| raft.transfer_leadership(target));
         match answer {
             Some(Ok(())) => {
                 tracing::info!(target: topic::TEST, "{server} begins a transfer to {target}");

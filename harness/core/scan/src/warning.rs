@@ -238,9 +238,10 @@ mod tests {
                 0,
             ),
             (
-                "#[serde(tag = \"t\", content = \"c\")] enum A { B, #[serde(skip)] C, #[serde(skip)] D }",
-                0,
+                "#[serde(tag = \"t\", content = \"c\")] enum A { B(#[serde(skip_serializing_if = \"f\")] u8) }",
+                2,
             ),
+            ("enum A { B, #[serde(skip)] C, #[serde(skip)] D }", 0),
             (
                 "#[serde(untagged)] enum A { #[serde(skip)] B, C { #[serde(skip_serializing)] d: u8 } }",
                 3,

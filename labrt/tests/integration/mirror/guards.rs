@@ -73,9 +73,7 @@ programs! {
         let counter = Counter::default();
         let mut locked = counter.lock();
         let fails = || MutexGuard::unlocked(&mut locked.0, || resume_unwind(Box::new(())));
-        if let Err(payload) = catch_unwind(AssertUnwindSafe(fails)) && !payload.is::<()>() {
-            resume_unwind(payload);
-        }
+        assert!(catch_unwind(AssertUnwindSafe(fails)).unwrap_err().is::<()>());
         assert!(counter.count.is_locked());
     }
 

@@ -136,6 +136,25 @@ programs! {
         thread::park();
     }
 
+    fn a_destructor_polls_for_the_end() {
+        let flushed = Arc::new(AtomicBool::new(false));
+        let own = Arc::clone(&flushed);
+        let flusher = thread::spawn(move || (thread::sleep(2 * MS), own.store(true, SeqCst)));
+        let _polls = crate::OnDrop(move || {
+            while !flusher.is_finished() {
+                thread::sleep(MS);
+            }
+            assert!(flushed.load(SeqCst));
+        });
+        thread::sleep(MS);
+    }
+
+    fn a_worker_catches_the_panics_of_its_jobs() {
+        for _ in 0..3 {
+            std::panic::catch_unwind(|| thread::sleep(MS)).expect("no job panics");
+        }
+    }
+
     fn a_flag_stops_a_thread() {
         let shared = Arc::new((AtomicBool::new(false), AtomicU32::new(0)));
         let own = Arc::clone(&shared);

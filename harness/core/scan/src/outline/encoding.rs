@@ -30,7 +30,7 @@ impl Collector {
     }
 
     fn check_tag(&mut self, name: &Ident, attributes: &[Attribute]) {
-        if has(attributes, "untagged") || has(attributes, "tag") && !has(attributes, "content") {
+        if has(attributes, "untagged") || has(attributes, "tag") {
             self.unreadable(name, "has `untagged` or `tag`. Remove the attribute");
         }
     }
@@ -40,6 +40,8 @@ impl Collector {
             if has(&field.attrs, "skip_serializing") != has(&field.attrs, "skip_deserializing") {
                 let name = field.ident.as_ref().unwrap_or(owner);
                 self.unreadable(name, "is skipped in only one direction. Use `#[serde(skip)]`");
+            } else if field.ident.is_none() && has(&field.attrs, "skip_serializing_if") {
+                self.unreadable(owner, "has `skip_serializing_if`. Remove the attribute");
             }
         }
     }

@@ -33,11 +33,12 @@ impl Cluster {
 
     /// Like [`start`](Self::start), but shrinking cannot omit the command.
     pub(crate) fn give(&self, server: ServerId, command: &Bytes) -> Option<EntryId> {
-        let Incarnation { node, raft, .. } = &*self.awake(server)?;
+        let incarnation = self.awake(server)?;
         let call = self.checker().tell(|history, _| Ok(history.applied.starting(command)));
         let (began, called_at) = (Instant::now(), labrt::sim::elapsed());
         self.measures().count_direct_call();
-        let answer = node.run(|| raft.start(command.to_vec()));
+        let bytes = command.to_vec();
+        let answer = incarnation.call(|raft| raft.start(bytes));
         let took = began.elapsed();
         // After `kill`, a server may return an error from `start` even though it has appended the command. Treat this
         // case as if a crash had interrupted the call.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use labrpc::Service;
 use labrt::channel::{self, Sender};
-use labrt::node::Node;
+use labrt::dying::run_owned;
+use labrt::node::{Killed, Node};
 use labrt::sim;
 use labrt::time::Duration;
 use labworld::{Env, Monitor, Program, Running};
@@ -52,6 +53,18 @@ pub struct Incarnation {
     pub(crate) raft: Arc<dyn RaftServer>,
     /// The service under test, if one runs on top of this Raft.
     kv: Option<Arc<dyn KvServer>>,
+}
+
+impl Incarnation {
+    /// Calls the server on its node. Returns an error if it crashes meanwhile.
+    #[track_caller]
+    pub(crate) fn call<T: 'static>(
+        &self,
+        method: impl FnOnce(&dyn RaftServer) -> T + 'static,
+    ) -> Result<T, Killed> {
+        let raft = Arc::clone(&self.raft);
+        run_owned(&self.node, move || method(&*raft))
+    }
 }
 
 impl Running for Incarnation {
