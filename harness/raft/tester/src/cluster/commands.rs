@@ -8,7 +8,6 @@ use labrt::time::{self, Duration, Instant};
 use raftapi::{EntryId, ServerId};
 
 use super::Cluster;
-use super::incarnations::Incarnation;
 use crate::choices::{LEFT_OUT, Verb};
 use crate::report::Failure;
 use crate::requirements::PROMPT_START;
