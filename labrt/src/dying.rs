@@ -2,10 +2,10 @@
 //!
 //! A real crash runs no destructors. Ours run them to free memory, so they must not notice the crash: the node's other
 //! tasks appear frozen, and a destructor that would have to wait for them never continues. Code in that situation is
-//! *dying*. It runs either while a killed task unwinds, or inside [`discard`].
+//! *dying*. It runs either while a killed task unwinds, or inside `discard`.
 //!
 //! A panic cannot leave a destructor that runs during an unwind. Such a destructor is *abandoned* instead, like a thread
-//! that blocks forever: the task ends, or control returns to the innermost [`catch`], and whatever the skipped frames
+//! that blocks forever: the task ends, or control returns to the innermost `catch`, and whatever the skipped frames
 //! own is leaked. Those frames may be in the middle of changing what they borrow, so `catch` takes only `'static` code.
 //! A task that survives the kill of a node that it visits with [`Node::run`] thus cannot be abandoned. It is a live task,
 //! and its waits fail.
