@@ -156,7 +156,7 @@ fn name(node: NodeId) -> Option<std::sync::Arc<str>> {
 
 /// Like [`panic::catch_unwind`], but also returns if `f` is abandoned. The payload is then [`Unwinding`].
 fn catch<T: 'static>(f: impl FnOnce() -> T + 'static) -> thread::Result<T> {
-    let unwinds = panics::take();
+    let unwinds = if thread::panicking() { panics::take() } else { 0 };
     panics::restore(unwinds);
     let entry = IN_SOLUTION.get();
     let frame = ask(real::enter_frame, Kernel::enter_frame);

@@ -5,11 +5,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
-use std::rc::Rc;
 use std::{io, mem, ptr};
 
 use corosensei::stack::{DefaultStack, Stack as _};
-use corosensei::{Coroutine, Yielder};
+use corosensei::{Coroutine, CoroutineResult, Yielder};
 use parking_lot::Mutex;
 
 use super::{DEFAULT_STACK_SIZE, Signal, Step, overflow};
@@ -20,34 +19,41 @@ compile_error!("a killed task is unwound: this needs panic = \"unwind\"");
 thread_local! {
     /// The yielder of the fiber that is running on this thread; null if there is none.
     static YIELDER: Cell<*const Yielder<Signal, Step>> = const { Cell::new(ptr::null()) };
+    /// The size and the stack of the latest [`run_nested`] call. The tester makes one for every query of a server.
+    static SPARE: Cell<Option<(usize, DefaultStack)>> = const { Cell::new(None) };
     /// The stacks of the fibers that were abandoned on this thread.
     static ABANDONED: RefCell<Vec<Range<usize>>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(crate) struct Fiber {
-    coroutine: Coroutine<Signal, Step, ()>,
+pub(crate) struct Fiber<T = ()> {
+    coroutine: Coroutine<Signal, Step, T>,
     /// The addresses of the stack, starting with its guard page.
     stack: Range<usize>,
 }
 
-impl Fiber {
+impl<T: 'static> Fiber<T> {
     /// Creates a fiber that runs `body` on `stack`. It starts at the first [`resume`](Self::resume).
-    pub(crate) fn start(stack: DefaultStack, body: impl FnOnce(Signal) + 'static) -> Self {
+    pub(crate) fn start(stack: DefaultStack, body: impl FnOnce(Signal) -> T + 'static) -> Self {
         let addresses = stack.limit().get()..stack.base().get();
         let coroutine = Coroutine::with_stack(stack, move |yielder, first| {
             YIELDER.set(yielder);
-            body(first);
+            body(first)
         });
         Fiber { coroutine, stack: addresses }
     }
 
     #[inline]
     pub(crate) fn resume(&mut self, signal: Signal) -> Step {
+        self.advance(signal).as_yield().unwrap_or(Step::Finished)
+    }
+
+    #[inline]
+    fn advance(&mut self, signal: Signal) -> CoroutineResult<Step, T> {
         let (yielder, lowest) = (YIELDER.get(), overflow::LOWEST.replace(self.stack.start));
         let result = self.coroutine.resume(signal);
         YIELDER.set(yielder);
         overflow::LOWEST.set(lowest);
-        result.as_yield().unwrap_or(Step::Finished)
+        result
     }
 
     pub(crate) fn recycle(self, stacks: &mut Stacks) {
@@ -80,21 +86,27 @@ pub(crate) fn run_nested<T: 'static>(
     stack_size: usize,
     f: impl FnOnce() -> T + 'static,
 ) -> Option<T> {
-    let mut stacks = Stacks::new(stack_size);
-    let Ok(stack) = stacks.take() else { return Some(f()) };
-    let value = Rc::new(Cell::new(None));
-    let slot = Rc::clone(&value);
-    let mut fiber = Fiber::start(stack, move |_| slot.set(Some(f())));
-    let mut step = fiber.resume(Signal::Run);
-    while step == Step::Suspended {
-        step = fiber.resume(super::switch());
+    let spare = SPARE.take().filter(|(size, _)| *size == stack_size).map(|(_, stack)| Ok(stack));
+    let Ok(stack) = spare.unwrap_or_else(|| Stacks::new(stack_size).take()) else {
+        return Some(f());
+    };
+    let mut fiber = Fiber::start(stack, move |_| f());
+    let mut signal = Signal::Run;
+    loop {
+        match fiber.advance(signal) {
+            CoroutineResult::Yield(Step::Suspended) => signal = super::switch(),
+            CoroutineResult::Yield(_) => break fiber.leak(),
+            CoroutineResult::Return(value) => {
+                if let Some((size, stack)) =
+                    SPARE.replace(Some((stack_size, fiber.coroutine.into_stack())))
+                {
+                    Stacks::new(size).idle.push(stack);
+                }
+                return Some(value);
+            }
+        }
     }
-    if step == Step::Finished {
-        fiber.recycle(&mut stacks);
-    } else {
-        fiber.leak();
-    }
-    value.take()
+    None
 }
 
 /// Suspends the running fiber until it is resumed, and returns the signal that it was resumed with. Returns `None`

@@ -61,6 +61,7 @@ pub(crate) fn take() -> usize {
 }
 
 /// Adds to this thread's count of unwinds.
+#[inline]
 pub(crate) fn restore(unwinds: usize) {
     for _ in 0..unwinds {
         let token = Token::new();
