@@ -47,11 +47,18 @@ impl LateMessages {
     pub(crate) fn act(&self, action_for: &mut dyn FnMut(u64, &Outgoing<'_>) -> LateAction) -> u64 {
         // Remove entries whose message is gone. Checking the weak reference is not enough: rescheduling a message takes
         // it out of its entry, but the original delivery event keeps the empty entry alive.
-        let is_waiting = |late: Arc<Late>| late.message.lock().is_some();
-        self.0.lock().retain(|late| late.upgrade().is_some_and(is_waiting));
-        let all: Vec<Arc<Late>> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
         let (now, mut delivered) = (sim::elapsed(), 0);
-        for late in all.iter().filter(|late| late.earliest < now) {
+        let mut ready = Vec::with_capacity(self.0.lock().len());
+        self.0.lock().retain(|late| {
+            let Some(late) = late.upgrade().filter(|late| late.message.lock().is_some()) else {
+                return false;
+            };
+            if late.earliest < now {
+                ready.push(late);
+            }
+            true
+        });
+        for late in ready {
             let (kind, mut place) = (late.kind, late.message.lock());
             let Some(mut message) = place.take() else { continue };
             match action_for(message.number, &message.outgoing(kind)) {
