@@ -27,6 +27,7 @@
 //! Read it with the [extended Raft paper](https://raft.github.io/raft.pdf) beside it. Most files begin with the
 //! sections that they implement. Read the files in this order: `state.rs`, `message.rs`, `election.rs`, `majority.rs`,
 //! `log.rs`, `replication.rs`, `progress.rs`, `persist.rs`, `snapshot.rs`, and `raft.rs` with the public [`Raft`].
+//! `resend.rs` is optional reading: it makes retries work on slow links, which the lab does not test.
 //!
 //! To build a service on this crate, start from the repository's `examples/replicated-queue`, or use `kvraft::rsm`,
 //! which adds client sessions (§8) and snapshots to any state machine.
@@ -45,6 +46,7 @@ mod persist;
 mod progress;
 mod raft;
 mod replication;
+mod resend;
 mod snapshot;
 mod state;
 

@@ -52,7 +52,7 @@ impl AppendEntriesArgs {
 }
 
 /// The part of the log that a request carries, including both ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) first: LogIndex,
     pub(crate) last: LogIndex,

@@ -5,7 +5,8 @@ use raftapi::{ApplyMsg, EntryId, LogIndex, NotLeader, ServerId, Term};
 use tracing::debug;
 
 use crate::log::Entry;
-use crate::message::{AppendEntriesArgs, AppendEntriesReply, Span};
+use crate::message::{AppendEntriesArgs, AppendEntriesReply};
+use crate::resend::InFlight;
 use crate::state::{Role, State, Time};
 
 impl State {
@@ -87,7 +88,7 @@ impl State {
         reply: &AppendEntriesReply,
         now: Time,
     ) {
-        if !self.is_current_reply(from, asked.term, reply.term, asked.span(), now) {
+        if !self.is_current_reply(from, asked.term, reply.term, now) {
             return;
         }
         if reply.success {
@@ -99,13 +100,12 @@ impl State {
     }
 
     /// Returns `true` if a reply is to a request of the current term, which this server leads. If so,
-    /// records that the follower has answered the request that carried `span`.
+    /// records that the follower has answered.
     pub(crate) fn is_current_reply(
         &mut self,
         from: ServerId,
         asked: Term,
         replied: Term,
-        span: Option<Span>,
         now: Time,
     ) -> bool {
         if self.adopt_newer_term(replied, now) {
@@ -117,7 +117,10 @@ impl State {
         }
         // This server sent the request as leader of the current term, but may have stepped down since.
         let Some(follower) = self.follower(from) else { return false };
-        follower.on_reply(span, now);
+        follower.in_flight.on_answer(now);
+        // lab 6: from here
+        follower.last_reply = now;
+        // lab 6: to here
         true
     }
 
@@ -149,7 +152,7 @@ impl State {
         }
         let lowest = follower.match_index.next();
         follower.next_index = shared.next().clamp(lowest, prev.index);
-        follower.in_flight = None; // it starts after `prev`, so it will be rejected as well
+        follower.in_flight = InFlight::default(); // it starts after `prev`, so it will be rejected too
         debug!(target: "log", "backs up to {} for {from}", follower.next_index);
     }
 

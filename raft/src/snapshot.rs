@@ -4,7 +4,7 @@ use labgob::Bytes;
 use raftapi::{EntryId, LogIndex, ServerId};
 use tracing::debug;
 
-use crate::message::{InstallSnapshotArgs, InstallSnapshotReply, Span};
+use crate::message::{InstallSnapshotArgs, InstallSnapshotReply};
 use crate::state::{State, Time};
 
 impl State {
@@ -53,8 +53,7 @@ impl State {
         now: Time,
     ) {
         let included = asked.last_included.index;
-        let span = Some(Span::of_snapshot(asked.last_included));
-        if self.is_current_reply(from, asked.term, reply.term, span, now) {
+        if self.is_current_reply(from, asked.term, reply.term, now) {
             self.record_match(from, included);
             self.schedule_sends(now);
         }

@@ -79,6 +79,23 @@ pub(crate) fn elect(mut state: State) -> (State, Vec<Call>) {
     (state, calls)
 }
 
+/// A leader whose followers have just acknowledged its whole log.
+pub(crate) fn settled_leader(term: u64, terms: &[u64]) -> State {
+    let (mut state, calls) = elect(follower(3, term - 1, terms));
+    for peer in [S1, S2] {
+        let reply = accepted(term);
+        state.on_append_reply(peer, &append_to(&calls, peer), &reply, NOW);
+        assert_eq!(state.send_due(NOW), []);
+    }
+    state
+}
+
+/// Starts a command at the leader, and returns the requests that it sends.
+pub(crate) fn send(state: &mut State, command: &str, now: Time) -> Vec<Call> {
+    state.start(Bytes::from(command.as_bytes()), now).unwrap();
+    state.send_due(now)
+}
+
 /// The same server after a crash: what was not saved is gone.
 pub(crate) fn restart(state: &State) -> State {
     State::new(state.me, state.peers.len() + 1, Arc::new(state.persister.copy()), 1)

@@ -1,33 +1,14 @@
 use super::*;
-use crate::message::{Call, Request};
-use crate::progress::{
-    COMMIT_NOTICE_DELAY, HEARTBEAT_INTERVAL, RETRY_DELAY, SMALL_BYTES, UNREACHABLE_AFTER,
-};
+use crate::message::Request;
+use crate::progress::{COMMIT_NOTICE_DELAY, HEARTBEAT_INTERVAL};
 use crate::testing::{
     NOW, S0, S1, S2, accepted, append, append_to, elect, entries, follower, follower_with, id,
-    leader, log, rejected, restart, terms,
+    leader, log, rejected, restart, send, settled_leader, terms,
 };
 
 fn progress(state: &State, of: ServerId) -> (u64, u64) {
     let Role::Leader { followers } = &state.role else { panic!("{} does not lead", state.me) };
     (followers[&of].match_index.0, followers[&of].next_index.0)
-}
-
-/// A leader whose followers have just acknowledged its whole log.
-fn settled_leader(term: u64, terms: &[u64]) -> State {
-    let (mut state, calls) = elect(follower(3, term - 1, terms));
-    for peer in [S1, S2] {
-        let reply = accepted(term);
-        state.on_append_reply(peer, &append_to(&calls, peer), &reply, NOW);
-        assert_eq!(state.send_due(NOW), []);
-    }
-    state
-}
-
-/// Starts a command at the leader, and returns the requests that it sends.
-fn send(state: &mut State, command: &str, now: Time) -> Vec<Call> {
-    state.start(Bytes::from(command.as_bytes()), now).unwrap();
-    state.send_due(now)
 }
 
 // Followers.
@@ -132,98 +113,6 @@ fn commands_that_arrive_during_a_call_are_sent_together_after_it() {
     assert_eq!(calls.len(), 1, "the other follower has not answered yet");
     let args = append_to(&calls, S1);
     assert_eq!((args.prev_log, args.entries.len()), (id(2, 2), 2));
-}
-
-#[test]
-fn unacknowledged_entries_are_sent_again_with_the_next_heartbeat() {
-    let mut state = settled_leader(2, &[1]);
-    let first = send(&mut state, "a", NOW);
-    let later = state.deadline();
-    assert_eq!(later, NOW + HEARTBEAT_INTERVAL);
-    assert_eq!(state.on_timer(later), first);
-}
-
-#[test]
-fn a_heartbeat_asks_for_large_entries_instead_of_carrying_them() {
-    let mut state = settled_leader(2, &[1]);
-    send(&mut state, &"x".repeat(SMALL_BYTES + 1), NOW);
-    let later = NOW + HEARTBEAT_INTERVAL;
-    let heartbeat = append_to(&state.on_timer(later), S1);
-    assert_eq!((heartbeat.prev_log, heartbeat.entries.len()), (id(2, 2), 0));
-
-    state.on_append_reply(S1, &heartbeat, &rejected(2, Some(id(1, 1))), later);
-    assert_eq!(state.send_due(later), []);
-    state.on_append_reply(S1, &heartbeat, &accepted(2), later);
-    assert_eq!(state.commit_index, LogIndex(2));
-}
-
-#[test]
-fn the_fate_of_an_earlier_request_does_not_resend_large_entries() {
-    let mut state = settled_leader(2, &[1]);
-    let small = append_to(&send(&mut state, "a", NOW), S1);
-    let later = NOW + HEARTBEAT_INTERVAL;
-    let heartbeat = append_to(&send(&mut state, &"x".repeat(SMALL_BYTES), later), S1);
-    assert_eq!(heartbeat.entries, [], "the follower may be unreachable");
-    state.on_append_reply(S1, &heartbeat, &rejected(2, Some(id(1, 1))), later);
-    assert_eq!(append_to(&state.send_due(later), S1).entries.len(), 2);
-
-    state.on_no_reply(S1, &Request::Append(small.clone()), later);
-    state.on_append_reply(S1, &small, &accepted(2), later);
-    assert_eq!(state.send_due(later), []);
-}
-
-/// Returns the heartbeats, of the first 40, that carry a command of this size to a follower that rejects all others.
-fn copies(state: &mut State, bytes: usize, start: Time) -> Vec<u32> {
-    send(state, &"x".repeat(bytes), start);
-    let carries_it = |&beat: &u32| {
-        let now = start + beat * HEARTBEAT_INTERVAL;
-        let request = append_to(&state.on_timer(now), S1);
-        if !request.entries.is_empty() {
-            return true;
-        }
-        state.on_append_reply(S1, &request, &rejected(2, Some(id(1, 1))), now);
-        state.send_due(now).iter().any(|call| call.to == S1)
-    };
-    (1..=40).filter(carries_it).collect()
-}
-
-#[test]
-fn the_timeout_grows_with_the_size_and_with_each_copy() {
-    let of = |bytes| copies(&mut settled_leader(2, &[1]), bytes, NOW);
-    assert_eq!(of(10), [1, 3, 9, 27]);
-    assert_eq!(of(4 * SMALL_BYTES), [5, 15]);
-}
-
-#[test]
-fn the_timeout_allows_for_the_time_that_the_previous_request_took() {
-    let mut state = settled_leader(2, &[1]);
-    let slow = append_to(&send(&mut state, "a", NOW), S1);
-    let later = NOW + 4 * HEARTBEAT_INTERVAL;
-    state.on_append_reply(S1, &slow, &accepted(2), later);
-    assert_eq!(copies(&mut state, 10, later), [8, 24]);
-}
-
-#[test]
-fn a_lost_request_is_sent_again_soon() {
-    let mut state = settled_leader(2, &[1]);
-    let first = send(&mut state, "a", NOW);
-    state.on_no_reply(S1, &first[0].request, NOW);
-    assert_eq!(state.deadline(), NOW + RETRY_DELAY);
-    assert_eq!(state.on_timer(NOW + RETRY_DELAY), first[..1]);
-}
-
-#[test]
-fn an_unreachable_follower_is_sent_heartbeats_without_entries() {
-    let mut state = settled_leader(2, &[1]);
-    send(&mut state, "a", NOW);
-    let later = NOW + UNREACHABLE_AFTER;
-    let heartbeat = append_to(&state.on_timer(later), S1);
-    assert_eq!((heartbeat.prev_log, heartbeat.entries.len()), (id(1, 1), 0));
-    assert_eq!(send(&mut state, "b", later), []);
-
-    state.on_append_reply(S1, &heartbeat, &accepted(2), later);
-    let calls = state.send_due(later);
-    assert_eq!(append_to(&calls, S1).entries.len(), 2);
 }
 
 #[test]

@@ -6,7 +6,8 @@ use super::*;
 use crate::{
     log::Log,
     message::{AppendEntriesArgs, Call, Request},
-    progress::{HEARTBEAT_INTERVAL, MAX_TIMED_BYTES},
+    progress::HEARTBEAT_INTERVAL,
+    resend::MAX_TIMED_BYTES,
     state::Role,
     testing::{
         NOW, S1, accepted, append, append_to, elect, entries, follower, follower_with, id, install,
@@ -49,7 +50,7 @@ fn leader_of_a_laggard(log: &Log) -> (State, InstallSnapshotArgs) {
 /// Like [`leader_of_a_laggard`], with a snapshot that is too large to resend after a timeout.
 fn leader_with_a_large_snapshot() -> (State, InstallSnapshotArgs) {
     let mut state = follower_with(3, 4, &log(id(2, 8), &[3]));
-    state.snapshot = vec![0; MAX_TIMED_BYTES + 1].into();
+    state.snapshot = vec![0; MAX_TIMED_BYTES as usize + 1].into();
     lead_a_laggard(state)
 }
 
@@ -187,7 +188,7 @@ fn a_follower_that_ends_where_the_log_begins_needs_no_snapshot() {
 
 #[test]
 fn while_a_snapshot_is_in_flight_heartbeats_ask_whether_it_arrived() {
-    let (mut state, args) = leader_of_a_laggard(&log(id(2, 8), &[3]));
+    let (mut state, args) = leader_with_a_large_snapshot();
     let later = NOW + HEARTBEAT_INTERVAL;
     let heartbeat = append_to(&state.on_timer(later), S1);
     assert_eq!((heartbeat.prev_log, heartbeat.entries.len()), (id(2, 8), 0));

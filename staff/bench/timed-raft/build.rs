@@ -13,8 +13,8 @@ const CHANGES: [(&str, &str, &str, usize); 3] = [
         "random_range(crate::timing::election_timeout())",
         1,
     ),
-    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 2),
-    ("progress.rs", "HEARTBEAT_INTERVAL, now", "crate::timing::heartbeat_interval(), now", 1),
+    ("progress.rs", "+ HEARTBEAT_INTERVAL", "+ crate::timing::heartbeat_interval()", 1),
+    ("resend.rs", "MIN_TIMEOUT + ", "crate::timing::heartbeat_interval() + ", 1),
 ];
 
 fn main() {
