@@ -7,7 +7,6 @@ use labrt::{
     channel::{self, Receiver, RecvTimeoutError, Sender},
     sync::Mutex,
     thread,
-    time::Instant,
 };
 use raft::{EntryId, Persister, Raft};
 use tracing::debug;
@@ -72,8 +71,7 @@ impl<M: StateMachine> Rsm<M> {
     /// Appends an operation to the log, and returns its output once this server has executed it.
     ///
     /// Blocks until then, or until this server stops leading, or until no majority has answered it
-    /// for half a second. That timeout grows if entries commit all the same, but is at most four
-    /// seconds during a partition.
+    /// for half a second. That timeout grows for a while if entries commit all the same.
     ///
     /// # Errors
     ///
@@ -82,7 +80,6 @@ impl<M: StateMachine> Rsm<M> {
     #[expect(clippy::needless_pass_by_value, reason = "other designs keep the operation")]
     pub fn submit(&self, op: M::Op) -> Result<M::Output, SubmitError> {
         let command = labgob::to_bytes(&op);
-        let bytes = command.len();
         if self.running.lock().is_none() {
             return Err(SubmitError::NotLeader);
         }
@@ -90,24 +87,17 @@ impl<M: StateMachine> Rsm<M> {
         // Hold the lock until the waiter is added, since the entry may be applied immediately.
         // Raft's `start` waits for no other server.
         let mut waiters = self.waiters.lock();
-        if waiters.patience.is_backed_up(&self.raft) {
+        if waiters.patience.is_over() {
             return Err(SubmitError::NotLeader);
         }
         let entry = self.raft.start(command).map_err(|_| SubmitError::NotLeader)?;
         let output = waiters.add(entry);
-        waiters.patience.on_append(entry.term);
         drop(waiters);
 
-        self.wait(entry, bytes, &output)
+        self.wait(entry, &output)
     }
 
-    fn wait(
-        &self,
-        entry: EntryId,
-        bytes: usize,
-        output: &Receiver<M::Output>,
-    ) -> Result<M::Output, SubmitError> {
-        let since = Instant::now();
+    fn wait(&self, entry: EntryId, output: &Receiver<M::Output>) -> Result<M::Output, SubmitError> {
         loop {
             match output.recv_timeout(LEADERSHIP_POLL) {
                 Ok(output) => return Ok(output),
@@ -120,7 +110,7 @@ impl<M: StateMachine> Rsm<M> {
                 return Err(SubmitError::Unknown);
             }
             let mut waiters = self.waiters.lock();
-            if output.is_empty() && waiters.patience.gives_up(since, bytes) {
+            if output.is_empty() && waiters.patience.is_over() {
                 debug!(target: "kv", "{entry} was not committed in time");
                 return Err(SubmitError::Unknown);
             }

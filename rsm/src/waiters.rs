@@ -35,7 +35,6 @@ impl<T: Send + 'static> Waiters<T> {
 
     /// Passes the output of an applied entry to the caller that submitted it, if that waits here.
     pub(crate) fn complete(&mut self, entry: EntryId, output: T) {
-        self.patience.on_commit();
         let Some(waiter) = self.by_index.remove(&entry.index) else { return };
         // With another term, a new leader has put another operation at this index (§5.3).
         if waiter.term == entry.term {

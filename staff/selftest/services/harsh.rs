@@ -15,9 +15,9 @@ use shardkv::{Config, Controller, ShardServer};
 use super::cluster::{Cluster, Server, millis, on_seeds_within, within};
 
 /// Writes a value under a key that does not exist yet, and reads it back.
-type Client = Box<dyn FnMut(&str, &str) + Send>;
+pub(super) type Client = Box<dyn FnMut(&str, &str) + Send>;
 
-trait Harshly: Server + 'static {
+pub(super) trait Harshly: Server + 'static {
     fn client(cluster: &Cluster<Self>) -> Client;
 }
 
@@ -107,9 +107,10 @@ impl World {
     }
 
     /// How long a majority may take to replicate this many values. A loss costs another copy, and so does
-    /// a timeout: until the leader has learned better, it expects at least 40 kbit/s.
+    /// each halving of the bandwidth below the 200 kbit/s that the leader's timeout allows for.
     fn limit(self, values: usize) -> Duration {
-        let copies = if self.loss > 0.0 || self.kilobits < 40 { 4.0 } else { 1.5 };
+        let copies = if self.loss > 0.0 { 4.0 } else { 1.5 };
+        let copies = copies + f64::from((200 / self.kilobits + 1).ilog2());
         self.time_for(values).mul_f64(copies) + Duration::from_secs(3)
     }
 }
@@ -193,24 +194,7 @@ fn survives<S: Harshly>() {
         });
 
         let wait = longest_wait_at_an_isolated_leader(&cluster, world);
-        assert!((millis(400)..millis(4100)).contains(&wait), "waited {wait:?} in {world:?}");
-    });
-}
-
-/// A call into an outage takes up to 7 s to fail, and the write must not wait for that.
-#[test]
-fn a_write_survives_a_brief_outage_at_once() {
-    on_seeds_within(30, Duration::from_mins(1), || {
-        let cluster: Cluster<kvraft::KvServer> = Cluster::of(3, None);
-        cluster.network.set_conditions(Conditions::reliable().with_long_delays());
-        let mut client = Harshly::client(&cluster);
-        client("to find the leader", "x");
-        let value = "x".repeat(one_of(&[10, 1000, 2000]));
-        cluster.partition(&[cluster.expect_leader()]);
-        let writing = thread::spawn(move || client("k", &value));
-        sleep(millis(20));
-        cluster.heal();
-        within(millis(650), "a write", || writing.join().unwrap());
+        assert!((millis(400)..millis(1100)).contains(&wait), "waited {wait:?} in {world:?}");
     });
 }
 

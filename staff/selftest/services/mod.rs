@@ -5,3 +5,4 @@ mod cluster;
 mod harsh;
 mod queue;
 mod slow;
+mod waits;

@@ -182,12 +182,11 @@ fn kvrsm_serves_many_slow_writers() {
     });
 }
 
-/// A follower answers nothing while it saves. On other seeds it may then start an election, which no server can win
-/// with such a disk.
+/// A follower answers nothing while it saves. Its clock is slow here, since it would otherwise start an election, which
+/// no server can win with such a disk.
 #[test]
 fn kvrsm_waits_for_slow_followers_but_not_at_an_isolated_leader() {
-    let config = sim::Config { time_limit: Some(millis(60_000)), ..sim::Config::with_seed(0) };
-    let run = sim::run(config, || {
+    on_seeds(10, || {
         let cluster = Cluster::of(3, None);
         let clerk = clerk_of(&cluster);
         let (leader, is_slow) = (cluster.expect_leader(), Arc::new(AtomicBool::new(true)));
@@ -195,7 +194,10 @@ fn kvrsm_waits_for_slow_followers_but_not_at_an_isolated_leader() {
             let is_slow = Arc::clone(&is_slow);
             cluster.disks[follower].on_write(move |_| {
                 if is_slow.load(Relaxed) {
-                    sleep(millis(6000));
+                    let node = Node::current();
+                    node.set_clock_rate(0.01);
+                    sleep(millis(60));
+                    node.set_clock_rate(1.0);
                 }
             });
         }
@@ -205,7 +207,6 @@ fn kvrsm_waits_for_slow_followers_but_not_at_an_isolated_leader() {
         cluster.partition(&[leader]);
         within(millis(12_000), "a get", || clerk.get("k"));
     });
-    run.result.unwrap();
 }
 
 #[test]
