@@ -74,7 +74,7 @@ real-mutants: RUNS := 3
 real-mutants: #: test mutants in real processes, then reproduce their failures in simulation: make real-mutants ONLY=K01,C02 RUNS=3
 	$(MUTANTS) --runs $(RUNS) real
 
-real-figures: #: benchmark raftd (needs etcd): make real-figures ONLY="rpc puts large failover volume recovery kills"
+real-figures: #: benchmark raftd (needs etcd): make real-figures ONLY="rpc puts large slow-links failover volume recovery kills"
 	cargo build --release -p raftd --bins --examples
 	target/release/examples/figures $(ONLY)
 

@@ -5,6 +5,7 @@
 
 mod alone;
 mod etcd;
+mod slow;
 mod store;
 mod versus;
 
@@ -19,7 +20,9 @@ use labreal::{Cluster, Options};
 fn main() -> Result<()> {
     let mut names: Vec<String> = env::args().skip(1).collect();
     if names.is_empty() {
-        names.extend("rpc puts large failover volume recovery kills".split(' ').map(String::from));
+        names.extend(
+            "rpc puts large slow-links failover volume recovery kills".split(' ').map(String::from),
+        );
     }
     names.iter().try_for_each(|name| match name.as_str() {
         "rpc" => versus::rpc(),
@@ -27,6 +30,8 @@ fn main() -> Result<()> {
         "puts-1" => versus::speed(1),
         "puts-100" => versus::speed(100),
         "large" => versus::large(),
+        "slow-links" => slow::in_a_new_namespace(),
+        slow::INSIDE => slow::measure(),
         "failover" => versus::failover(),
         "volume" => alone::volume(),
         "recovery" => alone::recovery(),
