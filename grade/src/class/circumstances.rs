@@ -16,8 +16,9 @@ use crate::files::read_json;
 
 /// The format version of `gradebook.json`. A file with no version is version 0. Version 1 adds `deadlines`, version 2
 /// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`. Version 4 adds `guesses`,
-/// `recipients` and the kind `contested`, and is written only if the file has any of them.
-const VERSION: u32 = 4;
+/// `recipients` and the kind `contested`, and is written only if the file has any of them. Likewise,
+/// version 5 adds `is_other_type` to `recipients`.
+const VERSION: u32 = 5;
 
 /// A class's deadlines and groups, plus any unused uploads and unused table cells. These facts come from the downloaded
 /// submissions and from tables such as the roster.
@@ -44,7 +45,10 @@ impl Circumstances {
     }
 
     pub(super) fn version(&self) -> u32 {
-        if self.guesses.is_empty() && self.recipients.is_empty() { 3 } else { VERSION }
+        if !self.recipients.values().all(Recipient::can_open) {
+            return VERSION;
+        }
+        if self.guesses.is_empty() && self.recipients.is_empty() { 3 } else { 4 }
     }
 
     /// Reads these fields from the `gradebook.json` in a grading run's output folder.

@@ -14,7 +14,15 @@ pub(crate) const MOODLE: &str = "moodle-feedback.zip";
 pub(crate) enum Recipient {
     /// Canvas accepts a file only in reply to one that the student submitted, and shows it under that file's name. It
     /// sends the reply to the student's whole group.
-    Canvas { user: String, is_anonymous: bool, file: String, is_zip: bool },
+    Canvas {
+        user: String,
+        is_anonymous: bool,
+        file: String,
+        is_zip: bool,
+        /// The file is named like neither a zip nor a gzipped tar file, which are the formats of a reply.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_other_type: bool,
+    },
     /// The number in the submission's name: a participant's, or in a group assignment the group's.
     Moodle { id: String },
 }
@@ -26,6 +34,16 @@ impl Recipient {
             Recipient::Canvas { .. } => CANVAS,
             Recipient::Moodle { .. } => MOODLE,
         }
+    }
+
+    /// Returns the platform's id for the submission. A group's members share it.
+    pub(crate) fn submission(&self) -> &str {
+        let (Recipient::Canvas { file: id, .. } | Recipient::Moodle { id }) = self;
+        id
+    }
+
+    pub(crate) fn can_open(&self) -> bool {
+        !matches!(self, Recipient::Canvas { is_other_type: true, .. })
     }
 
     /// Returns the path in the zip under which `file` reaches this recipient. Both platforms split the path at

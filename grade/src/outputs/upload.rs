@@ -8,12 +8,15 @@ use anyhow::Result;
 use super::overview::Overview;
 use super::results::GRADE;
 use super::{FEEDBACK, REPORT, report};
-use crate::class::gradebook::Row;
+use crate::class::circumstances::Circumstances;
+use crate::class::gradebook::{Row, StudentScore};
 use crate::class::recipient::{CANVAS, MOODLE, Recipient};
 use crate::class::unused::Kind;
 use crate::files::ledger::Ledger;
-use crate::files::text::counted;
+use crate::files::text::{counted, key};
 use crate::files::{Files, archive, has_extension, read_json, workspace};
+
+const MISNAMED: &str = "the reply would not open under the name of the submitted file";
 
 /// Removes the zip of an earlier run, so that a run that fails leaves no outdated scores to upload. A zip without a
 /// checksum stays until it can be compared with the new one.
@@ -25,74 +28,101 @@ pub(super) fn remove(ledger: &Ledger) -> Result<()> {
 /// Writes the zip. A shard writes none.
 pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     let ledger = Ledger::new(out);
-    let Overview { book, circumstances, standings, .. } = overview;
+    let Overview { book, circumstances, .. } = overview;
     let is_whole = cfg!(feature = "formats") && book.rows.iter().all(|row| row.marks.is_some());
     let name = circumstances.recipients.values().next().filter(|_| is_whole).map(Recipient::upload);
     let Some(name) = name else { return Ok(()) };
 
-    let mut addressed: BTreeMap<&Recipient, Vec<&Row>> = BTreeMap::new();
-    let mut left_out = Vec::new();
-    for row in standings.iter().filter_map(|standing| standing.row) {
+    let (mut upload, mut addressed) = (Files::new(), BTreeSet::new());
+    let mut left_out: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (row, mut files) in shareable(&ledger, overview)? {
         let mut facts = circumstances.unused.of(&row.student);
         let may_be_anothers =
             facts.any(|fact| [Kind::Unmatched, Kind::Contested].contains(&fact.kind));
-        match circumstances.recipients.get(&row.submission).filter(|_| !may_be_anothers) {
-            Some(recipient) => addressed.entry(recipient).or_default().push(row),
-            None => left_out.push(&*row.student),
-        }
-    }
-    let mut upload = Files::new();
-    for (recipient, rows) in &addressed {
-        let files = match (recipient, shared_feedback(&ledger, rows)?) {
-            (Recipient::Moodle { .. }, files) => files,
-            (Recipient::Canvas { is_zip: true, .. }, files) => {
-                [(format!("{FEEDBACK}.zip"), archive::zip(&files)?)].into()
-            }
-            (Recipient::Canvas { .. }, files) => {
-                [(format!("{FEEDBACK}.tar.gz"), archive::pack(&files)?)].into()
-            }
+        let recipient = circumstances.recipients.get(&row.submission).filter(|_| !may_be_anothers);
+        let Some(recipient) = recipient.filter(|recipient| recipient.can_open()) else {
+            let why = recipient.map_or("the recipient is uncertain", |_| MISNAMED);
+            left_out.entry(why).or_default().insert(&row.student);
+            continue;
         };
-        let path = |file: &str| recipient.path(&rows[0].student, &file.replace('/', "-"));
+        if !addressed.insert(recipient) {
+            continue;
+        }
+        if let Recipient::Canvas { is_zip, .. } = *recipient {
+            let packed = if is_zip { archive::zip(&files)? } else { archive::pack(&files)? };
+            files =
+                [(format!("{FEEDBACK}.{}", if is_zip { "zip" } else { "tar.gz" }), packed)].into();
+        }
+        let path = |file: &str| recipient.path(&row.student, &file.replace('/', "-"));
         upload.extend(files.into_iter().map(|(file, contents)| (path(&file), contents)));
     }
     ledger.write(name, archive::zip(&upload)?)?;
     ledger.close()?;
     eprintln!("{name} has the feedback for {}", counted(addressed.len() as u64, "submission"));
-    if !left_out.is_empty() {
-        eprintln!("not in {name}, because the recipient is uncertain: {}", left_out.join("; "));
+    for (why, students) in left_out {
+        eprintln!("not in {name}, because {why}: {}", Vec::from_iter(students).join("; "));
     }
     Ok(())
 }
 
-/// Returns the feedback that all of `rows` have in common. Several rows are the members of a group, and one member's
-/// excuse, extension or note from staff is none of the others' business.
-fn shared_feedback(ledger: &Ledger, rows: &[&Row]) -> Result<Files> {
+/// Divides the class into *audiences*, whose members see each other's replies: those who share a submitted file, or on
+/// Canvas a group. Each member is represented by the submission that counts, if they have one.
+fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
+    let Circumstances { recipients, groups, .. } = overview.circumstances;
+    let is_canvas = recipients.values().any(|recipient| recipient.upload() == CANVAS);
+    let rows = overview.book.rows_by_student();
+    let mut all: Vec<(BTreeSet<String>, Vec<_>)> = Vec::new();
+    for StudentScore { student, row, .. } in &overview.standings {
+        let own = rows[student].iter().filter_map(|row| recipients.get(&row.submission));
+        let group = groups.get(*student).filter(|_| is_canvas);
+        let mut ties: BTreeSet<String> = own.map(|one| one.submission().to_owned()).collect();
+        ties.extend(group.map(|name| format!("group {}", key(name))));
+        let mut members = vec![*row];
+        for (more, others) in Vec::from_iter(all.extract_if(.., |(of, _)| !of.is_disjoint(&ties))) {
+            ties.extend(more);
+            members.splice(..0, others);
+        }
+        all.push((ties, members));
+    }
+    all.into_iter().map(|(_, members)| members).collect()
+}
+
+/// Returns each submission that counts, with the feedback that its whole audience may see. One member's excuse,
+/// extension or note from staff is none of the others' business.
+fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Row, Files)>> {
     let folder = |row: &Row| ledger.folder().join(&row.submission);
-    let all = rows.iter().map(|row| feedback(&folder(row))).collect::<Result<Vec<_>>>()?;
-    let mut shared = Files::new();
-    for name in all.iter().flat_map(Files::keys).collect::<BTreeSet<_>>() {
-        // A report's first line names the member's own folder.
-        let title = usize::from(name == REPORT);
-        let lines = |n: usize| Some(all[n].get(name)?.split(|byte| *byte == b'\n').skip(title));
-        if (1..all.len()).all(|n| lines(0).zip(lines(n)).is_some_and(|(a, b)| a.eq(b))) {
-            shared.insert(name.clone(), all[0][name].clone());
-            continue;
-        }
-        if name == REPORT {
-            let plain = report::with_preface(&read_json(&folder(rows[0]).join(GRADE))?, "")?;
-            shared.insert(name.clone(), plain.into_bytes());
-        }
-        for (row, _) in rows.iter().zip(&all).filter(|(_, files)| files.contains_key(name)) {
-            let path = Path::new(&row.submission).join(FEEDBACK).join(name);
-            if name != REPORT || ledger.is_edited(&path)? {
-                eprintln!(
-                    "warning: {} is not in the zip, because the copies of the group's members differ",
-                    path.display()
-                );
+    let mut shareable = Vec::new();
+    for audience in audiences(overview) {
+        let read = |row: &Option<&Row>| row.map_or(Ok(Files::new()), |row| feedback(&folder(row)));
+        let all = audience.iter().map(read).collect::<Result<Vec<_>>>()?;
+        let is_common = |name: &&String| {
+            // A report's first line names the member's own folder.
+            let title = usize::from(*name == REPORT);
+            let lines = |n: usize| Some(all[n].get(*name)?.split(|c| *c == b'\n').skip(title));
+            (1..all.len()).all(|n| lines(0).zip(lines(n)).is_some_and(|(a, b)| a.eq(b)))
+        };
+        let common: BTreeSet<String> = all[0].keys().filter(is_common).cloned().collect();
+        for (row, mut files) in audience.into_iter().zip(all) {
+            let Some(row) = row else { continue };
+            for name in Vec::from_iter(files.keys().filter(|name| !common.contains(*name)).cloned())
+            {
+                let path = Path::new(&row.submission).join(FEEDBACK).join(&name);
+                if ledger.is_theirs(&path)? {
+                    let path = path.display();
+                    eprintln!(
+                        "warning: {path} is not in the zip, because the whole group would see it"
+                    );
+                    files.remove(&name);
+                }
+                if name == REPORT {
+                    let plain = report::with_preface(&read_json(&folder(row).join(GRADE))?, "")?;
+                    files.insert(name, plain.into_bytes());
+                }
             }
+            shareable.push((row, files));
         }
     }
-    Ok(shared)
+    Ok(shareable)
 }
 
 /// Returns the feedback in a submission's folder, including any files that staff edited or added.

@@ -6,8 +6,8 @@ use std::io::{Cursor, Read as _};
 use grade::archive;
 use grade::workspace::{self, Files};
 
-use super::Course;
-use crate::common::{graded, text};
+use super::{Course, ended};
+use crate::common::{command, graded, text};
 
 fn unzip(bytes: &[u8]) -> Files {
     let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).unwrap();
@@ -76,6 +76,51 @@ fn canvas_gets_one_reply_to_each_graded_file() {
     course.hand_in("müllerzoë_LATE_11_901_lab", r#""safety""#);
     course.run("--out=out --roster=roster.csv", 2);
     assert!(!course.0.join("out/canvas-feedback.zip").exists());
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn no_reply_on_canvas_is_personal_if_others_can_see_it() {
+    let course = Course::new("class-upload-audiences", "seeds = 1", 0);
+    // Al and Bo share a file, and Bo and Cy a group. Di's teammate has no file. Flo works alone.
+    for name in ["al_11_901", "bo_12_901", "cy_13_903", "di_14_904", "flo_16_906"] {
+        course.hand_in(&format!("{name}_lab"), r#""safety""#);
+    }
+    let roster = "Student,ID,SIS Login ID,group,excused\nAl,11,a,,yes\nBo,12,b,T1,\nCy,13,c,t1,yes\n\
+        Di,14,d,T2,yes\nEd,15,e,T2,\nFlo,16,f,T3,yes";
+    course.write("roster.csv", roster);
+    course.run("--out=out --roster=roster.csv", 0);
+    for name in ["bo_12", "di_14", "flo_16"] {
+        course.write(&format!("out/{name}/feedback/note.txt"), "See me.");
+    }
+    let said = course.run("--out=out --roster=roster.csv", 0);
+    assert!(said.contains("di_14/feedback/note.txt is not in the zip"), "{said}");
+
+    let upload = course.upload("out/canvas-feedback.zip");
+    assert_eq!(upload.len(), 5);
+    for (name, reply) in upload {
+        let files = archive::unpack(&reply).unwrap();
+        let is_alone = name.starts_with("for-flo");
+        assert_eq!(text(&files["report.txt"]).contains("excused"), is_alone, "{name}");
+        assert_eq!(files.contains_key("note.txt"), is_alone, "{name}");
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_reply_that_would_not_open_on_canvas_is_left_out_and_listed() {
+    let course = Course::new("class-upload-types", "seeds = 1", 0);
+    course.hand_in("al_11_901_lab", r#""pass""#);
+    for name in ["bo_12_902_report.pdf", "cy_13_903_lib.rs", "di_14_904_lab.tar.xz", "ed_15_905_x"]
+    {
+        course.write(&format!("class/{name}"), "");
+    }
+    let listed = "under the name of the submitted file: bo_12; cy_13; di_14; ed_15\n";
+    assert!(course.run("--out=out", 1).contains(listed));
+    assert!(
+        course.upload("out/canvas-feedback.zip").keys().eq(["for-al11_11_901_feedback.tar.gz"])
+    );
+    assert!(ended(command(&course.0, &["merge", "out", "--out=merged"]), 1).contains(listed));
 }
 
 #[test]

@@ -126,11 +126,15 @@ impl Adapter for Canvas {
         let (Some(Account { name, id }), Some(Attempt::File(file))) = (account, attempt) else {
             return None;
         };
+        let ending = item.path.extension().unwrap_or_default().to_ascii_lowercase();
+        // A folder is a zip that staff have unpacked.
+        let is_zip = ending == "zip" || item.path.is_dir();
         Some(Recipient::Canvas {
             user: id.clone(),
             is_anonymous: name == ANONYMOUS,
             file: file.clone(),
-            is_zip: item.path.extension().is_none_or(|ending| ending.eq_ignore_ascii_case("zip")),
+            is_zip,
+            is_other_type: !is_zip && ending != "gz" && ending != "tgz",
         })
     }
 
