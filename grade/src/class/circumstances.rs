@@ -16,8 +16,8 @@ use crate::files::read_json;
 
 /// The format version of `gradebook.json`. A file with no version is version 0. Version 1 adds `deadlines`, version 2
 /// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`. Version 4 adds `guesses`,
-/// `recipients` and the kind `contested`, and is written only if the file has any of them. Likewise,
-/// version 5 adds `is_other_type` to `recipients`.
+/// `recipients` and the kind `contested`. Version 5 adds the state of `matches.csv` to `guesses`, and `is_other_type` to
+/// `recipients`. Each of these two is written only if the file has what it adds.
 const VERSION: u32 = 5;
 
 /// A class's deadlines and groups, plus any unused uploads and unused table cells. These facts come from the downloaded
@@ -45,7 +45,7 @@ impl Circumstances {
     }
 
     pub(super) fn version(&self) -> u32 {
-        if !self.recipients.values().all(Recipient::can_open) {
+        if !self.guesses.roster.is_empty() || !self.recipients.values().all(Recipient::can_open) {
             return VERSION;
         }
         if self.guesses.is_empty() && self.recipients.is_empty() { 3 } else { 4 }

@@ -1,6 +1,5 @@
 //! A student's submission, with the metadata that came with its download.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::deadlines::Claim;
@@ -16,8 +15,6 @@ pub(crate) struct Entry {
     pub(crate) student: String,
     /// The student's or group's name in the download, before the roster is applied.
     pub(super) author: String,
-    /// How `student` was inferred. `None` if a platform's record, an alias or an exact name identifies the student.
-    pub(super) inference: Option<Inference>,
     pub(super) account: Option<Account>,
     pub(super) attempt: Option<Attempt>,
     pub(super) recipient: Option<Recipient>,
@@ -30,17 +27,6 @@ pub(crate) struct Entry {
     pub(super) skipped: Vec<Fact>,
     /// The number of earlier submissions by this student.
     pub(crate) earlier: usize,
-}
-
-/// The evidence for an inferred match.
-#[derive(Debug, Clone)]
-pub(super) struct Inference {
-    /// The parts of the submission's name that point at the student.
-    pub(super) clues: Vec<String>,
-    /// The name's other words, except for routine ones.
-    pub(super) rest: BTreeSet<String>,
-    /// Some clue is not a number, so one mistyped digit cannot have led to this student.
-    pub(super) is_confirmed: bool,
 }
 
 /// A student's or group's account on the platform that the download came from.

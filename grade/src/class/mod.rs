@@ -3,7 +3,7 @@
 //! ```text
 //!   paths ──platforms──▶ uploads ──names──▶ entries ──grader──▶ gradebook ──┬───────▶ grades.csv, summary
 //!                                              ▲                            └─deadlines──▶ students.csv ──sheet──▶ canvas.csv, ...
-//!   roster, times ──cells──table──people──matching, inference, claims
+//!   roster, times ──cells──table──people──owners, keys, decisions──matching, claims
 //! ```
 //!
 //! Input that these steps do not use, such as an extra upload or a note in the roster (see
@@ -19,20 +19,23 @@ pub(crate) mod circumstances;
 mod claims;
 mod columns;
 pub(crate) mod deadlines;
+pub(crate) mod decisions;
+mod earlier;
 mod entry;
 pub mod grade;
 pub mod gradebook;
 pub(crate) mod guesses;
 pub(crate) mod identity;
-mod inference;
 mod item;
+mod keys;
 mod matching;
 pub(crate) mod metadata;
-mod names;
+pub(crate) mod names;
 pub(crate) mod note;
 mod options;
+mod owners;
 mod paths;
-mod people;
+pub(crate) mod people;
 mod platforms;
 pub(crate) mod recipient;
 pub(crate) mod reserved;
@@ -48,13 +51,14 @@ mod times;
 pub(crate) mod unused;
 mod words;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Result, anyhow, bail, ensure};
 
 use self::circumstances::Circumstances;
 use self::deadlines::{Claim, Deadlines};
+use self::decisions::{Decisions, cell_of};
 pub(crate) use self::entry::Entry;
 use self::gradebook::{Gradebook, Row};
 use self::guesses::Guesses;
@@ -67,6 +71,7 @@ use self::sheet::Sheet;
 use self::spreadsheet::{harmless, text};
 use self::statements::Statements;
 use self::table::{Table, WrongTable};
+use self::times::Finder;
 use self::unused::{Fact, Kind, Unused};
 use crate::files::workspace::resolved;
 use crate::labs::Labs;
@@ -87,6 +92,8 @@ pub(crate) struct Class {
     /// The staff who were left out of the roster.
     pub(crate) staff: Vec<Identity>,
     pub(crate) sheet: Option<Sheet>,
+    /// `matches.csv`, if there is a roster.
+    pub(crate) decisions: Option<Decisions>,
     platform: Platform,
     unused: Unused,
     guesses: Guesses,
@@ -131,21 +138,21 @@ impl Class {
         let mut entries = names::entries(platform, uploads, layout, labs)?;
         ensure!(!entries.is_empty(), "no submissions found in the given paths");
 
-        let (mut unused, mut guesses) = (Unused::default(), Guesses::default());
-        let mut contests = Vec::new();
         let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
-        if let Some(roster) = &roster {
-            entries = roster
-                .rename(platform, &entries, &mut unused, &mut guesses)
-                .map_err(|error| with_advice(error, platform))?;
+        let (mut unused, mut guesses) = (Unused::default(), Guesses::default());
+        let mut decisions = None;
+        if let Some(roster) = roster.as_ref().filter(|roster| !roster.people.is_empty()) {
+            let assigned = matching::assign(roster, platform, tables, &mut entries, &mut unused);
+            let (found, table) = assigned.map_err(|error| with_advice(error, platform))?;
+            (guesses, decisions) = (found, Some(table));
             entries = names::without_attachments(entries, labs);
             names::check_unique(&entries)?;
-            contests = guesses.settle(&mut entries);
         }
         let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
-        if let Some(table) = &times {
-            times::from_table(table, tables, platform, &mut entries, people, &mut unused)
-                .map_err(|error| with_advice(error, platform))?;
+        let finder = times.as_ref().map(|table| Finder::new(table, platform, &entries, people));
+        if let Some(finder) = &finder {
+            let set = finder.set_times(tables, &mut entries, &mut unused);
+            set.map_err(|error| with_advice(error, platform))?;
         }
         let has_dates = |roster: &Roster| {
             roster.rows().any(|(_, row)| !claims::dates(&roster.table, row).is_empty())
@@ -162,11 +169,16 @@ impl Class {
         if let Some(roster) = &roster {
             roster.add_claims(tables, &mut entries);
         }
-        let is_roster =
-            |table: &Table| roster.as_ref().is_some_and(|roster| roster.table.is_copy_of(table));
-        if let Some(table) = times.as_ref().filter(|table| !is_roster(table)) {
-            times::add_claims(table, tables, platform, &mut entries, people);
+        if let Some(finder) = finder.as_ref().filter(|one| !is_roster(one.table, roster.as_ref())) {
+            finder.add_claims(tables, &mut entries);
         }
+        // Only now, because the table of times may have rows for files that are nobody's.
+        let is_nobodys =
+            |one: &mut Entry| guesses.decided.get(&cell_of(&one.author)) == Some(&Some(Vec::new()));
+        for Entry { name, .. } in entries.extract_if(.., is_nobodys) {
+            eprintln!("{name}: left out, because matches.csv says that it is nobody's");
+        }
+        ensure!(!entries.is_empty(), "matches.csv says that every submission is nobody's");
         entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
             own.iter_mut().enumerate().for_each(|(n, entry)| entry.earlier = n);
@@ -180,20 +192,17 @@ impl Class {
             identities,
             staff: Vec::new(),
             sheet,
+            decisions,
             platform,
             unused,
             guesses,
             profiles: Unused::default(),
             symbols: Vec::new(),
         };
-        class.note_unused(roster.as_ref(), times.as_ref(), tables.assignment.as_deref());
+        class.note_unused(roster.as_ref(), finder.as_ref(), tables.assignment.as_deref());
         for name in roster.iter().flat_map(Roster::staff) {
             class.leave_out_staff(name);
         }
-        let present: BTreeSet<&String> = class.entries.iter().map(|entry| &entry.student).collect();
-        let is_missing = |name: &&String| !present.contains(name) && !class.unused.is_excused(name);
-        let missing: Vec<&String> = class.roster.keys().filter(is_missing).collect();
-        guesses::withhold(contests, &missing, &mut class.unused);
         Ok(class)
     }
 
@@ -213,7 +222,7 @@ impl Class {
     fn note_unused(
         &mut self,
         roster: Option<&Roster>,
-        times: Option<&Table>,
+        times: Option<&Finder>,
         assignment: Option<&str>,
     ) {
         let mut submissions: BTreeMap<&str, usize> = BTreeMap::new();
@@ -223,7 +232,8 @@ impl Class {
             self.unused.add(student, doubt.chain(skipped.iter().cloned()));
         }
 
-        let tables = || roster.map(|roster| &roster.table).into_iter().chain(times);
+        let tables =
+            || roster.map(|roster| &roster.table).into_iter().chain(times.map(|it| it.table));
         let mut note = |table: &Table, rows: Vec<(&str, &table::Row)>| {
             // The same file may be passed as both `--roster` and `--times`. Its columns then count as unused only if
             // they were used in neither role.
@@ -252,11 +262,8 @@ impl Class {
         if let Some(roster) = roster {
             note(&roster.table, roster.students().rows().collect());
         }
-        if let Some(table) = times
-            && !roster.is_some_and(|roster| roster.table.is_copy_of(table))
-        {
-            let people = roster.map_or(&[][..], |roster| &roster.people);
-            note(table, times::students(table, self.platform, &self.entries, people));
+        if let Some(finder) = times.filter(|one| !is_roster(one.table, roster)) {
+            note(finder.table, finder.students());
         }
     }
 
@@ -365,6 +372,10 @@ impl Class {
         }
         text(writer)
     }
+}
+
+fn is_roster(table: &Table, roster: Option<&Roster>) -> bool {
+    roster.is_some_and(|roster| roster.table.is_copy_of(table))
 }
 
 /// If an error is about the wrong kind of table, appends advice on which one to export.

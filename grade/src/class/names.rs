@@ -21,7 +21,8 @@ use crate::policy::time::Written;
 use crate::submission::{NoWorkspace, Submission};
 
 /// Names that are already taken in the output folder, and so cannot be used for a submission's results folder.
-const RESERVED: [&[&str]; 3] = [&["build", "grading.json"], &reserved::FILES, &sheet::FILES];
+const RESERVED: [&[&str]; 3] =
+    [&["build", "grading.json", reserved::MATCHES], &reserved::FILES, &sheet::FILES];
 
 /// Returns the uploads at these paths, and their platform.
 pub(super) fn uploads(
@@ -94,7 +95,6 @@ pub(super) fn entries(
             name: student.clone(),
             student: student.clone(),
             author: student.clone(),
-            inference: None,
             account: account.clone(),
             attempt: attempt.clone(),
             recipient: recipient.clone(),
@@ -120,17 +120,14 @@ pub(super) fn entries(
 
 /// Drops uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
 pub(super) fn without_attachments(mut entries: Vec<Entry>, labs: &Labs) -> Vec<Entry> {
-    // Put the strongest match first. A dropped upload is noted on the first entry that is kept.
-    entries.sort_by_cached_key(|entry| (entry.student.clone(), entry.inference.is_some()));
+    entries.sort_by(|a, b| a.student.cmp(&b.student));
     let select = |own: &[Entry]| {
         let mut kept = own.to_vec();
         // Uploads with the same name have already been checked.
         if own.iter().any(|entry| entry.author != own[0].author) {
             skip_what_is_not_work(&mut kept, labs);
         }
-        // An inference does not displace a stronger match, even one without any work.
-        let is_displaced = own[0].inference.is_none() && kept[0].inference.is_some();
-        if is_displaced { own.to_vec() } else { kept }
+        kept
     };
     entries.chunk_by(|a, b| a.student == b.student).flat_map(select).collect()
 }
@@ -238,7 +235,7 @@ fn label(entry: &Entry) -> String {
 }
 
 /// Returns a natural sort key, which compares numbers by value: `ada@9` sorts before `ada@10`.
-pub(super) fn order(name: &str) -> Vec<u8> {
+pub(crate) fn order(name: &str) -> Vec<u8> {
     let mut key = Vec::new();
     for part in name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()) {
         let width = if part[0].is_ascii_digit() { 20_usize } else { 0 };

@@ -39,6 +39,12 @@ pub(crate) struct Tables {
     /// Scale the exported scores to the assignment's maximum points, as given in the roster.
     #[arg(long, requires = "roster")]
     pub(super) scale: bool,
+    /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
+    #[arg(long, requires = "roster")]
+    pub(super) accept_suggestions: bool,
+    /// The output folder that this grading run continues from, whose matches.csv applies.
+    #[arg(skip)]
+    pub(crate) earlier: Option<PathBuf>,
 }
 
 impl Tables {

@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail, ensure};
+use serde::{Deserialize, Serialize};
 
+use super::claims;
 use super::columns::Column;
 use super::entry::Entry;
 use super::platforms::{Platform, canvas};
 use super::table::{self, Row, Table};
+use crate::files::text::{key, normalized};
 
 /// The columns that can identify a student.
 pub(super) const COLUMNS: [Column; 13] = [
@@ -38,17 +41,18 @@ const HANDLES: [Column; 7] = [
     Column::Participant,
 ];
 
-#[derive(Debug, Clone, Default)]
-pub(super) struct Person {
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Person {
     /// The file name and row number that this person was read from, for use in messages.
+    #[serde(skip)]
     pub(super) place: String,
     /// The student's name in the gradebook. It is the same as the `given` field, unless several students share that
     /// name. In that case, an id is appended.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The student's name as written in the row. If the row has no name, one of the student's ids or the alias is used.
     pub(super) given: String,
-    /// The row's `alias` cell, in which staff give the name or id of this student's submission. If there is an alias,
-    /// the submission is looked up by the alias instead of by the student's id and names.
+    /// The row's `alias` cell, in which staff give the name or id of this student's submission. A platform's account is
+    /// looked up by the alias instead of by the student's id and names.
     pub(super) alias: Option<String>,
     /// The student's id on the platform that the submissions came from, in lower case.
     pub(super) id: Option<String>,
@@ -56,11 +60,13 @@ pub(super) struct Person {
     pub(super) full_names: Vec<String>,
     /// The values that are unique to this student, such as logins, email addresses and student numbers.
     pub(super) handles: Vec<String>,
-    /// The handles that a student may put in a file name. Students do not know a platform's internal ids.
+    /// The handles that a student may put in a file name, number first. Students do not know a platform's internal ids.
     pub(super) own_ids: Vec<String>,
     /// Variants of the student's name, for approximate matching against submissions. They include the name with its
     /// parts reordered, and each email address without its domain.
     pub(super) likenesses: Vec<String>,
+    /// The row has a deadline or a late mark.
+    pub(crate) has_deadline: bool,
 }
 
 impl Person {
@@ -89,7 +95,8 @@ impl Person {
             Column::CanvasId => canvas::is_export(table) || table.position("canvas_id").is_some(),
             other => *other == Column::Participant,
         };
-        let own_ids = HANDLES.into_iter().filter(|one| !is_internal(one)).flat_map(ids).collect();
+        let others = HANDLES.into_iter().filter(|one| *one != Column::Number && !is_internal(one));
+        let own_ids = ids(Column::Number).chain(others.flat_map(ids)).collect();
         likenesses.extend(handles.iter().filter_map(|one| Some(one.split_once('@')?.0.to_owned())));
         likenesses.extend(table.values(row, Column::Likeness).map(str::to_owned));
 
@@ -116,12 +123,46 @@ impl Person {
             handles,
             own_ids,
             likenesses,
+            has_deadline: claims::COLUMNS.into_iter().any(|column| value(column).is_some())
+                || !claims::dates(table, row).is_empty(),
         })
     }
 
     /// Returns the names to use for exact matching against submissions.
     pub(super) fn names(&self) -> impl Iterator<Item = &String> {
         self.full_names.iter().chain(&self.handles)
+    }
+
+    /// Returns `true` if `name` has the letters of one of this person's names, in any order, or if these are unknown.
+    pub(super) fn is_named(&self, name: &str) -> bool {
+        self.full_names.is_empty()
+            || self.full_names.iter().any(|own| letters(own) == letters(name))
+    }
+
+    /// Returns `true` if this person and the uploader of `file` both have an id on the platform, and the two differ.
+    pub(super) fn is_not_uploader(&self, file: &Entry) -> bool {
+        let other = file.account.as_ref().map(|account| account.id.to_lowercase());
+        other.zip(self.id.as_ref()).is_some_and(|(other, id)| !other.is_empty() && other != *id)
+    }
+
+    /// Returns `false` if the name of an account with this person's id shows that the ids are equal by chance.
+    /// `is_anothers` says that the name fits someone else.
+    pub(super) fn may_have(&self, name: &str, platform: Platform, is_anothers: bool) -> bool {
+        let words = |name: &str| -> BTreeSet<String> {
+            let name = normalized(name);
+            name.split([' ', '-', ',', '_']).map(key).filter(|word| !word.is_empty()).collect()
+        };
+        let (its, mut own) = (words(name), self.full_names.iter().map(|name| words(name)));
+        match platform {
+            _ if self.alias.is_some() || self.is_named(name) => true,
+            // Each assignment numbers its participants separately, and groups have yet another numbering.
+            Platform::Moodle if self.id.as_ref() != Some(&self.given) => {
+                own.any(|own| own.is_subset(&its) || its.is_subset(&own))
+            }
+            // Any other name may be that of the person's group.
+            Platform::Canvas => !is_anothers,
+            _ => true,
+        }
     }
 }
 
@@ -136,6 +177,13 @@ pub(super) fn has_ids(table: &Table, platform: Platform, entries: &[Entry]) -> b
         table.rows.iter().filter_map(|row| platform.id(table, row)).collect();
     let common = handed_in.intersection(&listed).count();
     platform.adapter().has_written(table) || 2 * common > handed_in.len().min(listed.len())
+}
+
+/// Returns a name's letters in alphabetical order, so that `Lovelace, Ada` equals `Ada Lovelace`.
+pub(crate) fn letters(name: &str) -> Vec<char> {
+    let mut letters: Vec<char> = key(name).chars().collect();
+    letters.sort_unstable();
+    letters
 }
 
 /// Moves the family name to the other end of a name. Canvas puts it first, and Moodle puts it last.

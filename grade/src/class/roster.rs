@@ -1,21 +1,18 @@
 //! Reads the roster, which gives each student's name in the gradebook, their group and their extension.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 
 use super::claims::{self, Claims};
 use super::columns::Column;
-use super::entry::{Account, Entry};
-use super::guesses::Guesses;
-use super::matching::{Authors, Doubt, Evidence, Match, Matches};
+use super::entry::Entry;
 use super::options::Tables;
 use super::people::{self, Person};
-use super::platforms::{self, Platform, canvas};
+use super::platforms::{self, Platform};
 use super::sheet::Students;
-use super::table::{self, Row, Table, WrongTable};
-use super::unused::{Fact, Kind, Unused};
+use super::table::{self, Row, Table};
 use crate::files::text;
 
 pub(super) struct Roster {
@@ -86,113 +83,6 @@ impl Roster {
         for (person, row) in self.rows() {
             claims.apply(row, positions.get(&person.name).map_or(&[], Vec::as_slice), entries);
         }
-    }
-
-    /// Returns the submissions in `entries`, with each student's name replaced by their name in the roster. A group's
-    /// submission is repeated for each member.
-    pub(super) fn rename(
-        &self,
-        platform: Platform,
-        entries: &[Entry],
-        unused: &mut Unused,
-        guesses: &mut Guesses,
-    ) -> Result<Vec<Entry>> {
-        let authors = Authors::new(platform, entries, &[]);
-        let (mut matches, doubts) = authors.matches(&self.people)?;
-        let inferences = authors.infer(&self.people, &mut matches, guesses);
-        for Doubt { person, why } in doubts {
-            unused.add(&person.name, [Fact::new(Kind::Unmatched, "the roster", &why.to_string())]);
-        }
-        if let [first, _, ..] = authors.all() {
-            ensure!(
-                !matches.is_empty() || self.people.is_empty(),
-                WrongTable(format!(
-                    "{}: no row matches a submission; put each submission's name or ID (such as \
-                     `{}`) in an `alias` column, or group names in a `group` column",
-                    self.table.name, first.student
-                ))
-            );
-        }
-        let incomplete = self.incomplete_groups(platform, &authors, &matches);
-        let mut renamed = Vec::new();
-        for entry in entries {
-            let Some(own) = matches.get(&*entry.student) else {
-                ensure!(
-                    !self.extra_days.contains_key(&entry.student)
-                        || unused.is_in_doubt(&entry.student),
-                    "{}: the name matches student `{}`, who has a different ID, alias or \
-                     submission; rename the file, or correct the row in {}",
-                    entry.path.display(),
-                    entry.student,
-                    self.table.name
-                );
-                renamed.push(entry.clone());
-                continue;
-            };
-            let name = |n| if n == 1 { entry.name.clone() } else { format!("{}~{n}", entry.name) };
-            for (n, Match { person, .. }) in (1..).zip(own) {
-                let is_group = own[0].evidence == Evidence::Group;
-                let account = if is_group {
-                    Some(account_of(person, platform))
-                } else {
-                    entry.account.clone()
-                };
-                renamed.push(Entry {
-                    name: name(n),
-                    student: person.name.clone(),
-                    inference: inferences.get(&*entry.student).cloned(),
-                    account,
-                    ..entry.clone()
-                });
-            }
-            // The group's other members are unknown, so add a placeholder entry for them. The placeholder is not on the
-            // roster. When such an entry exists, the grader withholds the score of any student who has no submission,
-            // instead of giving a zero.
-            if incomplete.contains(&*entry.student) {
-                let student = format!("others in {}", entry.student);
-                renamed.push(Entry { name: name(2), student, account: None, ..entry.clone() });
-            }
-        }
-        Ok(renamed)
-    }
-
-    /// Returns each Canvas author that may be a group but matches only one student. Returns an empty set if every
-    /// student on the roster is already matched to a submission.
-    fn incomplete_groups<'a>(
-        &self,
-        platform: Platform,
-        authors: &Authors<'a>,
-        matches: &Matches,
-    ) -> BTreeSet<&'a str> {
-        let is_of_canvas = platform == Platform::Canvas && canvas::is_export(&self.table);
-        if !is_of_canvas || matches.values().flatten().count() >= self.people.len() {
-            return BTreeSet::new();
-        }
-        let mut groups = BTreeSet::new();
-        for author in authors.all() {
-            if let Some([Match { person, evidence: Evidence::Id }]) =
-                matches.get(author.student).map(Vec::as_slice)
-                && !author.is_named_after(person)
-            {
-                eprintln!(
-                    "{}: `{}` is not named after `{}`, so it may be a group submission; add a \
-                     `group` column to identify the members",
-                    person.place, author.student, person.given
-                );
-                groups.insert(author.student);
-            }
-        }
-        groups
-    }
-}
-
-/// Builds a group member's platform account from the roster. The submission's file names also contain an id, but that
-/// id does not identify this member.
-fn account_of(person: &Person, platform: Platform) -> Account {
-    let alias = person.alias.as_ref().filter(|_| platform == Platform::Canvas);
-    Account {
-        name: person.given.clone(),
-        id: person.id.as_ref().or(alias).cloned().unwrap_or_default(),
     }
 }
 

@@ -11,7 +11,7 @@ use super::cells::{self, MAX_CELL, MAX_CELLS};
 use super::columns::{Column, suggests_extension};
 use crate::files::text::{self, excerpt};
 
-const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
+pub(super) const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 
 /// The search for the header covers at most the first `TOP` rows and the first `TOP_BYTES` bytes of a file.
 const TOP: usize = 20;
@@ -392,7 +392,7 @@ pub(super) fn id(cell: &str) -> String {
 
 /// Returns `true` if a spreadsheet has dropped digits from an id by writing it in scientific notation, such as
 /// `2.02601E+07`.
-fn is_rounded(cell: &str) -> bool {
+pub(super) fn is_rounded(cell: &str) -> bool {
     let Some((mantissa, exponent)) = cell.split_once("E+") else { return false };
     let digits = mantissa.bytes().filter(u8::is_ascii_digit).count();
     number(cell).is_some() && exponent.parse().is_ok_and(|exponent: usize| digits <= exponent)

@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     Unmatched,
     /// A grade cell that is neither empty, a number, nor a known status.
     UnknownGrade,
-    /// A file that may be from either of two students.
+    /// A file that may be from either of two students. Only the gradebooks of release 2027.2 have this.
     Contested,
     Excused,
     /// A deadline or late status that cannot be parsed.

@@ -9,6 +9,8 @@ pub use labstudent::commands::merge::Options;
 
 use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::Gradebook;
+use crate::class::reserved::MATCHES;
+use crate::files::ledger::Ledger;
 use crate::files::{read_json, replace_text, scratch, workspace};
 use crate::grading::grader::Grading;
 use crate::outputs::results::Results;
@@ -56,6 +58,11 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     scratch::create_folder(out, 0o700)?;
     let settings = shards[0].join("grading.json");
     replace_text(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
+    if let Ok(table) = std::fs::read(shards[0].join(MATCHES)) {
+        let ledger = Ledger::new(out);
+        ledger.write(MATCHES, table)?;
+        ledger.close()?;
+    }
     let results = Results::new(out, whole, circumstances)?;
     for (shard, name) in graded {
         results.copy(&name, shard)?;

@@ -19,7 +19,7 @@ use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Marks, Row};
 use crate::class::metadata::Metadata;
 use crate::class::reserved::GRADEBOOK;
-use crate::class::{Class, Entry, Layout, Tables, spreadsheet};
+use crate::class::{Class, Entry, Layout, Tables, decisions, spreadsheet};
 pub use crate::compat::labs_3_and_4::selected;
 use crate::files::workspace::{self, resolved};
 use crate::files::{Files, hash, read_json, scratch};
@@ -188,6 +188,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
     settings.staff.clone_from(&class.staff);
     settings.write(&out)?;
+    class.decisions.iter().try_for_each(|table| table.save(&out))?;
     let grading = settings.grading;
     let building =
         (!options.quiet).then(|| phase(&format!("building the tests {}", cargo::FIRST_TIME), None));
@@ -311,6 +312,8 @@ impl Options {
         if let Some(assignment) = &scope.assignment {
             tables.assignment = Some(assignment.title.clone());
         }
+        let is_begun = |out: &&PathBuf| out.join(GRADEBOOK).exists() || decisions::has_table(out);
+        tables.earlier = self.out.as_ref().filter(is_begun).or(self.regrade.as_ref()).cloned();
         Class::find(&self.submissions, &tables, layout, &scope.labs(&scope.choice)?)
     }
 

@@ -15,6 +15,7 @@ mod entry;
 mod exceptions;
 mod gradings;
 mod groups;
+mod matches;
 mod reports;
 mod scorer;
 mod students;
@@ -30,6 +31,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, ensure};
 
 use self::account::Account;
+use self::entry::Note;
 use self::exceptions::Exceptions;
 use self::gradings::Graded;
 use crate::class::{sheet, spreadsheet};
@@ -46,7 +48,8 @@ const TABLE: &str = "term.csv";
 
 /// Combine grading runs into a term gradebook, applying slip days and late penalties.
 ///
-/// Exits with code 1 if any student is missing a score for a graded assignment.
+/// Exits with code 1 if any student is missing a score for a graded assignment, or if a file still
+/// waits in a grading run's matches.csv.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// Output folders from `grade run` or `grade merge`. Use NAME=FOLDER to select which run counts
@@ -68,6 +71,9 @@ pub struct Options {
     /// A student who has been granted a later due date keeps that date.
     #[arg(long)]
     trust_policy: bool,
+    /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
+    #[arg(long)]
+    accept_suggestions: bool,
 }
 
 /// A course's grading runs, and each student's results.
@@ -96,10 +102,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
             out.display()
         );
     }
-    let mut gradings = gradings::assign(&options.gradings, out.as_deref(), &course, &labs)?;
-    for grading in gradings.iter_mut().flatten() {
-        grading.circumstances.deadlines.trusts_policy |= options.trust_policy;
-    }
+    let gradings = gradings::assign(options, out.as_deref(), &course, &labs)?;
     let term = Term::new(course, gradings, exceptions, Policy::find(file, &root)?.counts)?;
 
     print(&term.summary()?);
@@ -111,7 +114,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         }
     }
     eprint!("{warning}");
-    let is_complete = term.accounts.iter().all(|account| account.total.is_some());
+    let is_complete =
+        term.accounts.iter().all(|account| account.total.is_some() && !term.waits(account));
     Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -129,6 +133,14 @@ impl Term {
         }
         let accounts = account::settle(&course, &gradings, &students, counts)?;
         Ok(Term { course, gradings, accounts })
+    }
+
+    /// Returns `true` if the account is that of a file which waits in `matches.csv`, and which no exception settles.
+    fn waits(&self, account: &Account) -> bool {
+        let has_rows = |one: &Graded| !one.circumstances.guesses.waiting.is_empty();
+        self.gradings.iter().zip(&account.entries).any(|(grading, entry)| {
+            entry.notes.contains(&Note::NotOnRoster) && grading.as_ref().is_some_and(has_rows)
+        })
     }
 
     fn write(&self, out: &Path, is_reviewed: bool) -> Result<()> {

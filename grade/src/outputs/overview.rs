@@ -12,8 +12,7 @@ use crate::class::unused::{Fact, Kind};
 /// The minimum number of submissions that a test must have run on before it can be flagged as "nearly all fail".
 const MANY: usize = 5;
 
-const RENAME: &str = "Find out who wrote each file, and correct its name or add an `alias`. \
-    Move several files of one student into a folder named after them.";
+const DECIDE: &str = "In matches.csv, say whose each file is. Then rerun the grader.";
 
 /// The concerns that may leave a student without a correct score, most urgent first, each with advice.
 const URGENT: [(Note, &str); 17] = [
@@ -38,19 +37,16 @@ const URGENT: [(Note, &str); 17] = [
         Note::Unused(Kind::UnknownGrade),
         "Empty that cell to grade the student, or write EX to excuse them.",
     ),
-    (Note::Unused(Kind::Contested), RENAME),
+    (Note::Unused(Kind::Contested), DECIDE),
     (
         Note::NoScore,
         "See each student's other notes. If there are none, their shard is missing or unfinished.",
     ),
     (Note::Findings, "Review what was flagged: source lines, or failures that do not repeat."),
-    (Note::UnmatchedFile, RENAME),
+    (Note::UnmatchedFile, DECIDE),
     (Note::Unused(Kind::Deadline), "Correct the cell and rerun the grader."),
-    (
-        Note::NotOnRoster,
-        "Add the student to the roster, or add this name to their row as an alias.",
-    ),
-    (Note::MayBeUnmatched, "Match the submissions that are not on the roster."),
+    (Note::NotOnRoster, "Add the student to the roster, or say in matches.csv whose file this is."),
+    (Note::MayBeUnmatched, DECIDE),
     (Note::Unordered, "Use --times to specify which submission is the latest."),
 ];
 
@@ -75,10 +71,7 @@ const MINOR: [(Note, &str); 14] = [
         Note::Nothing,
         "They get 0 points unless their score is withheld. They are omitted from the platform import file.",
     ),
-    (
-        Note::Inferred,
-        "Everything in the name points at this student. To correct a match, add an `alias`.",
-    ),
+    (Note::Inferred, "To correct a match, give the file a row in matches.csv."),
     (Note::Ignored, "Only the sources of the labs are graded."),
 ];
 

@@ -16,10 +16,11 @@ use super::{FEEDBACK, Formats, Output, csv, page, report, upload};
 use crate::class::circumstances::Circumstances;
 use crate::class::grade::{Assessment, Problem};
 use crate::class::gradebook::{Gradebook, Marks, StudentScore};
-use crate::class::reserved::{FILES, GRADEBOOK, PAGE, SUMMARY};
+use crate::class::reserved::{FILES, GRADEBOOK, MATCHES, PAGE, SUMMARY};
 use crate::class::sheet::{self, Sheet};
 use crate::class::spreadsheet;
 use crate::files::ledger::{Ledger, checksum};
+use crate::files::text::counted;
 use crate::files::{Files, read_json, replace_text, workspace};
 use crate::print::print;
 
@@ -221,7 +222,17 @@ impl Results {
                  pass --trust-policy"
             );
         }
-        let has_unmatched = !self.circumstances.guesses.unmatched.is_empty();
+        let guesses = &self.circumstances.guesses;
+        let waiting = guesses.waiting.len();
+        if waiting > 0 {
+            eprintln!(
+                "{} has {} to decide: write `yes`, the student's number or `nobody` under \
+                 `decision`, and rerun `grade run`",
+                shortened(folder.join(MATCHES)).display(),
+                counted(waiting as u64, "file")
+            );
+        }
+        let has_unmatched = waiting > 0 || !guesses.unmatched.is_empty();
         let is_settled = !has_open_deadline && !has_unmatched && !overview.lacks_a_score();
         Ok((book, is_settled))
     }

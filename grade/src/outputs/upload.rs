@@ -78,7 +78,8 @@ fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
         let mut ties: BTreeSet<String> = own.map(|one| one.submission().to_owned()).collect();
         ties.extend(group.map(|name| format!("group {}", key(name))));
         let mut members = vec![*row];
-        for (more, others) in Vec::from_iter(all.extract_if(.., |(of, _)| !of.is_disjoint(&ties))) {
+        let tied: Vec<_> = all.extract_if(.., |(other, _)| !other.is_disjoint(&ties)).collect();
+        for (more, others) in tied {
             ties.extend(more);
             members.splice(..0, others);
         }
@@ -93,8 +94,8 @@ fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Ro
     let folder = |row: &Row| ledger.folder().join(&row.submission);
     let mut shareable = Vec::new();
     for audience in audiences(overview) {
-        let read = |row: &Option<&Row>| row.map_or(Ok(Files::new()), |row| feedback(&folder(row)));
-        let all = audience.iter().map(read).collect::<Result<Vec<_>>>()?;
+        let read = |row: Option<&Row>| row.map_or(Ok(Files::new()), |row| feedback(&folder(row)));
+        let all = audience.iter().copied().map(read).collect::<Result<Vec<_>>>()?;
         let is_common = |name: &&String| {
             // A report's first line names the member's own folder.
             let title = usize::from(*name == REPORT);
@@ -104,14 +105,13 @@ fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Ro
         let common: BTreeSet<String> = all[0].keys().filter(is_common).cloned().collect();
         for (row, mut files) in audience.into_iter().zip(all) {
             let Some(row) = row else { continue };
-            for name in Vec::from_iter(files.keys().filter(|name| !common.contains(*name)).cloned())
-            {
+            let own: Vec<_> =
+                files.keys().filter(|name| !common.contains(*name)).cloned().collect();
+            for name in own {
                 let path = Path::new(&row.submission).join(FEEDBACK).join(&name);
                 if ledger.is_theirs(&path)? {
                     let path = path.display();
-                    eprintln!(
-                        "warning: {path} is not in the zip, because the whole group would see it"
-                    );
+                    eprintln!("warning: {path} is not in the zip, since the group would see it");
                     files.remove(&name);
                 }
                 if name == REPORT {

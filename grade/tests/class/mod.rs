@@ -21,6 +21,8 @@ mod clusters;
 mod cut_off;
 mod feedback;
 mod machines;
+mod matches;
+mod matching;
 mod packaging;
 mod reviews;
 mod shards;

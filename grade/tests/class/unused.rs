@@ -64,27 +64,6 @@ fn an_excuse_stays_and_a_doubt_withholds_only_its_own_score() {
 
 #[test]
 #[ignore = "make e2e"]
-fn inferred_matches_are_shown_and_a_mistyped_number_needs_review() {
-    let course = Course::new("class-inferred", "seeds = 1", 0);
-    course.hand_in("2026001_Varga", r#""pass""#);
-    course.write("roster.csv", "student,student number\nInes Varga,2026001\nMara Quill,2026002");
-    course.run("--out=out --roster=roster.csv", 0);
-    for file in ["students.csv", "summary.txt", "index.html"] {
-        course.expect_in(&format!("out/{file}"), "match inferred from the file name");
-    }
-
-    course.hand_in("2026001_Quill", r#""safety""#);
-    course.run("--out=out --roster=roster.csv", 1);
-    course.expect_in("out/students.csv", "Ines Varga,35,");
-    course.expect_in("out/students.csv", "Mara Quill,,");
-    // With a file for everyone, no score is withheld, but the stray file still needs review.
-    course.hand_in("2026002", r#""pass""#);
-    course.run("--out=out --roster=roster.csv", 1);
-    course.expect_in("out/students.csv", "Mara Quill,35,");
-}
-
-#[test]
-#[ignore = "make e2e"]
 fn staff_see_an_unchanged_skeleton_and_an_ignored_build_script() {
     let course = Course::new("class-skeleton", "seeds = 1", 0);
     for name in ["raft", "kvraft"] {

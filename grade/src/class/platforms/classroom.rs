@@ -102,7 +102,14 @@ pub(in crate::class) fn assign(uploads: &mut [Upload], grades: &Table) -> bool {
             Some(owner) => upload.account = Some(Account::new(owner, owner)),
             // This repository is not in the table, so its owner was guessed from its name. Discard the guess if the
             // table lists a different repository for that owner.
-            None => drop(upload.account.take_if(|one| found.contains(&one.id.to_lowercase()))),
+            None if upload
+                .account
+                .as_ref()
+                .is_some_and(|one| found.contains(&one.id.to_lowercase())) =>
+            {
+                upload.account = Some(Account::new(&upload.item.name, ""));
+            }
+            None => {}
         }
     }
     !found.is_empty()

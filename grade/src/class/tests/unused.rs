@@ -67,9 +67,6 @@ fn a_doubtful_row_does_not_stop_the_others() {
     let files = ["Ko┼бi─Н_71_assignsubmission_file|a.zip", "Bo_72_assignsubmission_file|a.zip"];
     assert_eq!(noted(&files, worksheet, worksheet), "Košič Unmatched");
     assert_eq!(noted(&files[1..], worksheet, worksheet), "Košič Unmatched");
-
-    let namesakes = "student,login\nAl,a1\nAl,a2\nBo,b";
-    assert_eq!(noted(&["Al.zip", "Bo.zip"], namesakes, ""), "Al (a1) Unmatched; Al (a2) Unmatched");
 }
 
 #[test]

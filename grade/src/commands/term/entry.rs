@@ -137,7 +137,9 @@ impl Note {
             }
             Note::OrderUnknown => Some("rerun `grade run` with --times"),
             Note::Absent => Some("set `excused`, `dropped`, `score` or `name` in --exceptions"),
-            Note::MayBeUnmatched => Some("correct the roster, or set `name` in --exceptions"),
+            Note::MayBeUnmatched | Note::NotOnRoster => {
+                Some("see the grading run's matches.csv, or set `name` in --exceptions")
+            }
             Note::BalanceUnknown => Some("grade or resolve that assignment first"),
             _ => None,
         }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail, ensure};
 
 use super::compat::infer;
+use super::{Options, matches};
 use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Gradebook, Row};
 use crate::class::identity::Identity;
@@ -41,12 +42,12 @@ pub(super) struct Member {
 
 /// Returns the grading run for each of the course's assignments, if any. Each argument is a folder or `NAME=FOLDER`.
 pub(super) fn assign(
-    arguments: &[PathBuf],
+    options: &Options,
     out: Option<&Path>,
     course: &Course,
     labs: &Labs,
 ) -> Result<Vec<Option<Graded>>> {
-    let mut arguments: Vec<_> = arguments.iter().map(|argument| split(argument)).collect();
+    let mut arguments: Vec<_> = options.gradings.iter().map(|it| split(it)).collect();
     arguments.sort_by_key(|(name, _)| name.is_none());
 
     let mut found: BTreeMap<&str, Graded> = BTreeMap::new();
@@ -81,7 +82,9 @@ pub(super) fn assign(
             }
             only(&candidates, &settings, &book, labs).with_context(|| shown.to_string())?
         };
-        let graded = Graded::new(folder, settings, book, Circumstances::read(folder)?);
+        let (book, mut circumstances) = matches::read(folder, options.accept_suggestions)?;
+        circumstances.deadlines.trusts_policy |= options.trust_policy;
+        let graded = Graded::new(folder, settings, book, circumstances);
         if let Some(other) = found.insert(&assignment.name, graded) {
             bail!(
                 "{} and {shown} are both grading runs for {name}: select one with {name}=FOLDER, \

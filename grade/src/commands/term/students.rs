@@ -10,6 +10,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use super::exceptions::{Exception, Exceptions, header};
 use super::gradings::Graded;
 use crate::class::identity::Identity;
+use crate::class::people::letters;
 use crate::files::text;
 use crate::policy::course::Course;
 
@@ -260,12 +261,7 @@ impl Student {
     /// Returns the student's earlier names that differ from the latest one. Letter order is ignored, so `Lovelace, Ada`
     /// counts as the same name as `Ada Lovelace`.
     pub(super) fn other_names(&self) -> Vec<String> {
-        let letters = |name: &String| {
-            let mut letters: Vec<char> = text::key(name).chars().collect();
-            letters.sort_unstable();
-            letters
-        };
-        let latest = self.names.last().map(letters);
+        let latest = self.names.last().map(|name| letters(name));
         self.names.iter().filter(|name| Some(letters(name)) != latest).cloned().collect()
     }
 

@@ -1,0 +1,70 @@
+//! Keeps a grading run's scores when it is resumed, although the release that began it matched files by other rules.
+
+use std::path::Path;
+
+use super::circumstances::Circumstances;
+use super::decisions::{KEPT, WAIT, has_table};
+use super::entry::Entry;
+use super::gradebook::Gradebook;
+use super::item::file_name;
+use super::owners::{Finding, Owner, Owners, names};
+use super::unused::{Fact, Kind, Unused};
+use crate::files::text::key;
+
+/// The subject under which earlier releases withheld the scores of namesakes who fit one file.
+const NAMESAKES: &str = "the roster";
+
+/// The results that a grading run continues from.
+pub(super) struct Earlier<'o> {
+    owners: &'o Owners<'o>,
+    book: Gradebook,
+    unused: Unused,
+    predates_table: bool,
+}
+
+impl<'o> Earlier<'o> {
+    pub(super) fn read(folder: &Path, owners: &'o Owners<'o>) -> Option<Earlier<'o>> {
+        let book = Gradebook::read(folder).ok().filter(|book| !book.roster.is_empty())?;
+        let Circumstances { unused, guesses, .. } = Circumstances::read(folder).ok()?;
+        let predates_table = guesses.roster.is_empty() && !has_table(folder);
+        Some(Earlier { owners, book, unused, predates_table })
+    }
+
+    /// Returns the student who had a file, or its author if it was unmatched.
+    fn student(&self, file: &Entry) -> Option<&String> {
+        let row = self.book.rows.iter().find(|row| row.submission == file.name);
+        // A report beside the work has no row, only a note.
+        let is_note = |fact: &Fact| fact.subject.starts_with(&(file_name(&file.path) + ","));
+        let noted = || self.book.roster.keys().find(|name| self.unused.of(name).any(is_note));
+        row.map(|row| &row.student).or_else(noted)
+    }
+
+    /// Returns the suggestion and decision of a row in `matches.csv`, if today's rule would change the file's result.
+    pub(super) fn row(&self, file: &Entry, found: &Finding<'o>) -> Option<(&'o Owner<'o>, &str)> {
+        let student = self.predates_table.then(|| self.student(file))??;
+        if !self.book.roster.contains_key(student) {
+            // As a resubmission, a file that was unmatched could replace or withhold a score. A new alias is meant to.
+            let has_work = found.people.iter().any(|person| {
+                person.alias.as_ref().is_none_or(|alias| key(alias) != key(&file.author))
+                    && !self.unused.is_in_doubt(&person.name)
+                    && self.book.rows.iter().any(|row| row.student == person.name)
+            });
+            return has_work.then_some((found.owner?, WAIT));
+        }
+        let is_doubt = |fact: &Fact| fact.kind == Kind::Contested || fact.subject == NAMESAKES;
+        let is_questioned = found.people.is_empty() && !self.unused.of(student).any(is_doubt);
+        let group = found.owner.filter(|one| names(&one.members).contains(student));
+        is_questioned.then_some((group.or_else(|| self.owners.student(student))?, KEPT))
+    }
+
+    /// If a waiting file was that of one of several namesakes, withholds their scores again and returns that one.
+    /// Otherwise the file would now withhold the zeros of the whole class.
+    pub(super) fn namesake(&self, file: &Entry, unused: &mut Unused) -> Option<&String> {
+        let student = self.student(file)?;
+        let doubt = self.unused.of(student).find(|fact| fact.subject == NAMESAKES)?;
+        for (name, fact) in self.unused.doubts().filter(|(_, fact)| *fact == doubt) {
+            unused.add(name, [fact.clone()]);
+        }
+        Some(student)
+    }
+}

@@ -1,0 +1,241 @@
+//! Tests `matches.csv`, in which staff settle the files that the rule does not match.
+
+use std::fs;
+
+use super::matching::{ROSTER, list, students};
+use super::{Course, ended};
+use crate::common::{command, text};
+
+const TABLE: &str = "file,suggestion,decision
+2026001_nessa.zip,Ines Varga (2026001),yes
+0012.zip,,2026003
+'=1.zip,,nobody
+2026317_王伟.zip,王伟 (2 026 005),
+";
+
+/// Returns the students of the files in `TABLE`, or the error.
+fn settled(table: impl AsRef<[u8]>) -> String {
+    let names = ["0012", "2026001_nessa", "=1", "2026317_王伟"];
+    let output = list(&names, ROSTER, table.as_ref(), &[]);
+    if output.status.code() == Some(2) {
+        return text(&output.stderr);
+    }
+    students(&output).into_values().collect::<Vec<_>>().join("; ")
+}
+
+#[test]
+fn the_table_is_read_however_a_spreadsheet_saves_it() {
+    let expected = "Mara Quill; Ines Varga; ?王伟";
+    for table in [
+        TABLE.to_owned(),
+        format!("\u{feff}{}", TABLE.replace(',', ";").replace('\n', "\r\n")),
+        format!("Table 1\n\n{}\t\t\n", TABLE.replace(',', "\t").replace("yes", " Yes ")),
+        TABLE.replace("'=", "=").replace("2026003", "2.026003E+06"),
+        TABLE.replace("2026003", "\"2,026,003\""),
+        TABLE.replace("2026003", "mara quill"),
+        format!("{TABLE}{TABLE}gone.zip,,2026002"),
+        "Decision,Notes,File,Suggestion\nnobody,,=1.zip\n,asked,0012.zip\nQuill,,0012/\n\
+         TRUE,,2026001_nessa,Ines Varga (2026001)"
+            .to_owned(),
+    ] {
+        assert_eq!(settled(&table), expected, "{table}");
+    }
+    assert_eq!(
+        settled(TABLE.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()),
+        expected
+    );
+}
+
+#[test]
+fn a_decision_may_name_any_student_or_group() {
+    for (decision, expected) in [
+        ("26007", "苏晚晴"),
+        ("Sam Roe (2026012)", "Sam Roe (2026012)"),
+        ("t1", "Mara Quill+Müller, Ines"),
+        ("no", "?"),
+    ] {
+        let found = settled(TABLE.replace("2026003", decision));
+        assert_eq!(found.split("; ").next(), Some(expected));
+    }
+    // It also corrects the rule, and outweighs the flag.
+    let table = "file,suggestion,decision\n2026001_v2.zip,,2026003\n2026001_x.zip,,no";
+    let output =
+        list(&["2026001_v2", "2026001_x"], ROSTER, table.as_bytes(), &["--accept-suggestions"]);
+    assert!(students(&output).values().eq(["Mara Quill", "?Ines Varga"]));
+}
+
+#[test]
+fn a_table_that_could_be_misread_is_refused() {
+    for (usual, other, said) in [
+        ("2026003", "2026999", "row 3: `2026999` is not exactly one student"),
+        ("2026003", "Sam Roe", "row 3: `Sam Roe` is not exactly one student"),
+        ("2026003", "2026003 Varga", "row 3: `2026003 Varga` is not exactly one student"),
+        ("2026003", "?", "row 3: `?` is not exactly one student"),
+        ("2026003", "2.02601E+06", "row 3: `2.02601E+06` was rounded"),
+        ("2026003", "yes", "row 3: there is no suggestion to confirm"),
+        ("2026003", "Quill, Mara", "row 3: a cell is beyond the last column"),
+        ("(2026001)", "(2026003)", "row 2: `Ines Varga (2026003)` is not exactly one student"),
+        ("0012.zip", "", "row 3: `2026003` is beside no file"),
+        ("'=1.zip", "0012.zip", "row 4: an earlier row has another decision for `0012`"),
+        ("decision", "answer", "no header row found"),
+        ("decision", "decision,decision", "no header row found"),
+    ] {
+        let error = settled(TABLE.replace(usual, other));
+        assert!(error.contains(&format!("matches.csv: {said}")), "{error}");
+    }
+    let said = text(&list(&["2026001"], ROSTER, TABLE.as_bytes(), &[]).stderr);
+    assert!(said.contains("has a decision for `0012`, which is no submission"), "{said}");
+}
+
+const OPTIONS: &str = "--out=out --roster=roster.csv --assignment=lab";
+
+impl Course {
+    /// Creates a class in which Di is absent and two files wait: Bo's, and that of a namesake of Al's.
+    fn with_waiting_files(name: &str) -> Course {
+        let course =
+            Course::new(name, "seeds = 1\n[assignments.lab]\nparts = ['3A', '3B', '4A']", 0);
+        course.write("roster.csv", "name,sid,due\nAl,1001,\nBo,1002,\nCy,1003,\nDi,1004,");
+        for name in ["1001_Al", "1002_bobby", "1003", "1003_v2"] {
+            course.hand_in(name, r#""pass""#);
+        }
+        course.hand_in("1317_Al", r#""safety""#);
+        course
+    }
+
+    fn decide(&self, suggestion: &str, decision: &str) {
+        let row = format!("{suggestion},\r");
+        self.expect_in("out/matches.csv", &row);
+        let table =
+            self.read("out/matches.csv").replace(&row, &format!("{suggestion},{decision}\r"));
+        self.write("out/matches.csv", &table);
+    }
+
+    /// Returns the score of each student on the roster in `students.csv` or `term.csv`.
+    fn scores(&self, file: &str, column: &str) -> String {
+        let mut table = csv::Reader::from_path(self.0.join(file)).unwrap();
+        let column = table.headers().unwrap().iter().position(|one| one == column).unwrap();
+        let rows = table.records().map(Result::unwrap).filter(|row| row[0].len() == 2);
+        rows.map(|row| format!("{}={}", &row[0], &row[column])).collect::<Vec<_>>().join(" ")
+    }
+
+    #[track_caller]
+    fn term(&self, options: &[&str], code: i32) -> String {
+        let term = ["term", "--root=toy", "--out=term", "out"];
+        ended(command(&self.0, &[&term, options].concat()), code)
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_suggestion_changes_no_score_until_it_is_confirmed() {
+    let course = Course::with_waiting_files("class-matches-run");
+    assert!(course.run(OPTIONS, 1).contains("out/matches.csv has 2 files to decide"));
+    assert_eq!(course.scores("out/students.csv", "score"), "Al=35 Bo= Cy=35 Di=");
+    let table = "\u{feff}file,suggestion,decision\r\n1002_bobby.tar.gz,Bo (1002),\r\n1317_Al.tar.gz,Al (1001),\r\n";
+    assert_eq!(course.read("out/matches.csv"), table);
+
+    course.run(&format!("{OPTIONS} --accept-suggestions"), 0);
+    course.expect_in("out/students.csv", "Bo,35,35,1002_bobby,35,0,match inferred");
+    assert_eq!(course.read("out/matches.csv"), table);
+
+    course.decide("Bo (1002)", "yes");
+    course.run(OPTIONS, 1);
+    assert_eq!(course.scores("out/students.csv", "score"), "Al=35 Bo=35 Cy=35 Di=");
+    course.decide("Al (1001)", "nobody");
+    course.run(OPTIONS, 0);
+    assert_eq!(course.scores("out/students.csv", "score"), "Al=35 Bo=35 Cy=35 Di=0");
+
+    // A regrade and a merge take the table along.
+    let mut regrade = command(&course.0, &["run", "--root=toy", "--build=build", "--regrade=out"]);
+    regrade.args(OPTIONS.replace("=out", "=again").split(' '));
+    regrade.args(fs::read_dir(course.0.join("class")).unwrap().map(|entry| entry.unwrap().path()));
+    ended(regrade, 0);
+    ended(command(&course.0, &["merge", "again", "--out=merged"]), 0);
+    assert_eq!(course.read("merged/matches.csv"), course.read("out/matches.csv"));
+    course.run("--out=merged --roster=roster.csv --assignment=lab", 0);
+    course.expect_same("out", "merged");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn an_edited_table_is_only_appended_to() {
+    let course = Course::with_waiting_files("class-matches-append");
+    course.run(OPTIONS, 1);
+    // As long as nobody has edited the table, it follows the roster.
+    course.write("roster.csv", "name,sid,alias\nAl,1001,\nBo,1002,\nCy,1003,1317_Al\n=Di,1004,");
+    course.run(OPTIONS, 1);
+    assert!(!course.read("out/matches.csv").contains("1317"));
+
+    let table = "\u{feff}Lab 3\r\nnote;decision;file;suggestion\r\nasked;yes;1002_bobby.tar.gz;Bo (1002)\r\n\
+        ;nobody;1003_v2;\r\n";
+    course.write("out/matches.csv", table);
+    fs::remove_file(course.0.join("class/1002_bobby.tar.gz")).unwrap();
+    course.hand_in("007/lab", r#""pass""#);
+    course.hand_in("@1004_x", r#""pass""#);
+    for _ in 0..2 {
+        course.run(OPTIONS, 1);
+        let added = ";;007/;\r\n;;'@1004_x.tar.gz;'=Di (1004)\r\n";
+        assert_eq!(course.read("out/matches.csv"), format!("{table}{added}"));
+    }
+    course.expect_in("out/index.html", "1003_v2, which staff have marked as nobody");
+
+    // The confirmation is for the name, whatever the file now holds.
+    course.hand_in("1002_bobby", r#""safety""#);
+    course.run(OPTIONS, 1);
+    course.expect_in("out/students.csv", "Bo,0,35,1002_bobby");
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_table_of_times_may_name_the_student_of_a_waiting_file() {
+    let course = Course::new("class-matches-times", "seeds = 1", 0);
+    course.write("roster.csv", "name,sid\nBo,1002");
+    course.hand_in("1002_bobby", r#""pass""#);
+    for column in ["submission", "student"] {
+        course.write("times.csv", &format!("{column},time\nBo,2026-11-25T10:00:00Z"));
+        course.run("--out=out --roster=roster.csv --times=times.csv", 1);
+    }
+    course.decide("Bo (1002)", "yes");
+    course.run("--out=out --roster=roster.csv --times=times.csv", 0);
+    course.expect_in("out/gradebook.json", r#""student":"Bo","time":"2026-11-25T10:00:00Z""#);
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_term_uses_the_table() {
+    let course = Course::with_waiting_files("class-matches-term");
+    let scores = || course.scores("term/term.csv", "lab_score");
+    course.run(OPTIONS, 1);
+    course.term(&[], 1);
+    assert_eq!(scores(), "Al=35 Bo= Cy=35 Di=");
+    course.decide("Al (1001)", "nobody");
+    course.term(&["--accept-suggestions"], 0);
+    assert_eq!(scores(), "Al=35 Bo=35 Cy=35 Di=0");
+    course.decide("Bo (1002)", "1004");
+    course.term(&[], 0);
+    assert_eq!(scores(), "Al=35 Bo=0 Cy=35 Di=35");
+
+    // Only `grade run` can undo a decision, or apply a deadline from the roster.
+    let (table, rerun) = (course.read("out/matches.csv"), "rerun `grade run` to apply matches.csv");
+    course.run(OPTIONS, 0);
+    course.term(&[], 0);
+    course.write("out/matches.csv", &table.replace(",1004", ","));
+    assert!(course.term(&[], 2).contains(rerun));
+    course.write("roster.csv", &(course.read("roster.csv") + "2026-11-25T10:00:00Z"));
+    course.run(OPTIONS, 1);
+    course.write("out/matches.csv", &table);
+    assert!(course.term(&[], 2).contains(rerun));
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_waiting_file_needs_staff_even_if_everyone_has_a_score() {
+    let course = Course::with_waiting_files("class-matches-everyone");
+    course.write("roster.csv", "name,sid\nCy,1003");
+    course.run(OPTIONS, 1);
+    course.term(&[], 1);
+    assert_eq!(course.scores("term/term.csv", "lab_score"), "Cy=35");
+    let drop = |name| format!("students.{name}.dropped = true\n");
+    course.write("exceptions.toml", &["1001_Al", "1002_bobby", "1317_Al"].map(drop).concat());
+    course.term(&["--exceptions=exceptions.toml"], 0);
+}
