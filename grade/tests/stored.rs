@@ -298,6 +298,52 @@ fn guesses_are_part_of_a_term() {
     );
 }
 
+/// The `grading-7` fixture has version 5 of `gradebook.json`. Al's file was confirmed before the run. Since then, staff
+/// have confirmed Bo's, and marked that of Cy's namesake as nobody's.
+#[test]
+fn decisions_are_part_of_a_term() {
+    assert_eq!(term_of("grading-7", "23:59", &[], "service_score"), ["10", "10", "0", "0"]);
+}
+
+/// In the class `kept`, that release inferred three matches that would wait today, one of them for a report, and gave a
+/// file to the first of two namesakes. In `held`, it left a worse second version unmatched.
+#[test]
+#[ignore = "make e2e"]
+fn resuming_keeps_the_scores_of_an_earlier_rule_and_lists_its_doubtful_matches() {
+    let course = unpack("33c030a1", "inferred");
+    let run = |class: &str, code| {
+        let (roster, out) = (format!("--roster={class}.csv"), format!("--out={class}-out"));
+        let mut run = command(&course, &["run", "--root=toy", &roster, &out]);
+        run.args(fs::read_dir(course.join(class)).unwrap().map(|entry| entry.unwrap().path()));
+        let output = run.arg("--build=build").output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{}", text(&output.stderr));
+        text(&output.stderr)
+    };
+    let kept = [
+        "2026001_nessa.tar.gz,Ines Varga (2026001),kept",
+        "2026002_writeup.pdf,Pavel Oduya (2026002),kept",
+        "Sam Roe.tar.gz,,",
+        "mywork - Mara Quill.tar.gz,Mara Quill (2026003),kept",
+    ];
+    let held = ["2026001_v2.tar.gz,Ines Varga (2026001),wait"];
+    for (class, listed) in [("kept", &kept[..]), ("held", &held)] {
+        let read = |name| fs::read_to_string(course.join(format!("{class}-out/{name}"))).unwrap();
+        let before = read("students.csv");
+        for _ in 0..2 {
+            let warnings = run(class, 1).matches("keeping a doubtful match").count();
+            assert_eq!(warnings, listed.iter().filter(|row| row.ends_with("kept")).count());
+            assert_eq!(read("students.csv"), before);
+            assert_eq!(read("matches.csv").lines().skip(1).collect::<Vec<_>>(), listed);
+        }
+    }
+
+    let table = course.join("kept-out/matches.csv");
+    fs::write(&table, fs::read_to_string(&table).unwrap().replace(",,", ",,2026005")).unwrap();
+    run("kept", 0);
+    let scores = rows(&course.join("kept-out/students.csv"));
+    assert!(scores.iter().map(|row| &row["score"]).eq(["0", "35", "35", "35", "35", "0", "35"]));
+}
+
 /// That release matched Quill's file by her number without recording it, and wrote no zip for Canvas.
 #[test]
 #[ignore = "make e2e"]
