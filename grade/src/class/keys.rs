@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use deunicode::deunicode;
 
@@ -127,9 +128,8 @@ impl<'o> Keys<'o> {
         let bearers = |span: Range<usize>| {
             let phrase = joined(&words[span.clone()]);
             // A spreadsheet may have dropped the leading zeros of the roster's numbers.
-            let known =
-                self.phrases.get(&phrase).or(self.phrases.get(phrase.trim_start_matches('0')));
-            Some((span, known?))
+            let unpadded = || self.phrases.get(phrase.trim_start_matches('0'));
+            Some((span, self.phrases.get(&phrase).or_else(unpadded)?))
         };
         spans(words.len()).filter(|span| !is_chance(span)).filter_map(bearers).collect()
     }
@@ -168,14 +168,14 @@ fn common(words: &[Word]) -> Vec<bool> {
     }
     for (at, Word { text, is_glued }) in words.iter().enumerate() {
         let is_suffix = is_short(text) || text.chars().all(|part| ('a'..='d').contains(&part));
-        common[at] |=
-            if *is_glued { is_suffix && at > 0 && common[at - 1] } else { is_short(text) };
+        common[at] |= if *is_glued { is_suffix && common[at - 1] } else { is_short(text) };
     }
     common
 }
 
 fn is_listed(phrase: &str) -> bool {
-    COMMON.split(' ').any(|word| word == phrase)
+    static WORDS: LazyLock<BTreeSet<&str>> = LazyLock::new(|| COMMON.split(' ').collect());
+    WORDS.contains(phrase)
 }
 
 fn is_short(phrase: &str) -> bool {

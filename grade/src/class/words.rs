@@ -27,7 +27,7 @@ pub(super) fn words(name: &str) -> Vec<Word> {
         if run[0].is_alphanumeric() && !text.is_empty() {
             words.push(Word { text: text.to_ascii_lowercase(), is_glued });
         }
-        is_glued = run[0].is_alphanumeric();
+        is_glued = run[0].is_alphanumeric() && !words.is_empty();
     }
     words
 }

@@ -114,8 +114,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         }
     }
     eprint!("{warning}");
-    let is_complete =
-        term.accounts.iter().all(|account| account.total.is_some() && !term.waits(account));
+    let is_complete = term.accounts.iter().all(|one| one.total.is_some() && !term.waits(one));
     Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
