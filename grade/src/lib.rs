@@ -33,6 +33,7 @@
 //! | `sandbox` | process restrictions, and the hidden subcommand that enforces them |
 //! | `files` | in-memory workspaces, archives, text handling, and writes that preserve user edits |
 //! | `print` | terminal output and progress bars |
+//! | `maps` | groups values by key |
 //!
 //! # Related crates
 //!
@@ -71,6 +72,7 @@ mod compat;
 #[doc(hidden)]
 pub mod files;
 mod grading;
+mod maps;
 pub mod outputs;
 pub mod policy;
 #[doc(hidden)]

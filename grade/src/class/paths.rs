@@ -1,7 +1,7 @@
 //! Decides, for each path on the command line, where the student's name comes from: the last component of the path, or
 //! the folder that contains it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -10,6 +10,7 @@ use super::item::{Item, NOBODYS, file_name, stem};
 use super::platforms::Platform;
 use crate::files::archive::stream::without_ending;
 use crate::files::workspace::resolved;
+use crate::maps::grouped;
 
 /// Returns an `Item` for each path. If files in different folders have the same name, as `alice/lab.zip` and
 /// `bob/lab.zip` do, their items are named after the folders instead.
@@ -24,16 +25,14 @@ pub(super) fn items(paths: &[PathBuf]) -> Result<Vec<Item>> {
             items.push(Item::of(absolute));
         }
     }
-    let mut folders: BTreeMap<String, BTreeSet<PathBuf>> = BTreeMap::new();
-    for item in items.iter().filter(|item| item.path.is_file()) {
-        folders.entry(item.name.clone()).or_default().insert(item.folder().to_owned());
-    }
+    let files = items.iter().filter(|item| item.path.is_file());
+    let folders = grouped(files.map(|item| (item.name.clone(), item.folder().to_owned())));
     for item in &mut items {
         let folder = stem(item.folder());
         let is_of_one_student =
             matches!(Platform::marked_in(&folder), Some(Platform::Moodle | Platform::Brightspace));
-        let is_shared =
-            item.path.is_file() && (item.name == "submission" || folders[&item.name].len() > 1);
+        let is_twice = || folders[&item.name].iter().any(|other| other != item.folder());
+        let is_shared = item.path.is_file() && (item.name == "submission" || is_twice());
         // Reject a file if its name follows a platform's format and the same name appears in several folders. There is
         // no way to tell whether those folders belong to different students or are two downloads of the class.
         ensure!(

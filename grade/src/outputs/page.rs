@@ -2,7 +2,6 @@
 
 mod students;
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use super::html::{address, escaped, head};
@@ -12,6 +11,7 @@ use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, StudentScore};
 use crate::class::note::Note;
 use crate::files::text::clip;
+use crate::maps::grouped;
 
 /// The page initially shows at most this many failed tests. The remaining tests are in a collapsed section.
 const TESTS: usize = 12;
@@ -242,20 +242,15 @@ impl<'a> Page<'a> {
             let passed = row.marks.as_ref().and_then(|marks| marks.passed[test]);
             passed.is_some_and(|passed| passed != book.tests[test].seeds)
         };
-        let mut by_title: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for row in book.rows.iter().filter(fails) {
-            let failure =
-                self.overview.details(row).and_then(|details| details.failures.get(&test));
+        let titled = |row: &Row| {
+            let failure = self.overview.details(row).and_then(|it| it.failures.get(&test));
             let mut links = link(&row.submission, Some(row));
             if let Some(timeline) = failure.and_then(|failure| failure.timeline.as_deref()) {
                 links = format!("{links}&nbsp;({})", feedback("timeline", row, timeline));
             }
-            by_title
-                .entry(failure.map_or("failed", |failure| &failure.title))
-                .or_default()
-                .push(links);
-        }
-        let mut failures = Vec::from_iter(by_title);
+            (failure.map_or("failed", |failure| &failure.title), links)
+        };
+        let mut failures = Vec::from_iter(grouped(book.rows.iter().filter(fails).map(titled)));
         failures.sort_by_key(|(_, links)| std::cmp::Reverse(links.len()));
         failures
     }

@@ -4,6 +4,7 @@
 //! In this module, a *member* is a person as listed in one grading run, and a *student* is that person across the term.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::{repeat, zip};
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
@@ -12,6 +13,7 @@ use super::gradings::Graded;
 use crate::class::identity::Identity;
 use crate::class::people::letters;
 use crate::files::text;
+use crate::maps::grouped;
 use crate::policy::course::Course;
 
 /// The kinds of id that are most familiar to staff, in order of preference. `term.csv` shows the first one that a
@@ -115,22 +117,15 @@ fn take<'a>(open: &mut Open<'a>, name: &str) -> Option<&'a str> {
 fn enrol(students: &mut Vec<Student>, mut open: Open, n: usize) -> Result<()> {
     let (earlier, members) = (students.len(), open.len());
     // An id shared by several members, such as a tutor's email address, identifies nobody.
-    let mut holders: BTreeMap<String, usize> = BTreeMap::new();
-    for key in open.values().flat_map(|identity| id_keys(&identity.ids)) {
-        *holders.entry(key).or_default() += 1;
-    }
+    let holders = grouped(open.values().flat_map(|identity| id_keys(&identity.ids)).zip(0..));
 
     for evidence in [Evidence::Id, Evidence::SameName, Evidence::SimilarName] {
-        let mut index: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (at, student) in students.iter().enumerate() {
-            if !student.members.contains_key(&n) {
-                for key in evidence.keys(&student.names, &student.ids) {
-                    index.entry(key).or_default().push(at);
-                }
-            }
-        }
+        let free = students.iter().zip(0..).filter(|(one, _)| !one.members.contains_key(&n));
+        let keys =
+            |(one, at): (&Student, usize)| zip(evidence.keys(&one.names, &one.ids), repeat(at));
+        let mut index = grouped(free.flat_map(keys));
         if evidence == Evidence::Id {
-            index.retain(|key, students| students.len() == 1 && holders.get(key) == Some(&1));
+            index.retain(|key, all| all.len() == 1 && holders.get(key).map(Vec::len) == Some(1));
         }
         let mut matches: BTreeMap<usize, &str> = BTreeMap::new();
         for (member, identity) in &open {
@@ -191,15 +186,12 @@ fn id_keys(ids: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
 /// exactly as listed in their latest grading run.
 fn name(students: &mut [Student]) {
     let plain = |student: &Student| student.names.last().cloned().unwrap_or_default();
-    let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
-    for student in &*students {
-        *bearers.entry(plain(student)).or_default() += 1;
-    }
+    let bearers = grouped(students.iter().map(plain).zip(0..));
     for student in students {
         let name = plain(student);
         student.name = match student.id() {
             _ if name.is_empty() => student.latest().to_owned(),
-            _ if bearers[&name] == 1 => name,
+            _ if bearers[&name].len() == 1 => name,
             Some(id) => format!("{name} ({id})"),
             None => student.latest().to_owned(),
         };

@@ -1,6 +1,5 @@
 //! Renders the table of students on the overview page.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::ops::Range;
 use std::ptr;
@@ -12,6 +11,7 @@ use crate::class::grade::rounded;
 use crate::class::gradebook::{Row, StudentScore};
 use crate::class::spreadsheet::number;
 use crate::files::text;
+use crate::maps::grouped;
 use crate::outputs::html::escaped;
 use crate::outputs::overview::{Overview, step};
 
@@ -50,12 +50,8 @@ impl Page<'_> {
         }
         self.html.push_str("<th class=text>notes<th class=timelines>timelines<tbody>\n");
 
-        let mut notes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for concern in concerns {
-            for row in concern.cases.iter().filter_map(|case| case.row) {
-                notes.entry(&row.submission).or_default().push(concern.title);
-            }
-        }
+        let cases = concerns.iter().flat_map(|one| one.cases.iter().map(|case| (case, one.title)));
+        let notes = grouped(cases.filter_map(|(it, title)| Some((&*it.row?.submission, title))));
         let rows = book.rows_by_student();
         for standing in standings {
             let StudentScore { student, row: counted, score, .. } = standing;
