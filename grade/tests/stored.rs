@@ -298,11 +298,11 @@ fn guesses_are_part_of_a_term() {
     );
 }
 
-/// The `grading-7` fixture has version 5 of `gradebook.json`. Al's file was confirmed before the run. Since then, staff
-/// have confirmed Bo's, and marked that of Cy's namesake as nobody's.
+/// The `grading-7` fixture has version 5 of `gradebook.json` and version 4 of `grading.json`. Al's file was confirmed
+/// before the run. Bo's was confirmed later, and still waits because the submissions are not stored.
 #[test]
 fn decisions_are_part_of_a_term() {
-    assert_eq!(term_of("grading-7", "23:59", &[], "service_score"), ["10", "10", "0", "0"]);
+    assert_eq!(term_of("grading-7", "23:59", &[], "service_score"), ["10", "10", ""]);
 }
 
 /// In the class `kept`, that release inferred three matches that would wait today, one of them for a report, and gave a

@@ -40,8 +40,8 @@ pub(super) trait Adapter {
     }
 
     /// Returns advice on which files to export from this platform for `--roster` and `--times`.
-    fn exports(&self) -> Option<&'static str> {
-        None
+    fn exports(&self) -> &'static str {
+        "check that it is the right table for this class"
     }
 }
 

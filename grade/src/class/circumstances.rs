@@ -1,14 +1,13 @@
 //! The fields of `gradebook.json` that are not in `Gradebook`. That type is part of a released API, so it cannot gain
 //! new fields.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::deadlines::Deadlines;
-use super::guesses::Guesses;
 use super::recipient::Recipient;
 use super::reserved::GRADEBOOK;
 use super::unused::Unused;
@@ -16,8 +15,8 @@ use crate::files::read_json;
 
 /// The format version of `gradebook.json`. A file with no version is version 0. Version 1 adds `deadlines`, version 2
 /// adds `unused` and `groups`, and version 3 adds the kind `unknown_grade` to `unused`. Version 4 adds `guesses`,
-/// `recipients` and the kind `contested`. Version 5 adds the state of `matches.csv` to `guesses`, and `is_other_type` to
-/// `recipients`. Each of these two is written only if the file has what it adds.
+/// `recipients` and the kind `contested`. Version 5 adds `viewers`, the state of `matches.csv` in `guesses`, and
+/// `is_other_type` in `recipients`. Each of these two is written only if the file has what it adds.
 const VERSION: u32 = 5;
 
 /// A class's deadlines and groups, plus any unused uploads and unused table cells. These facts come from the downloaded
@@ -34,6 +33,32 @@ pub(crate) struct Circumstances {
     /// Maps each submission to the address of its feedback, if the platform accepts a bulk upload.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) recipients: BTreeMap<String, Recipient>,
+    /// Maps the platform's id for an upload to the ids of those who share it, if there are several. They need not have a
+    /// row in the gradebook.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) viewers: BTreeMap<String, Vec<String>>,
+}
+
+/// What is recorded about matching. Students do not see this, because a file name may name other students.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Guesses {
+    /// Maps each submission whose student was inferred to the reasons, such as the keys in its name.
+    pub(crate) inferred: BTreeMap<String, Vec<String>>,
+    /// Maps a student to the waiting files for which they are the suggestion.
+    pub(crate) unmatched: BTreeMap<String, BTreeSet<String>>,
+    /// The files that wait in `matches.csv`, as it names them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) waiting: BTreeSet<String>,
+    /// The `file`, `suggestion` and `decision` of each row that `matches.csv` had.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) rows: BTreeSet<[String; 3]>,
+}
+
+impl Guesses {
+    fn is_empty(&self) -> bool {
+        *self == Guesses::default()
+    }
 }
 
 impl Circumstances {
@@ -45,7 +70,8 @@ impl Circumstances {
     }
 
     pub(super) fn version(&self) -> u32 {
-        if !self.guesses.roster.is_empty() || !self.recipients.values().all(Recipient::can_open) {
+        let can_open = self.recipients.values().all(Recipient::can_open);
+        if !self.guesses.rows.is_empty() || !self.viewers.is_empty() || !can_open {
             return VERSION;
         }
         if self.guesses.is_empty() && self.recipients.is_empty() { 3 } else { 4 }

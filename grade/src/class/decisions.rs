@@ -3,27 +3,25 @@
 //! Once staff have edited the table, the grader only appends to it. It writes no cell that a spreadsheet would turn into
 //! a number or a date: a file ends in its extension or `/`, and a student's number follows their name.
 
-use std::collections::BTreeMap;
-use std::iter::zip;
+use std::collections::BTreeSet;
+use std::iter::{repeat, zip};
 use std::path::Path;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use csv::WriterBuilder;
 
 use super::cells::{self, Row};
 use super::entry::Entry;
 use super::item::{file_name, stem};
-use super::keys::Keys;
-use super::owners::{Owner, Owners, Role, names};
+use super::owners::{Owner, Owners, Role};
 use super::people::Person;
-use super::platforms::Platform;
 use super::reserved::MATCHES;
 use super::spreadsheet::{self, harmless};
 use super::table::{self, SEPARATORS};
-use crate::files::archive::stream::without_ending;
 use crate::files::ledger::Ledger;
 use crate::files::replace_text;
 use crate::files::text::{self, excerpt, key, normalized};
+use crate::maps::grouped;
 
 const COLUMNS: [&str; 3] = ["file", "suggestion", "decision"];
 
@@ -33,8 +31,8 @@ pub(super) const KEPT: &str = "kept";
 /// The decision that keeps a file waiting, whatever its name.
 pub(super) const WAIT: &str = "wait";
 
-/// The names of a file's students, which are none for `nobody`. `None` if the file is to wait.
-pub(crate) type Decision = Option<Vec<String>>;
+/// A file's students, who are none for `nobody`. `None` if the file is to wait.
+type Decision<'o> = Option<Vec<&'o Person>>;
 
 #[derive(Debug)]
 pub(crate) struct Decisions {
@@ -46,39 +44,32 @@ pub(crate) struct Decisions {
     separator: char,
     /// The header's cells, normalized with [`key`].
     header: Vec<String>,
-    rows: Vec<Line>,
+    lines: Vec<Line>,
+    /// The files that a decision may be meant for.
+    doubted: BTreeSet<String>,
 }
 
 #[derive(Debug)]
 struct Line {
     number: usize,
-    /// [`cell_of`] the author of the file.
-    author: String,
-    suggestion: String,
-    decision: String,
-}
-
-/// Returns the decisions in the table of a finished grading run, given the roster that the run stored.
-pub(crate) fn in_folder(folder: &Path, roster: &[Person]) -> Result<BTreeMap<String, Decision>> {
-    Decisions::read(Some(folder))?.resolve(&Keys::new(&Owners::new(roster, Platform::Plain)))
+    /// [`cell_of`] the file that the row is about.
+    about: String,
+    /// The cells under `COLUMNS`.
+    cells: [String; 3],
 }
 
 impl Decisions {
-    /// Reads the table in an output folder. A table that holds only suggestions is discarded, as they may be outdated.
-    pub(super) fn read(folder: Option<&Path>) -> Result<Decisions> {
-        if let Some(folder) = folder.filter(|folder| has_table(folder)) {
-            let (file, name) = (folder.join(MATCHES), folder.join(MATCHES).display().to_string());
-            let table = Decisions::parse(name.clone(), text::read(&file)?).context(name)?;
-            let has_decisions = table.rows.iter().any(|row| !row.decision.is_empty());
-            if has_decisions || Ledger::new(folder).is_theirs(MATCHES)? {
-                return Ok(table);
-            }
-        }
-        let blank = Decisions::parse(MATCHES.to_owned(), COLUMNS.join(",") + "\n")?;
-        Ok(Decisions { is_generated: true, ..blank })
+    /// Reads the table in an output folder, or returns an empty one.
+    pub(crate) fn read(folder: Option<&Path>) -> Result<Decisions> {
+        let Some(folder) = folder.filter(|folder| has_table(folder)) else {
+            return Decisions::parse(MATCHES.to_owned(), COLUMNS.join(",") + "\n", true);
+        };
+        let (file, name) = (folder.join(MATCHES), folder.join(MATCHES).display().to_string());
+        let is_ours = !Ledger::new(folder).is_theirs(MATCHES)?;
+        Decisions::parse(name.clone(), text::read(&file)?, is_ours).context(name)
     }
 
-    fn parse(name: String, text: String) -> Result<Decisions> {
+    fn parse(name: String, text: String, is_ours: bool) -> Result<Decisions> {
         let keys = |row: &Row| row.cells.iter().map(|cell| key(cell)).collect::<Vec<_>>();
         let is_header = |row: &Row| {
             COLUMNS.iter().all(|one| keys(row).iter().filter(|key| key == one).count() == 1)
@@ -89,73 +80,90 @@ impl Decisions {
         let (separator, top) = SEPARATORS.into_iter().find_map(find).context(
             "no header row found: expected one column each of `file`, `suggestion` and `decision`",
         )?;
-        let (header, mut rows) = (keys(&top), Vec::new());
+        let (header, mut lines) = (keys(&top), Vec::new());
         for row in cells::rows(&text, separator) {
-            let row = row?;
-            let cell = |column| header.iter().zip(&row.cells).find(|(key, _)| *key == column);
-            let [file, suggestion, decision] =
-                COLUMNS.map(|column| cell(column).map_or("", |(_, cell)| cell).to_owned());
+            let row @ Row { number, .. } = &row?;
+            let cell = |column| zip(&header, &row.cells).find(|(key, _)| *key == column);
+            let cells = COLUMNS.map(|name| cell(name).map_or(String::new(), |it| as_cell(it.1)));
+            let [file, _, decision] = &cells;
             // Sorting may have moved the header down, but what else is above it is a title.
-            if is_header(&row) || row.number < top.number && decision.is_empty() {
+            if is_header(row) || *number < top.number && decision.is_empty() {
                 continue;
             }
-            ensure!(
-                row.cells.iter().skip(header.len()).all(String::is_empty),
-                "row {}: a cell is beyond the last column of the header",
-                row.number
-            );
-            let author = cell_of(file.strip_suffix('/').or(without_ending(&file)).unwrap_or(&file));
-            rows.push(Line { number: row.number, author, suggestion, decision });
+            let is_within = row.cells.iter().skip(header.len()).all(String::is_empty);
+            ensure!(is_within, "row {number}: a cell is beyond the last column of the header");
+            let has_file = !file.is_empty() || decision.is_empty();
+            ensure!(has_file, "row {number}: `{}` is beside no file", excerpt(decision));
+            lines.push(Line { number: *number, about: file.clone(), cells });
         }
-        Ok(Decisions { name, text, is_generated: false, separator, header, rows })
+        let is_generated = is_ours && lines.iter().all(|line| line.cells[2].is_empty());
+        Ok(Decisions { name, text, is_generated, separator, header, lines, doubted: [].into() })
     }
 
-    pub(super) fn has_rows(&self) -> bool {
-        !self.rows.is_empty()
+    /// Finds the file that each row is about. A table that holds only suggestions starts again, as they may be outdated.
+    ///
+    /// A decision that fits no single file may be meant for one with a similar name, so all of those wait.
+    pub(super) fn bind(mut self, files: &[Entry]) -> Result<Decisions> {
+        if self.is_generated {
+            return Decisions::read(None);
+        }
+        let names =
+            |it: &Entry| [&it.author, &it.name, &file_name(&it.path)].map(|name| gist(name));
+        let all = grouped(files.iter().flat_map(|it| zip(names(it), repeat(cell_of(it)))));
+        for Line { about, cells: [file, _, decision], .. } in &mut self.lines {
+            let similar = BTreeSet::from_iter(all.get(&gist(file)).cloned().unwrap_or_default());
+            let name = as_cell(&base(file));
+            let is_same = |cell: &&String| base(cell) == name || stem(base(cell).as_ref()) == name;
+            if let [only] = similar.iter().filter(is_same).collect::<Vec<_>>()[..] {
+                about.clone_from(only);
+            } else if !similar.contains(file) && !decision.is_empty() {
+                eprintln!("warning: {MATCHES} has a decision for `{file}`, which is no submission");
+                self.doubted.extend(similar);
+            }
+        }
+        Ok(self)
     }
 
-    /// Returns the decisions, keyed by [`cell_of`] the author's name.
-    pub(super) fn resolve(&self, keys: &Keys) -> Result<BTreeMap<String, Decision>> {
-        let mut all = BTreeMap::new();
-        for Line { number, author, suggestion, decision: cell } in &self.rows {
-            let place = format!("{}: row {number}", self.name);
-            let decision = match &*key(cell) {
-                _ if cell.is_empty() => continue,
-                _ if author.is_empty() => bail!("{place}: `{}` is beside no file", excerpt(cell)),
-                "yes" | "y" | "ok" | "true" | "是" | KEPT => Some(students(suggestion, keys)),
-                "nobody" | "none" | "无" => Some(Ok(Vec::new())),
-                "no" | "n" | "false" | "否" | WAIT => None,
-                _ => Some(students(cell, keys)),
-            };
-            let decision = decision.transpose().context(place.clone())?;
-            let is_same = *all.entry(author.clone()).or_insert(decision.clone()) == decision;
-            ensure!(is_same, "{place}: an earlier row has another decision for `{author}`");
+    pub(crate) fn rows(&self) -> BTreeSet<[String; 3]> {
+        self.lines.iter().map(|line| line.cells.clone()).collect()
+    }
+
+    /// Returns the decision about a file, if there is one. An empty cell counts as `default`.
+    pub(super) fn about<'o>(
+        &self,
+        file: &str,
+        default: &str,
+        owners: &'o Owners,
+    ) -> Result<Option<Decision<'o>>> {
+        let mut first = None;
+        for Line { number, cells, .. } in self.lines.iter().filter(|line| line.about == file) {
+            let ([_, suggestion, cell], place) = (cells, format!("{}: row {number}", self.name));
+            let cell = if cell.is_empty() && !suggestion.is_empty() { default } else { cell };
+            if !cell.is_empty() {
+                let decision = decision(cell, suggestion, owners).context(place.clone())?;
+                let is_same = *first.get_or_insert(decision.clone()) == decision;
+                ensure!(is_same, "{place}: an earlier row has another decision for `{file}`");
+            }
         }
-        Ok(all)
+        Ok(first.or(self.doubted.contains(file).then_some(None)))
     }
 
     /// Returns `true` if a file keeps its match only because an earlier release made it.
-    pub(super) fn is_kept(&self, author: &str) -> bool {
-        self.rows.iter().any(|row| row.decision == KEPT && row.author == cell_of(author))
+    pub(super) fn is_kept(&self, file: &str) -> bool {
+        self.lines.iter().any(|line| line.cells[2] == KEPT && line.about == file)
     }
 
-    /// Appends a row for the author of `file`, unless the table already has one that says as much.
-    pub(super) fn add(&mut self, file: &Entry, owner: Option<&Owner>, word: &str) -> Result<()> {
-        let (author, label) = (cell_of(&file.author), owner.map_or("", |owner| &owner.label));
-        let is_enough = |row: &Line| key(&row.suggestion) == key(label) || !row.decision.is_empty();
-        if self.rows.iter().any(|row| row.author == author && (label.is_empty() || is_enough(row)))
-        {
+    /// Appends a row for a file that has none.
+    pub(super) fn add(&mut self, file: &str, owner: Option<&Owner>, word: &str) -> Result<()> {
+        if self.lines.iter().any(|line| line.about == file) {
             return Ok(());
         }
-        let is_own_name = file.path.is_file() && stem(&file.path) == file.author;
-        let name = if is_own_name { cell_of(&file_name(&file.path)) } else { format!("{author}/") };
-        let (suggestion, decision) = (harmless(label), word.to_owned());
-        let cells: BTreeMap<_, _> = zip(COLUMNS, [&name, &suggestion, &decision]).collect();
+        let cells = [file, owner.map_or("", |owner| &owner.label), word].map(as_cell);
+        let cell = |key| zip(COLUMNS, &cells).find(|it| it.0 == key).map_or("", |it| it.1);
         let mut writer = WriterBuilder::new().delimiter(self.separator as u8).from_writer(vec![]);
-        writer
-            .write_record(self.header.iter().map(|key| cells.get(&**key).map_or("", |one| one)))?;
+        writer.write_record(self.header.iter().map(cell))?;
         self.text = format!("{}\n{}", self.text.trim_end_matches('\n'), spreadsheet::text(writer)?);
-        self.rows.push(Line { number: self.text.lines().count(), author, suggestion, decision });
+        self.lines.push(Line { number: self.text.lines().count(), about: file.to_owned(), cells });
         Ok(())
     }
 
@@ -176,25 +184,51 @@ pub(crate) fn has_table(folder: &Path) -> bool {
     folder.join(MATCHES).metadata().is_ok_and(|file| file.len() > 0)
 }
 
-/// Returns an author's name as the table has it. Applying this again changes nothing.
-pub(crate) fn cell_of(author: &str) -> String {
-    harmless(normalized(author).replace(char::is_control, "?").trim())
+/// Returns the name under which the table lists a submission: that of its file, or else its folder or account.
+pub(super) fn cell_of(Entry { author, path, .. }: &Entry) -> String {
+    let is_own_name = path.is_file() && stem(path) == *author;
+    as_cell(&if is_own_name { file_name(path) } else { format!("{author}/") })
+}
+
+/// Returns a text as the table has it. Applying this again changes nothing.
+fn as_cell(text: &str) -> String {
+    harmless(normalized(text).replace(char::is_control, "?").trim())
+}
+
+/// Returns the last component of a path, in lower case.
+fn base(path: &str) -> String {
+    path.rsplit(['/', '\\']).find(|name| !name.is_empty()).unwrap_or(path).to_lowercase()
+}
+
+/// Returns what similar names of a file have in common.
+pub(crate) fn gist(path: &str) -> String {
+    key(&stem(base(path).as_ref()))
+}
+
+fn decision<'o>(cell: &str, suggestion: &str, owners: &'o Owners) -> Result<Decision<'o>> {
+    let decision = match &*key(&table::id(cell)) {
+        "yes" | "y" | "ok" | "true" | "是" | KEPT => Some(students(suggestion, owners)?),
+        "nobody" | "none" | "无" => Some(Vec::new()),
+        "no" | "n" | "false" | "否" | WAIT => None,
+        // People and spreadsheets also write `1`, `0` or `x` for yes and no.
+        word if word.len() == 1 => Some(students(cell, owners)?),
+        _ => return students(cell, owners).map(Some),
+    };
+    let advice = "write `yes`, with the name under `suggestion`";
+    ensure!(students(cell, owners).is_err(), "`{cell}` may be an answer or a name; {advice}");
+    Ok(decision)
 }
 
 /// Returns the student, or the group's members, whom a cell names.
-fn students(cell: &str, keys: &Keys) -> Result<Vec<String>> {
+fn students<'o>(cell: &str, owners: &'o Owners) -> Result<Vec<&'o Person>> {
     ensure!(!cell.is_empty(), "there is no suggestion to confirm; write the student's number");
     ensure!(
         !table::is_rounded(&cell.to_uppercase()),
         "`{cell}` was rounded by a spreadsheet program; write the student's name before the number"
     );
     // An alias stands for a file, and may be another student's name.
-    let people = keys.read(&table::id(cell), &|role, _| role != Role::Alias).people;
-    ensure!(
-        !people.is_empty(),
-        "`{}` is not exactly one student or group on the roster; write their number or name, \
-         `yes` or `nobody`",
-        excerpt(cell)
-    );
-    Ok(names(&people))
+    let found = owners.named(&table::id(cell), &|role, _| role != Role::Alias).unwrap_or_default();
+    let (cell, advice) = (excerpt(cell), "write their number or name, `yes` or `nobody`");
+    ensure!(!found.people.is_empty(), "`{cell}` is not exactly one student or group; {advice}");
+    Ok(found.people)
 }

@@ -7,7 +7,7 @@ use super::decisions::{KEPT, WAIT, has_table};
 use super::entry::Entry;
 use super::gradebook::Gradebook;
 use super::item::file_name;
-use super::owners::{Finding, Owner, Owners, names};
+use super::owners::{Finding, Owner, Owners};
 use super::unused::{Fact, Kind, Unused};
 use crate::files::text::key;
 
@@ -26,7 +26,7 @@ impl<'o> Earlier<'o> {
     pub(super) fn read(folder: &Path, owners: &'o Owners<'o>) -> Option<Earlier<'o>> {
         let book = Gradebook::read(folder).ok().filter(|book| !book.roster.is_empty())?;
         let Circumstances { unused, guesses, .. } = Circumstances::read(folder).ok()?;
-        let predates_table = guesses.roster.is_empty() && !has_table(folder);
+        let predates_table = guesses.rows.is_empty() && !has_table(folder);
         Some(Earlier { owners, book, unused, predates_table })
     }
 
@@ -53,7 +53,7 @@ impl<'o> Earlier<'o> {
         }
         let is_doubt = |fact: &Fact| fact.kind == Kind::Contested || fact.subject == NAMESAKES;
         let is_questioned = found.people.is_empty() && !self.unused.of(student).any(is_doubt);
-        let group = found.owner.filter(|one| names(&one.members).contains(student));
+        let group = found.owner.filter(|one| one.members.iter().any(|it| it.name == *student));
         is_questioned.then_some((group.or_else(|| self.owners.student(student))?, KEPT))
     }
 

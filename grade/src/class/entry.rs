@@ -8,7 +8,7 @@ use super::unused::Fact;
 use crate::policy::time::Time;
 
 /// One submission of one student.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Entry {
     /// The submission's name, which is also the name of its results folder.
     pub(crate) name: String,
@@ -25,6 +25,8 @@ pub(crate) struct Entry {
     pub(super) doubt: Option<String>,
     /// The same author's other uploads, which are not graded.
     pub(super) skipped: Vec<Fact>,
+    /// The file is nobody's, or an attachment. It is dropped after reading the table of times, which may list it.
+    pub(super) is_left_out: bool,
     /// The number of earlier submissions by this student.
     pub(crate) earlier: usize,
 }

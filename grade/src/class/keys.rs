@@ -1,7 +1,8 @@
 //! Decides whose a freely named file is, such as `lab3-2026001-Varga.zip`, from its name and the roster alone.
 //!
-//! A *key* is a student's number or login, or all or part of their name. A file is a student's if its name has two keys
-//! that agree, or one key and otherwise only common words. Any other name gets at most a suggestion.
+//! A *key* is a student's number or login, or all or part of their name. A file is a student's if its name has no key of
+//! anybody else, and either has two keys that agree or is made up of that student's keys and common words. Any other
+//! name gets at most a suggestion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -9,13 +10,11 @@ use std::sync::LazyLock;
 
 use deunicode::deunicode;
 
-use super::owners::{Filter, Finding, Owner, Owners, best, loose};
+use super::owners::{Finding, Owner, Owners, best, loose};
 use super::people::Person;
-use super::words::{Word, is_ideograph, joined, words};
+use super::words::{SHORT, Word, is_ideograph, is_short, joined, spelling, words};
 use crate::files::text::key;
-
-/// A number with at most this many digits is that of a lab, a section or a version.
-const SHORT: usize = 2;
+use crate::maps::grouped;
 
 /// A larger group is probably a course section, whose members submit separately.
 const MAX_TEAM: usize = 6;
@@ -32,27 +31,27 @@ enum Kind {
     /// Two parts of a longer name, written as one word.
     Pair,
     Part,
+    /// The part that strangers rarely share: the family name, or the given name of a name in ideographs.
+    Rare,
     Id,
     Name,
     /// The name of a team, so the work is not one person's.
     Team,
 }
 
-/// Maps positions in `Owners::all` to what one phrase is for each of them.
-type Bearers = BTreeMap<usize, Kind>;
-
 /// A phrase on the roster, with the range of words that it occupies in a file's name.
-type Found<'k> = (Range<usize>, &'k Bearers);
+type Key = (Range<usize>, Kind);
 
 /// The roster, indexed by everything that a file name may say about its author.
 pub(super) struct Keys<'o> {
     pub(super) owners: &'o Owners<'o>,
-    phrases: BTreeMap<String, Bearers>,
+    /// What each phrase is for its bearers, who are positions in `Owners::all`.
+    phrases: BTreeMap<String, BTreeMap<usize, Kind>>,
 }
 
 impl<'o> Keys<'o> {
     pub(super) fn new(owners: &'o Owners<'o>) -> Keys<'o> {
-        let mut phrases: BTreeMap<String, Bearers> = BTreeMap::new();
+        let mut phrases: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         for (n, owner) in owners.all.iter().enumerate() {
             for (phrase, kind) in phrases_of(owner) {
                 let is_weak = phrase.chars().count() < 2 || is_short(&phrase) || is_listed(&phrase);
@@ -64,88 +63,79 @@ impl<'o> Keys<'o> {
     }
 
     /// Reads a name that a person has chosen.
-    pub(super) fn read(&self, name: &str, counts: &Filter) -> Finding<'o> {
-        self.owners.named(name, counts).unwrap_or_else(|| self.apply_rule(name))
+    pub(super) fn read(&self, name: &str) -> Finding<'o> {
+        let found = self.owners.named(name, &|_, _| true).or_else(|| self.apply_rule(name));
+        let found = found.unwrap_or_default();
+        Finding { owner: found.owner.or_else(|| self.suggest(name)), ..found }
     }
 
-    /// Suggests an owner for a name that a platform wrote. Such a name is complete, so a part of it proves nothing.
-    pub(super) fn suggest(&self, name: &str) -> Option<&'o Owner<'o>> {
-        self.suggestion(&self.find(&words(name)), Kind::Id)
-    }
-
-    fn apply_rule(&self, name: &str) -> Finding<'o> {
+    fn apply_rule(&self, name: &str) -> Option<Finding<'o>> {
         let words = words(name);
-        let (found, common) = (self.find(&words), common(&words));
-        let fitting = candidates(&found, Kind::Pair).into_iter().filter_map(|n| {
-            let own = keys_of(n, &found);
-            let is_own = |at: usize| own.iter().any(|(span, _)| span.contains(&at));
-            // The strongest key of somebody else. It does not count if it is a piece of this owner's name.
-            let mut rival = Kind::Hint;
-            for (span, bearers) in &found {
-                let least = if span.clone().all(is_own) { Kind::Team } else { Kind::Hint };
-                let others = bearers.iter().filter(|(m, kind)| **m != n && **kind >= least);
-                rival = others.map(|(_, kind)| *kind).fold(rival, Kind::max);
-            }
-            let is_explained = (0..words.len()).all(|at| is_own(at) || common[at]);
-            let fits = match second_key(&own, &words) {
-                // Middle names and everyday names are often a part of some classmate's name.
-                Kind::Name => rival <= Kind::Part,
-                Kind::Hint => rival == Kind::Hint && is_explained,
-                _ => rival == Kind::Hint,
+        let (found, common) = (self.find(&words), &common(&words));
+        let fitting = found.iter().filter_map(|(n, own)| {
+            let is_own = |at, least| own.iter().any(|it| it.0.contains(&at) && it.1 >= least);
+            let rest = |least| (0..words.len()).filter(move |n| !common[*n] && !is_own(*n, least));
+            // Somebody else's key does not count if it is a piece of this owner's, unless the rest may be a version.
+            let is_rival = |(span, kind): &Key| {
+                let is_piece = span.clone().all(|at| is_own(at, Kind::Hint))
+                    && !(is_own(span.end, Kind::Id) && words[span.end].is_version());
+                *kind >= if is_piece { Kind::Team } else { Kind::Pair }
+            };
+            let has_rival = found.iter().any(|(m, keys)| m != n && keys.iter().any(is_rival));
+            let fits = match second_key(own, &words) {
+                // The one other word is usually a nickname.
+                Kind::Rare if rest(Kind::Rare).count() == 1 => true,
+                second => second >= Kind::Id || rest(Kind::Hint).count() == 0,
             };
             // `Jose_Garcia` is José García's rather than José García López's.
-            let strength = own.iter().map(|(span, kind)| (span.len(), *kind > Kind::Pair)).max();
-            fits.then_some((strength, n))
+            let strength = own.iter().map(|(span, kind)| (span.len(), *kind >= Kind::Part)).max();
+            (fits && !has_rival).then_some((strength, *n))
         });
-        let [n] = best(fitting)[..] else {
-            return Finding::suggesting(self.suggestion(&found, Kind::Pair));
-        };
-        let own = keys_of(n, &found).into_iter().filter(|(_, kind)| *kind > Kind::Hint);
-        Finding::inferred(&self.owners.all[n], own.map(|(span, _)| joined(&words[span])).collect())
+        let [n] = best(fitting)[..] else { return None };
+        let (owner, own) = (&self.owners.all[n], found[&n].iter().filter(|it| it.1 > Kind::Hint));
+        let inference = Some(own.map(|(span, _)| joined(&words[span.clone()])).collect());
+        Some(Finding { people: owner.members.clone(), owner: Some(owner), inference })
     }
 
-    /// Returns the owner whose keys cover the most, among those who have a key of at least the kind `least`.
-    fn suggestion(&self, found: &[Found], least: Kind) -> Option<&'o Owner<'o>> {
-        let weight = |n: usize| {
-            let own = keys_of(n, found);
-            let keys = own.iter().filter(|(_, kind)| *kind >= Kind::Part);
-            // A number is more easily mistyped than a name.
-            let words: usize =
-                keys.map(|(span, kind)| span.len() + usize::from(*kind == Kind::Name)).sum();
-            ((own.iter().any(|(_, kind)| *kind == Kind::Team), words, own.len()), n)
+    /// Suggests the owner whose keys cover the most of a name.
+    pub(super) fn suggest(&self, name: &str) -> Option<&'o Owner<'o>> {
+        let (words, all) = (words(name), &self.owners.all);
+        // A number is more easily mistyped than a name, and a version is nobody's.
+        let points = |(span, kind): &Key| {
+            let count = words[span.clone()].iter().filter(|word| !word.is_version()).count();
+            if *kind >= Kind::Part { count + usize::from(*kind == Kind::Name) } else { 0 }
         };
-        let [n] = best(candidates(found, least).into_iter().map(weight))[..] else { return None };
-        Some(&self.owners.all[n])
+        let weight = |(n, own): (usize, Vec<Key>)| {
+            let is_team = own.iter().any(|(_, kind)| *kind == Kind::Team);
+            let is_in_order = joined(&words).contains(&spelling(&all[n].members[0].given));
+            ((is_team, own.iter().map(points).sum::<usize>(), own.len(), is_in_order), n)
+        };
+        let [n] = best(self.find(&words).into_iter().map(weight))[..] else { return None };
+        Some(&all[n])
     }
 
-    fn find(&self, words: &[Word]) -> Vec<Found<'_>> {
+    /// Returns the keys of each owner who has more than hints among `words`.
+    fn find(&self, words: &[Word]) -> BTreeMap<usize, Vec<Key>> {
         // Characters spell a name by chance if it begins in one word and ends within the next, as in `王伟_东西`.
         let is_chance = |span: &Range<usize>| {
             let is_split = |word: &Word| !word.is_glued && !word.text.is_ascii();
             words[span.start + 1..span.end].iter().any(is_split)
                 && words.get(span.end).is_some_and(|next| next.is_glued)
         };
-        let bearers = |span: Range<usize>| {
+        let mut found = grouped(spans(words.len()).filter(|it| !is_chance(it)).flat_map(|span| {
             let phrase = joined(&words[span.clone()]);
             // A spreadsheet may have dropped the leading zeros of the roster's numbers.
-            let unpadded = || self.phrases.get(phrase.trim_start_matches('0'));
-            Some((span, self.phrases.get(&phrase).or_else(unpadded)?))
-        };
-        spans(words.len()).filter(|span| !is_chance(span)).filter_map(bearers).collect()
+            let all =
+                self.phrases.get(&phrase).or(self.phrases.get(phrase.trim_start_matches('0')));
+            all.into_iter().flatten().map(move |(n, kind)| (*n, (span.clone(), *kind)))
+        }));
+        found.retain(|_, keys| keys.iter().any(|(_, kind)| *kind > Kind::Hint));
+        found
     }
 }
 
-fn candidates(found: &[Found], least: Kind) -> BTreeSet<usize> {
-    let all = found.iter().flat_map(|(_, bearers)| *bearers);
-    all.filter(|(_, kind)| **kind >= least).map(|(n, _)| *n).collect()
-}
-
-fn keys_of(owner: usize, found: &[Found]) -> Vec<(Range<usize>, Kind)> {
-    found.iter().filter_map(|(span, bearers)| Some((span.clone(), *bearers.get(&owner)?))).collect()
-}
-
 /// Returns the strongest of an owner's keys that stands beside their number or login, or `Hint` if there is none.
-fn second_key(own: &[(Range<usize>, Kind)], words: &[Word]) -> Kind {
+fn second_key(own: &[Key], words: &[Word]) -> Kind {
     let is_beside = |other: &Range<usize>| {
         own.iter().filter(|(_, kind)| *kind == Kind::Id).any(|(id, _)| {
             (id.end <= other.start || other.end <= id.start)
@@ -178,14 +168,6 @@ fn is_listed(phrase: &str) -> bool {
     WORDS.contains(phrase)
 }
 
-fn is_short(phrase: &str) -> bool {
-    !phrase.contains(char::is_alphabetic) && phrase.len() <= SHORT
-}
-
-fn spelling(name: &str) -> String {
-    joined(&words(name))
-}
-
 /// Returns what a file name may say about an owner. A later kind replaces an earlier one for the same phrase, so a login
 /// that spells the student's name is not a second key beside that name.
 fn phrases_of(Owner { members, group, .. }: &Owner) -> Vec<(String, Kind)> {
@@ -195,7 +177,8 @@ fn phrases_of(Owner { members, group, .. }: &Owner) -> Vec<(String, Kind)> {
     }
     let Person { alias, likenesses, own_ids, full_names, .. } = members[0];
     let mut all: Vec<_> = alias.iter().map(|alias| (spelling(alias), Kind::Hint)).collect();
-    all.extend(likenesses.iter().flat_map(|name| name_phrases(name)));
+    // A likeness may have its words in any order, so its last is not known to be the family name.
+    all.extend(likenesses.iter().flat_map(|it| name_phrases(it)).filter(|it| it.1 != Kind::Rare));
     let ids = own_ids.iter().flat_map(|id| [id, id.split('@').next().unwrap_or(id)]);
     all.extend(ids.flat_map(id_phrases));
     all.extend(full_names.iter().flat_map(|name| name_phrases(name)));
@@ -214,9 +197,9 @@ fn name_phrases(name: &str) -> Vec<(String, Kind)> {
     let pieces: Vec<String> = if letters.chars().all(is_ideograph) {
         // The family name is usually one character.
         let (family, given) = letters.split_at(letters.ceil_char_boundary(1));
-        let parts = [family.to_owned(), latin(family), latin(given)];
-        all.extend((given.chars().count() > 1).then(|| (given.to_owned(), Kind::Part)));
-        all.extend(parts.map(|part| (part, Kind::Part)));
+        let long = [(given.to_owned(), Kind::Part), (latin(given), Kind::Rare)];
+        all.extend([family.to_owned(), latin(family), latin(given)].map(|it| (it, Kind::Part)));
+        all.extend(long.into_iter().filter(|_| given.chars().count() > 1));
         letters.chars().map(|c| latin(&c.to_string())).collect()
     } else {
         // A number's letters, such as the `PB` of `PB26002`, are no name.
@@ -229,6 +212,8 @@ fn name_phrases(name: &str) -> Vec<(String, Kind)> {
             all.extend(parts.iter().map(|other| (format!("{part}{other}"), Kind::Pair)));
         }
         all.extend(parts.into_iter().map(|part| (part, Kind::Part)));
+        let family = name.split(',').next().and_then(|start| start.split(' ').next_back());
+        all.extend(family.map(|family| (spelling(family), Kind::Rare)));
         pieces.map(spelling).collect()
     };
     // The family name may come first or last.

@@ -24,13 +24,12 @@ mod earlier;
 mod entry;
 pub mod grade;
 pub mod gradebook;
-pub(crate) mod guesses;
 pub(crate) mod identity;
 mod item;
 mod keys;
 mod matching;
 pub(crate) mod metadata;
-pub(crate) mod names;
+mod names;
 pub(crate) mod note;
 mod options;
 mod owners;
@@ -58,12 +57,11 @@ use anyhow::{Result, anyhow, bail, ensure};
 
 use self::circumstances::Circumstances;
 use self::deadlines::{Claim, Deadlines};
-use self::decisions::{Decisions, cell_of};
+use self::decisions::Decisions;
 pub(crate) use self::entry::Entry;
 use self::gradebook::{Gradebook, Row};
-use self::guesses::Guesses;
 use self::identity::Identity;
-pub(crate) use self::options::{Layout, Tables};
+pub(crate) use self::options::{Inputs, Layout, Tables};
 pub(crate) use self::platforms::Platform;
 use self::platforms::classroom;
 use self::roster::Roster;
@@ -73,8 +71,10 @@ use self::statements::Statements;
 use self::table::{Table, WrongTable};
 use self::times::Finder;
 use self::unused::{Fact, Kind, Unused};
+use crate::files::hash;
 use crate::files::workspace::resolved;
 use crate::labs::Labs;
+use crate::maps::grouped;
 #[doc(hidden)]
 pub use crate::policy::late;
 use crate::policy::late::Clock;
@@ -95,16 +95,15 @@ pub(crate) struct Class {
     /// `matches.csv`, if there is a roster.
     pub(crate) decisions: Option<Decisions>,
     platform: Platform,
-    unused: Unused,
-    guesses: Guesses,
+    pub(crate) inputs: Inputs,
+    /// Everything except the deadlines and the recipients.
+    known: Circumstances,
     /// Notes about the students' profile fields in a Moodle gradebook. `continue_from` adds these notes to `unused`
     /// only if an earlier grading run reported them.
     profiles: Unused,
     /// The table columns whose existing grades for this assignment are letters, words or percentages, not points. Each
     /// column is identified by its `Fact::subject` in `unused`.
     symbols: Vec<String>,
-    /// Maps each student to their group.
-    groups: BTreeMap<String, String>,
 }
 
 impl Class {
@@ -135,23 +134,25 @@ impl Class {
         {
             platform = Platform::GithubClassroom;
         }
+        let recipients = uploads.iter().filter_map(|upload| platform.adapter().recipient(upload));
+        let viewers = grouped(recipients.map(|to| (to.submission().into(), to.user().into())));
+        let mut known = Circumstances { viewers, ..Circumstances::default() };
         let mut entries = names::entries(platform, uploads, layout, labs)?;
         ensure!(!entries.is_empty(), "no submissions found in the given paths");
+        let inputs = Inputs::new(&paths, tables, checksum(roster.iter().chain(&times), &entries));
 
         let roster = roster.map(|table| Roster::new(table, platform, &entries)).transpose()?;
-        let (mut unused, mut guesses) = (Unused::default(), Guesses::default());
-        let mut decisions = None;
-        if let Some(roster) = roster.as_ref().filter(|roster| !roster.people.is_empty()) {
-            let assigned = matching::assign(roster, platform, tables, &mut entries, &mut unused);
-            let (found, table) = assigned.map_err(|error| with_advice(error, platform))?;
-            (guesses, decisions) = (found, Some(table));
-            entries = names::without_attachments(entries, labs);
-            names::check_unique(&entries)?;
-        }
+        let assign =
+            |roster| matching::assign(roster, platform, tables, labs, &mut entries, &mut known);
+        let decisions =
+            roster.as_ref().filter(|it| !it.people.is_empty()).map(assign).transpose()?;
+        names::check_unique(&entries)?;
+        known.viewers.retain(|_, users| users.iter().any(|user| *user != users[0]));
+        known.groups = roster.as_ref().map(Roster::groups).unwrap_or_default();
         let people = roster.as_ref().map_or(&[][..], |roster| &roster.people);
         let finder = times.as_ref().map(|table| Finder::new(table, platform, &entries, people));
         if let Some(finder) = &finder {
-            let set = finder.set_times(tables, &mut entries, &mut unused);
+            let set = finder.set_times(tables, &mut entries, &mut known.unused);
             set.map_err(|error| with_advice(error, platform))?;
         }
         let has_dates = |roster: &Roster| {
@@ -172,12 +173,7 @@ impl Class {
         if let Some(finder) = finder.as_ref().filter(|one| !is_roster(one.table, roster.as_ref())) {
             finder.add_claims(tables, &mut entries);
         }
-        // Only now, because the table of times may have rows for files that are nobody's.
-        let is_nobodys =
-            |one: &mut Entry| guesses.decided.get(&cell_of(&one.author)) == Some(&Some(Vec::new()));
-        for Entry { name, .. } in entries.extract_if(.., is_nobodys) {
-            eprintln!("{name}: left out, because matches.csv says that it is nobody's");
-        }
+        entries.retain(|entry| !entry.is_left_out);
         ensure!(!entries.is_empty(), "matches.csv says that every submission is nobody's");
         entries.sort_by_cached_key(|one| (one.student.clone(), one.time, names::order(&one.name)));
         for own in entries.chunk_by_mut(|a, b| a.student == b.student) {
@@ -188,14 +184,13 @@ impl Class {
         let mut class = Class {
             entries,
             roster: roster.as_ref().map(|roster| roster.extra_days.clone()).unwrap_or_default(),
-            groups: roster.as_ref().map(Roster::groups).unwrap_or_default(),
             identities,
             staff: Vec::new(),
             sheet,
             decisions,
             platform,
-            unused,
-            guesses,
+            inputs,
+            known,
             profiles: Unused::default(),
             symbols: Vec::new(),
         };
@@ -209,12 +204,13 @@ impl Class {
     /// Removes a member of staff from the roster, unless they may have submitted something. Their trial submission would
     /// then be unmatched, which withholds the zeros of the whole class.
     fn leave_out_staff(&mut self, name: &str) {
-        if self.entries.iter().all(|entry| entry.student != name) && !self.unused.is_in_doubt(name)
+        if self.entries.iter().all(|entry| entry.student != name)
+            && !self.known.unused.is_in_doubt(name)
         {
             eprintln!("{name}: left out, because the roster's `Role` column lists them as staff");
             self.roster.remove(name);
             self.staff.extend(self.identities.remove(name));
-            self.groups.remove(name);
+            self.known.groups.remove(name);
         }
     }
 
@@ -225,11 +221,10 @@ impl Class {
         times: Option<&Finder>,
         assignment: Option<&str>,
     ) {
-        let mut submissions: BTreeMap<&str, usize> = BTreeMap::new();
+        let submissions = grouped(self.entries.iter().map(|entry| (&*entry.student, ())));
         for Entry { student, skipped, doubt, .. } in &self.entries {
-            *submissions.entry(student).or_default() += 1;
             let doubt = doubt.iter().map(|why| Fact::new(Kind::Deadline, "a row of a table", why));
-            self.unused.add(student, doubt.chain(skipped.iter().cloned()));
+            self.known.unused.add(student, doubt.chain(skipped.iter().cloned()));
         }
 
         let tables =
@@ -246,8 +241,8 @@ impl Class {
             let statements = Statements::new(table, &ignored(), self.sheet.as_ref(), assignment);
             self.symbols.extend(statements.symbols());
             for (student, row) in rows {
-                let count = submissions.get(student).copied().unwrap_or(0);
-                self.unused.add(student, statements.facts(row, count));
+                let count = submissions.get(student).map_or(0, Vec::len);
+                self.known.unused.add(student, statements.facts(row, count));
                 self.profiles.add(student, statements.profile(row));
             }
             let headers = &table.header.cells;
@@ -291,10 +286,12 @@ impl Class {
     /// This run includes those notes only if the earlier run did. The notes change no score, but adding or dropping
     /// them would make the earlier reports out of date. Staff may already have annotated those reports.
     pub(crate) fn continue_from(&mut self, earlier: &Circumstances) {
-        self.unused.keep(&self.profiles, &earlier.unused);
+        self.known.unused.keep(&self.profiles, &earlier.unused);
         let known = earlier.unused.subjects();
         for column in &self.symbols {
-            if !known.contains(&(Kind::Grade, column)) && self.unused.remove(Kind::Grade, column) {
+            if !known.contains(&(Kind::Grade, column))
+                && self.known.unused.remove(Kind::Grade, column)
+            {
                 eprintln!("note: {column} already has grades; importing new scores replaces them");
             }
         }
@@ -307,9 +304,7 @@ impl Class {
         Circumstances {
             recipients: self.entries.iter().filter_map(recipient).collect(),
             deadlines: Deadlines { clock, trusts_policy, claims },
-            unused: self.unused.clone(),
-            groups: self.groups.clone(),
-            guesses: self.guesses.clone(),
+            ..self.known.clone()
         }
     }
 
@@ -333,7 +328,7 @@ impl Class {
 
     /// Warns about students whose scores will be withheld, so that staff can fix the cause before the tests finish.
     pub(crate) fn warn_of_doubts(&self) {
-        for (student, fact) in self.unused.doubts() {
+        for (student, fact) in self.known.unused.doubts() {
             let line = format!("{student}: {}: {}", fact.kind.title(), fact.for_staff());
             eprintln!("warning: {}", line.replace(char::is_control, "?"));
         }
@@ -374,16 +369,22 @@ impl Class {
     }
 }
 
+fn checksum<'a>(tables: impl Iterator<Item = &'a Table>, entries: &[Entry]) -> String {
+    let rows = tables.flat_map(|table| table.rows.iter().chain([&table.header]));
+    let size = |entry: &Entry| entry.path.metadata().map_or(0, |file| file.len());
+    let files = entries.iter().map(|entry| format!("{} {}", entry.path.display(), size(entry)));
+    let lines: Vec<String> = rows.map(|row| row.cells.join("\t")).chain(files).collect();
+    hash::of_parts(lines.iter().map(String::as_bytes))
+}
+
 fn is_roster(table: &Table, roster: Option<&Roster>) -> bool {
     roster.is_some_and(|roster| roster.table.is_copy_of(table))
 }
 
 /// If an error is about the wrong kind of table, appends advice on which one to export.
 fn with_advice(error: anyhow::Error, platform: Platform) -> anyhow::Error {
-    match platform.adapter().exports() {
-        Some(advice) if error.is::<WrongTable>() => anyhow!("{error:#}; {advice}"),
-        _ => error,
-    }
+    let advice = platform.adapter().exports();
+    if error.is::<WrongTable>() { anyhow!("{error:#}; {advice}") } else { error }
 }
 
 /// Returns the template for exporting scores to the platform, if there is one.

@@ -99,11 +99,8 @@ pub(super) fn entries(
             attempt: attempt.clone(),
             recipient: recipient.clone(),
             path,
-            time: None,
             claim,
-            doubt: None,
-            skipped: Vec::new(),
-            earlier: 0,
+            ..Entry::default()
         };
         by_student.entry(student.clone()).or_default().extend(paths.into_iter().map(entry));
     }
@@ -113,23 +110,25 @@ pub(super) fn entries(
             add_labels(own);
         }
     }
-    let entries: Vec<Entry> = by_student.into_values().flatten().collect();
-    check_unique(&entries)?;
-    Ok(entries)
+    Ok(by_student.into_values().flatten().collect())
 }
 
-/// Drops uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
-pub(super) fn without_attachments(mut entries: Vec<Entry>, labs: &Labs) -> Vec<Entry> {
+/// Leaves out uploads such as `2026001-report.pdf`, once the roster has shown that their author also submitted work.
+pub(super) fn leave_out_attachments(entries: &mut [Entry], labs: &Labs) {
     entries.sort_by(|a, b| a.student.cmp(&b.student));
-    let select = |own: &[Entry]| {
-        let mut kept = own.to_vec();
-        // Uploads with the same name have already been checked.
-        if own.iter().any(|entry| entry.author != own[0].author) {
-            skip_what_is_not_work(&mut kept, labs);
+    // Uploads with the same name have already been checked.
+    let differ = |own: &&mut [Entry]| own.iter().any(|entry| entry.author != own[0].author);
+    for own in entries.chunk_by_mut(|a, b| a.student == b.student).filter(differ) {
+        let mut work = own.to_vec();
+        skip_what_is_not_work(&mut work, labs);
+        for entry in own {
+            if let Some(kept) = work.iter().find(|kept| kept.name == entry.name) {
+                entry.skipped.clone_from(&kept.skipped);
+            } else {
+                (entry.is_left_out, entry.student) = (true, file_name(&entry.path));
+            }
         }
-        kept
-    };
-    entries.chunk_by(|a, b| a.student == b.student).flat_map(select).collect()
+    }
 }
 
 /// Checks that no two submissions would share a results folder.
@@ -205,15 +204,11 @@ fn is_work(path: &Path, labs: &Labs) -> bool {
 
 fn add_labels(own: &mut [Entry]) {
     let labels: Vec<String> = own.iter().map(label).collect();
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for label in &labels {
-        *counts.entry(label).or_default() += 1;
-    }
     for (entry, label) in own.iter_mut().zip(&labels) {
         entry.name = format!("{}@{label}", entry.student);
         // Disambiguate duplicate labels. Otherwise one student's `lab.tgz` and `lab.tar.gz` would abort the whole
         // grading run.
-        if counts[&**label] > 1 {
+        if labels.iter().filter(|other| *other == label).count() > 1 {
             let file = entry.path.file_name().unwrap_or_default().as_encoded_bytes();
             entry.name = format!("{}~{}", entry.name, hash::of_parts([file]));
         }
@@ -235,7 +230,7 @@ fn label(entry: &Entry) -> String {
 }
 
 /// Returns a natural sort key, which compares numbers by value: `ada@9` sorts before `ada@10`.
-pub(crate) fn order(name: &str) -> Vec<u8> {
+pub(super) fn order(name: &str) -> Vec<u8> {
     let mut key = Vec::new();
     for part in name.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit()) {
         let width = if part[0].is_ascii_digit() { 20_usize } else { 0 };

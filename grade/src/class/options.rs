@@ -3,12 +3,14 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
+use serde::{Deserialize, Serialize};
 
 use super::platforms::Platform;
+use crate::files::workspace::resolved;
 use crate::policy::time::{ORDERS, Order, Time, Written, Zone};
 
 /// Options that name a class's tables (the roster and the submission times) and say how to interpret them.
-#[derive(Debug, Clone, Default, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args, Serialize, Deserialize)]
 pub(crate) struct Tables {
     /// The platform that the submissions were downloaded from [default: detected from file names].
     #[arg(long)]
@@ -41,9 +43,10 @@ pub(crate) struct Tables {
     pub(super) scale: bool,
     /// Accept every suggestion in matches.csv that has no decision. A suggestion can be wrong.
     #[arg(long, requires = "roster")]
-    pub(super) accept_suggestions: bool,
+    pub(crate) accept_suggestions: bool,
     /// The output folder that this grading run continues from, whose matches.csv applies.
     #[arg(skip)]
+    #[serde(skip)]
     pub(crate) earlier: Option<PathBuf>,
 }
 
@@ -83,6 +86,26 @@ impl Tables {
             times.push(one.time(&orders, zone).context(place)?);
         }
         Ok(times)
+    }
+}
+
+/// The arguments that a class was read from. They let `grade term` read it again, with a newer `matches.csv`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Inputs {
+    pub(crate) paths: Vec<PathBuf>,
+    pub(crate) tables: Tables,
+    /// Covers the tables' cells, and the submissions' paths and sizes.
+    pub(crate) checksum: String,
+}
+
+impl Inputs {
+    pub(super) fn new(paths: &[PathBuf], tables: &Tables, checksum: String) -> Inputs {
+        // JSON cannot hold a path that is not Unicode, so such a file will seem to be missing.
+        let whole =
+            |path: &PathBuf| resolved(path).unwrap_or_default().display().to_string().into();
+        let [roster, times] = [&tables.roster, &tables.times].map(|it| it.as_ref().map(whole));
+        let tables = Tables { roster, times, ..tables.clone() };
+        Inputs { paths: paths.iter().map(whole).collect(), tables, checksum }
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::entry::Account;
 use super::people::Person;
 use super::platforms::Platform;
+use super::words::{Word, joined, spelling, words};
 use crate::files::text::{key, normalized};
 
 /// A student or a group.
@@ -36,7 +37,7 @@ pub(super) enum Role {
     /// An alias, or the id of an account on the platform. If the two disagree, staff must decide.
     Alias,
     Name,
-    /// A name in another order, or a name or alias with other case or punctuation.
+    /// A name in another order, or a name or alias with other case, accents or punctuation.
     Likeness,
 }
 
@@ -131,8 +132,17 @@ impl<'p> Owners<'p> {
     }
 
     fn hits(&self, name: &str, counts: &Filter) -> impl Iterator<Item = Hit> {
-        let (exact, equal) = (normalized(name), self.names.get(&loose(name)).into_iter().flatten());
+        let (exact, mut rest) = (normalized(name), words(name));
+        // `team1 (2)` is not `team12`, and `jsmith_2` need not be `jsmith2` if there is a `jsmith`.
+        let is_version =
+            rest.pop_if(|last| last.is_version()).map(|_| joined(&rest)).is_some_and(|rest| {
+                rest.ends_with(char::is_numeric) || self.names.contains_key(&loose(&rest))
+            });
+        let equal = self.names.get(&loose(name)).into_iter().flatten();
         equal.filter_map(move |(role, text, n)| match role {
+            _ if is_version && !words(text).last().is_some_and(Word::is_version) => None,
+            // Accents may be left out, but `Hùng` is not `Hưng`.
+            _ if !text.is_ascii() && !exact.is_ascii() && key(text) != key(&exact) => None,
             Role::Group if *text == exact.to_lowercase() => Some((Role::Group, *n)),
             Role::Group => Some((Role::LikeGroup, *n)),
             _ if !counts(*role, self.all[*n].members[0]) => None,
@@ -164,21 +174,9 @@ impl<'p> Owners<'p> {
 }
 
 impl<'o> Finding<'o> {
-    pub(super) fn of(people: impl IntoIterator<Item = &'o Person>) -> Finding<'o> {
-        Finding { people: people.into_iter().collect(), ..Finding::default() }
-    }
-
-    pub(super) fn inferred(owner: &'o Owner<'o>, reasons: Vec<String>) -> Finding<'o> {
-        Finding { people: owner.members.clone(), owner: Some(owner), inference: Some(reasons) }
-    }
-
     pub(super) fn suggesting(owner: Option<&'o Owner<'o>>) -> Finding<'o> {
         Finding { owner, ..Finding::default() }
     }
-}
-
-pub(super) fn names(people: &[&Person]) -> Vec<String> {
-    people.iter().map(|person| person.name.clone()).collect()
 }
 
 /// Returns the owners who share the highest rank.
@@ -188,8 +186,8 @@ pub(super) fn best<R: Ord>(ranked: impl Iterator<Item = (R, usize)>) -> Vec<usiz
     ranked.iter().filter(|(rank, _)| Some(rank) == highest).map(|(_, n)| *n).collect()
 }
 
-/// Drops case, punctuation and leading zeros, unless nothing would be left.
+/// Drops case, accents, punctuation and leading zeros, unless nothing would be left.
 pub(super) fn loose(name: &str) -> String {
-    let key = key(name);
+    let key = spelling(&key(name));
     Some(key.trim_start_matches('0')).filter(|key| !key.is_empty()).unwrap_or(name).to_owned()
 }

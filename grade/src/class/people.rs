@@ -3,31 +3,13 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail, ensure};
-use serde::{Deserialize, Serialize};
 
-use super::claims;
 use super::columns::Column;
 use super::entry::Entry;
 use super::platforms::{Platform, canvas};
 use super::table::{self, Row, Table};
+use super::words::spelling;
 use crate::files::text::{key, normalized};
-
-/// The columns that can identify a student.
-pub(super) const COLUMNS: [Column; 13] = [
-    Column::Student,
-    Column::FirstName,
-    Column::LastName,
-    Column::Login,
-    Column::Github,
-    Column::Email,
-    Column::Uid,
-    Column::Number,
-    Column::CanvasId,
-    Column::Participant,
-    Column::Alias,
-    Column::SubmissionId,
-    Column::Group,
-];
 
 /// The columns whose values are unique to a student. If a row has no name, the first of these that has a value serves
 /// as the name.
@@ -41,14 +23,19 @@ const HANDLES: [Column; 7] = [
     Column::Participant,
 ];
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Person {
+/// Returns the columns that can identify a student.
+pub(super) fn columns() -> Vec<Column> {
+    use Column::{Alias, FirstName, Group, LastName, Student, SubmissionId};
+    [&[Student, FirstName, LastName], &HANDLES[..], &[Alias, SubmissionId, Group]].concat()
+}
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Person {
     /// The file name and row number that this person was read from, for use in messages.
-    #[serde(skip)]
     pub(super) place: String,
     /// The student's name in the gradebook. It is the same as the `given` field, unless several students share that
     /// name. In that case, an id is appended.
-    pub(crate) name: String,
+    pub(super) name: String,
     /// The student's name as written in the row. If the row has no name, one of the student's ids or the alias is used.
     pub(super) given: String,
     /// The row's `alias` cell, in which staff give the name or id of this student's submission. A platform's account is
@@ -65,8 +52,6 @@ pub(crate) struct Person {
     /// Variants of the student's name, for approximate matching against submissions. They include the name with its
     /// parts reordered, and each email address without its domain.
     pub(super) likenesses: Vec<String>,
-    /// The row has a deadline or a late mark.
-    pub(crate) has_deadline: bool,
 }
 
 impl Person {
@@ -123,8 +108,6 @@ impl Person {
             handles,
             own_ids,
             likenesses,
-            has_deadline: claims::COLUMNS.into_iter().any(|column| value(column).is_some())
-                || !claims::dates(table, row).is_empty(),
         })
     }
 
@@ -133,10 +116,9 @@ impl Person {
         self.full_names.iter().chain(&self.handles)
     }
 
-    /// Returns `true` if `name` has the letters of one of this person's names, in any order, or if these are unknown.
+    /// Returns `true` if `name` has the letters of one of this person's names, in any order and with any accents.
     pub(super) fn is_named(&self, name: &str) -> bool {
-        self.full_names.is_empty()
-            || self.full_names.iter().any(|own| letters(own) == letters(name))
+        self.full_names.iter().any(|own| letters(&spelling(own)) == letters(&spelling(name)))
     }
 
     /// Returns `true` if this person and the uploader of `file` both have an id on the platform, and the two differ.
@@ -154,7 +136,7 @@ impl Person {
         };
         let (its, mut own) = (words(name), self.full_names.iter().map(|name| words(name)));
         match platform {
-            _ if self.alias.is_some() || self.is_named(name) => true,
+            _ if self.alias.is_some() || self.full_names.is_empty() || self.is_named(name) => true,
             // Each assignment numbers its participants separately, and groups have yet another numbering.
             Platform::Moodle if self.id.as_ref() != Some(&self.given) => {
                 own.any(|own| own.is_subset(&its) || its.is_subset(&own))

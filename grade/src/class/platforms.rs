@@ -29,7 +29,9 @@ use super::table::{Heading, Row, Table};
 use crate::files::text;
 
 /// The platforms that submissions can be downloaded from. Those with the most distinctive file names are listed first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
+)]
 pub(crate) enum Platform {
     Blackboard,
     Brightspace,

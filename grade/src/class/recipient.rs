@@ -42,6 +42,12 @@ impl Recipient {
         id
     }
 
+    /// Returns the platform's id for whoever receives the feedback.
+    pub(crate) fn user(&self) -> &str {
+        let (Recipient::Canvas { user: id, .. } | Recipient::Moodle { id }) = self;
+        id
+    }
+
     pub(crate) fn can_open(&self) -> bool {
         !matches!(self, Recipient::Canvas { is_other_type: true, .. })
     }

@@ -14,6 +14,7 @@ use super::platforms::{self, Platform};
 use super::sheet::Students;
 use super::table::{self, Row, Table};
 use crate::files::text;
+use crate::maps::grouped;
 
 pub(super) struct Roster {
     pub(super) table: Table,
@@ -23,7 +24,7 @@ pub(super) struct Roster {
 }
 
 pub(super) fn read(file: &Path, options: &Tables) -> Result<Table> {
-    let known = [&people::COLUMNS[..], &claims::COLUMNS, &[Column::ExtraDays]].concat();
+    let known = [&people::columns()[..], &claims::COLUMNS, &[Column::ExtraDays]].concat();
     platforms::table(file, &text::read(file)?, &known, options.assignment.as_deref())
 }
 
@@ -75,10 +76,7 @@ impl Roster {
     /// Copies each student's deadline information from the roster to their submissions in `entries`. The submissions
     /// must already use the roster's names for the students.
     pub(super) fn add_claims(&self, options: &Tables, entries: &mut [Entry]) {
-        let mut positions: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (n, entry) in entries.iter().enumerate() {
-            positions.entry(entry.student.clone()).or_default().push(n);
-        }
+        let positions = grouped(entries.iter().map(|entry| entry.student.clone()).zip(0..));
         let claims = Claims::new(&self.table, options);
         for (person, row) in self.rows() {
             claims.apply(row, positions.get(&person.name).map_or(&[], Vec::as_slice), entries);
@@ -91,10 +89,8 @@ fn tell_namesakes_apart(table: &Table, people: &mut [Person]) -> Result<()> {
     use Column::{CanvasId, Email, Github, Login, Number, Participant, Uid};
     let ids = [CanvasId, Participant, Login, Github, Email, Uid, Number];
     let id = |n: usize| ids.into_iter().find_map(|column| table.value(&table.rows[n], column));
-    let mut by_name: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (n, person) in people.iter().enumerate() {
-        by_name.entry(text::normalized(&person.name).to_lowercase()).or_default().push(n);
-    }
+    let by_name =
+        grouped(people.iter().map(|it| text::normalized(&it.name).to_lowercase()).zip(0..));
     for namesakes in by_name.values().filter(|rows| rows.len() > 1) {
         let mut by_id = BTreeMap::new();
         for &n in namesakes {

@@ -33,7 +33,7 @@ pub(crate) enum Kind {
     Unmatched,
     /// A grade cell that is neither empty, a number, nor a known status.
     UnknownGrade,
-    /// A file that may be from either of two students. Only the gradebooks of release 2027.2 have this.
+    /// A member's own file beside the group's. In release 2027.2, a file that may be from either of two students.
     Contested,
     Excused,
     /// A deadline or late status that cannot be parsed.

@@ -4,11 +4,21 @@ use deunicode::deunicode;
 
 use crate::files::text::normalized;
 
+/// A number with at most this many digits is that of a lab, a section or a version.
+pub(super) const SHORT: usize = 2;
+
 /// A number, a word in lower-case ASCII, or one character of a script that is written without spaces.
 pub(super) struct Word {
     pub(super) text: String,
     /// No space or punctuation separates this word from the previous one, as in `lab3` and `MaraQuill`.
     pub(super) is_glued: bool,
+}
+
+impl Word {
+    /// Returns `true` for a short number that stands apart, such as the `2` of `ada_2` and of `ada (2)`.
+    pub(super) fn is_version(&self) -> bool {
+        !self.is_glued && is_short(&self.text)
+    }
 }
 
 pub(super) fn words(name: &str) -> Vec<Word> {
@@ -43,6 +53,14 @@ pub(super) fn joined(words: &[Word]) -> String {
         text.push_str(&word.text);
     }
     text
+}
+
+pub(super) fn spelling(name: &str) -> String {
+    joined(&words(name))
+}
+
+pub(super) fn is_short(phrase: &str) -> bool {
+    !phrase.contains(char::is_alphabetic) && phrase.len() <= SHORT
 }
 
 /// Also `true` for kana and hangul.

@@ -187,6 +187,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let mut settings = options.settings(&out, &scope, &policy, &pristine, commit)?;
     (settings.sheet, settings.identities) = (sheet, class.identities.clone());
     settings.staff.clone_from(&class.staff);
+    settings.inputs = class.decisions.as_ref().map(|_| class.inputs.clone());
     settings.write(&out)?;
     class.decisions.iter().try_for_each(|table| table.save(&out))?;
     let grading = settings.grading;

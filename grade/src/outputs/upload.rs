@@ -15,6 +15,7 @@ use crate::class::unused::Kind;
 use crate::files::ledger::Ledger;
 use crate::files::text::{counted, key};
 use crate::files::{Files, archive, has_extension, read_json, workspace};
+use crate::policy::Terms;
 
 const MISNAMED: &str = "the reply would not open under the name of the submitted file";
 
@@ -65,19 +66,25 @@ pub(super) fn write(out: &Path, overview: &Overview) -> Result<()> {
     Ok(())
 }
 
-/// Divides the class into *audiences*, whose members see each other's replies: those who share a submitted file, or on
-/// Canvas a group. Each member is represented by the submission that counts, if they have one.
+/// Divides the class into *audiences*, whose members see each other's replies: those who share an upload, or on Canvas a
+/// group. Each member is represented by the submission that counts, if they are known and have one.
 fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
-    let Circumstances { recipients, groups, .. } = overview.circumstances;
+    let Circumstances { recipients, groups, viewers, .. } = overview.circumstances;
     let is_canvas = recipients.values().any(|recipient| recipient.upload() == CANVAS);
+    let known: BTreeSet<&str> = recipients.values().map(Recipient::user).collect();
     let rows = overview.book.rows_by_student();
     let mut all: Vec<(BTreeSet<String>, Vec<_>)> = Vec::new();
     for StudentScore { student, row, .. } in &overview.standings {
-        let own = rows[student].iter().filter_map(|row| recipients.get(&row.submission));
         let group = groups.get(*student).filter(|_| is_canvas);
-        let mut ties: BTreeSet<String> = own.map(|one| one.submission().to_owned()).collect();
-        ties.extend(group.map(|name| format!("group {}", key(name))));
+        let mut ties = BTreeSet::from_iter(group.map(|name| format!("group {}", key(name))));
         let mut members = vec![*row];
+        for own in rows[student].iter().filter_map(|row| recipients.get(&row.submission)) {
+            let shared =
+                viewers.iter().filter(|(_, users)| users.iter().any(|it| it == own.user()));
+            ties.extend(shared.clone().map(|it| it.0.clone()).chain([own.submission().into()]));
+            let unknown = shared.flat_map(|it| it.1).find(|user| !known.contains(user.as_str()));
+            members.extend(unknown.map(|_| None));
+        }
         let tied: Vec<_> = all.extract_if(.., |(other, _)| !other.is_disjoint(&ties)).collect();
         for (more, others) in tied {
             ties.extend(more);
@@ -92,28 +99,28 @@ fn audiences<'a>(overview: &Overview<'a>) -> Vec<Vec<Option<&'a Row>>> {
 /// extension or note from staff is none of the others' business.
 fn shareable<'a>(ledger: &Ledger, overview: &Overview<'a>) -> Result<Vec<(&'a Row, Files)>> {
     let folder = |row: &Row| ledger.folder().join(&row.submission);
+    let stem = |test: &Terms| test.about.test.replace("::", ".") + "-";
     let mut shareable = Vec::new();
     for audience in audiences(overview) {
-        let read = |row: Option<&Row>| row.map_or(Ok(Files::new()), |row| feedback(&folder(row)));
-        let all = audience.iter().copied().map(read).collect::<Result<Vec<_>>>()?;
-        let is_common = |name: &&String| {
-            // A report's first line names the member's own folder.
-            let title = usize::from(*name == REPORT);
-            let lines = |n: usize| Some(all[n].get(*name)?.split(|c| *c == b'\n').skip(title));
-            (1..all.len()).all(|n| lines(0).zip(lines(n)).is_some_and(|(a, b)| a.eq(b)))
-        };
-        let common: BTreeSet<String> = all[0].keys().filter(is_common).cloned().collect();
-        for (row, mut files) in audience.into_iter().zip(all) {
-            let Some(row) = row else { continue };
-            let own: Vec<_> =
-                files.keys().filter(|name| !common.contains(*name)).cloned().collect();
-            for name in own {
+        let read = |row: &&'a Row| Ok((*row, feedback(&folder(row))?));
+        let all = audience.iter().flatten().map(read).collect::<Result<Vec<_>>>()?;
+        for (row, mut files) in all.clone() {
+            for name in files.clone().into_keys() {
                 let path = Path::new(&row.submission).join(FEEDBACK).join(&name);
-                if ledger.is_theirs(&path)? {
-                    let path = path.display();
-                    eprintln!("warning: {path} is not in the zip, since the group would see it");
-                    files.remove(&name);
+                // A report begins with the name of the member's own folder.
+                let copy = |n: usize| {
+                    let (text, title) = (all[n].1.get(&name)?, all[n].0.submission.as_bytes());
+                    Some(text.strip_prefix(title).unwrap_or(text))
+                };
+                // A member who has no feedback still shares the work, and so its replays and timelines.
+                let is_replay = overview.book.tests.iter().any(|it| name.starts_with(&stem(it)));
+                let is_known =
+                    all.len() == audience.len() || is_replay && !ledger.is_theirs(&path)?;
+                if is_known && (1..all.len()).all(|n| copy(n) == copy(0)) {
+                    continue;
                 }
+                eprintln!("warning: {} is not in the zip, since others may see it", path.display());
+                files.remove(&name);
                 if name == REPORT {
                     let plain = report::with_preface(&read_json(&folder(row).join(GRADE))?, "")?;
                     files.insert(name, plain.into_bytes());

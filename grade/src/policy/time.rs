@@ -38,7 +38,7 @@ const CHINESE_FILLERS: &str = "年月日星期周一二三四五六天";
 #[serde(try_from = "String", into = "String")]
 pub struct Time(pub SystemTime);
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Zone {
     /// A fixed offset, in minutes ahead of UTC.
     Offset(i64),
@@ -47,7 +47,7 @@ pub(crate) enum Zone {
 }
 
 /// How to read `01/02/03`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[expect(clippy::enum_variant_names, reason = "they are the values of --date-order")]
 pub(crate) enum Order {
     DayFirst,

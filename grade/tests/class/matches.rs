@@ -1,8 +1,9 @@
 //! Tests `matches.csv`, in which staff settle the files that the rule does not match.
 
+use std::collections::BTreeSet;
 use std::fs;
 
-use super::matching::{ROSTER, list, students};
+use super::matching::{ROSTER, list, rng, students};
 use super::{Course, ended};
 use crate::common::{command, text};
 
@@ -33,8 +34,9 @@ fn the_table_is_read_however_a_spreadsheet_saves_it() {
         TABLE.replace("'=", "=").replace("2026003", "2.026003E+06"),
         TABLE.replace("2026003", "\"2,026,003\""),
         TABLE.replace("2026003", "mara quill"),
-        format!("{TABLE}{TABLE}gone.zip,,2026002"),
-        "Decision,Notes,File,Suggestion\nnobody,,=1.zip\n,asked,0012.zip\nQuill,,0012/\n\
+        TABLE.replace("0012.zip", "class\\0012.ZIP").replace("_nessa.zip", "_Nessa"),
+        format!("{TABLE}{TABLE}gone.zip,Has Left (2026999),yes"),
+        "Decision,Notes,File,Suggestion\nnobody,,=1.zip\n,asked,0012.zip\nMara Quill,,0012/\n\
          TRUE,,2026001_nessa,Ines Varga (2026001)"
             .to_owned(),
     ] {
@@ -57,11 +59,22 @@ fn a_decision_may_name_any_student_or_group() {
         let found = settled(TABLE.replace("2026003", decision));
         assert_eq!(found.split("; ").next(), Some(expected));
     }
-    // It also corrects the rule, and outweighs the flag.
-    let table = "file,suggestion,decision\n2026001_v2.zip,,2026003\n2026001_x.zip,,no";
-    let output =
-        list(&["2026001_v2", "2026001_x"], ROSTER, table.as_bytes(), &["--accept-suggestions"]);
-    assert!(students(&output).values().eq(["Mara Quill", "?Ines Varga"]));
+}
+
+#[test]
+fn a_row_corrects_the_rule_and_the_suggestion() {
+    for (row, expected) in [
+        ("2026001_v2.zip,,2026003", "Mara Quill; Ines Varga"),
+        ("2026001_x.zip,,no", "Ines Varga; ?Ines Varga"),
+        ("2026001_x.zip,Mara Quill,", "Ines Varga; Mara Quill"),
+        // The row may be meant for the file, or for one that has been removed.
+        ("2026001-v2.7z,,nobody", "?Ines Varga; Ines Varga"),
+    ] {
+        let (names, table) =
+            (["2026001_v2", "2026001_x"], format!("file,suggestion,decision\n{row}"));
+        let output = list(&names, ROSTER, table.as_bytes(), &["--accept-suggestions"]);
+        assert_eq!(students(&output).into_values().collect::<Vec<_>>().join("; "), expected);
+    }
 }
 
 #[test]
@@ -70,13 +83,15 @@ fn a_table_that_could_be_misread_is_refused() {
         ("2026003", "2026999", "row 3: `2026999` is not exactly one student"),
         ("2026003", "Sam Roe", "row 3: `Sam Roe` is not exactly one student"),
         ("2026003", "2026003 Varga", "row 3: `2026003 Varga` is not exactly one student"),
+        ("2026003", "Quill", "row 3: `Quill` is not exactly one student"),
+        ("2026003", "8", "row 3: `8` may be an answer or a name"),
         ("2026003", "?", "row 3: `?` is not exactly one student"),
         ("2026003", "2.02601E+06", "row 3: `2.02601E+06` was rounded"),
         ("2026003", "yes", "row 3: there is no suggestion to confirm"),
         ("2026003", "Quill, Mara", "row 3: a cell is beyond the last column"),
         ("(2026001)", "(2026003)", "row 2: `Ines Varga (2026003)` is not exactly one student"),
         ("0012.zip", "", "row 3: `2026003` is beside no file"),
-        ("'=1.zip", "0012.zip", "row 4: an earlier row has another decision for `0012`"),
+        ("'=1.zip", "0012.zip", "row 4: an earlier row has another decision for `0012.zip`"),
         ("decision", "answer", "no header row found"),
         ("decision", "decision,decision", "no header row found"),
     ] {
@@ -84,7 +99,7 @@ fn a_table_that_could_be_misread_is_refused() {
         assert!(error.contains(&format!("matches.csv: {said}")), "{error}");
     }
     let said = text(&list(&["2026001"], ROSTER, TABLE.as_bytes(), &[]).stderr);
-    assert!(said.contains("has a decision for `0012`, which is no submission"), "{said}");
+    assert!(said.contains("has a decision for `0012.zip`, which is no submission"), "{said}");
 }
 
 const OPTIONS: &str = "--out=out --roster=roster.csv --assignment=lab";
@@ -202,29 +217,71 @@ fn a_table_of_times_may_name_the_student_of_a_waiting_file() {
 
 #[test]
 #[ignore = "make e2e"]
-fn a_term_uses_the_table() {
-    let course = Course::with_waiting_files("class-matches-term");
-    let scores = || course.scores("term/term.csv", "lab_score");
-    course.run(OPTIONS, 1);
-    course.term(&[], 1);
-    assert_eq!(scores(), "Al=35 Bo= Cy=35 Di=");
+fn each_file_has_its_own_row_even_beside_a_namesake_or_a_groups_file() {
+    let course = Course::new("class-matches-rows", "seeds = 1", 0);
+    course.write("roster.csv", "name,sid,group\nAl,1001,T1\nBo,1002,T1\nCy,1003,\nDi,1004,");
+    for (name, verdict) in [("T1", "pass"), ("1001", "safety"), ("homework", "safety")] {
+        course.hand_in(name, &format!("{verdict:?}"));
+    }
+    fs::copy(course.0.join("class/T1.tar.gz"), course.0.join("class/homework.zip")).unwrap();
+    course.run("--out=out --roster=roster.csv", 1);
+    assert_eq!(course.scores("out/students.csv", "score"), "Al= Bo=35 Cy= Di=");
     course.decide("Al (1001)", "nobody");
-    course.term(&["--accept-suggestions"], 0);
-    assert_eq!(scores(), "Al=35 Bo=35 Cy=35 Di=0");
-    course.decide("Bo (1002)", "1004");
-    course.term(&[], 0);
-    assert_eq!(scores(), "Al=35 Bo=0 Cy=35 Di=35");
+    course.decide("homework.zip,", "1003");
+    course.decide("homework.tar.gz,", "1004");
+    course.run("--out=out --roster=roster.csv", 0);
+    assert_eq!(course.scores("out/students.csv", "score"), "Al=35 Bo=35 Cy=35 Di=0");
+}
 
-    // Only `grade run` can undo a decision, or apply a deadline from the roster.
-    let (table, rerun) = (course.read("out/matches.csv"), "rerun `grade run` to apply matches.csv");
-    course.run(OPTIONS, 0);
+#[test]
+#[ignore = "make e2e"]
+fn a_term_gives_the_same_results_before_and_after_the_run_is_repeated() {
+    let policy = "seeds = 1\n[assignments.lab]\nparts = ['3A']\npercent_per_day = 10\n";
+    let course =
+        Course::new("class-matches-agree", &format!("{policy}due = '2026-11-20 0:00Z'"), 0);
+    let roster =
+        "name,sid,group,due\nAl,1001,T1,\nBo,1002,T1,2026-11-22 0:00Z\nCy,1003,,\nDi,1004,,";
+    course.write("roster.csv", roster);
+    for name in ["al_11_901_lab", "bobby_12_902_lab", "cy_13_903_lab", "cyrus_14_904_lab", "Di"] {
+        course.hand_in(name, if name.len() > 13 { r#""pass""# } else { r#""safety""# });
+    }
+    course.write("class/1001_essay.pdf", "");
+    let files = ["al_11", "bobby_12", "cy_13", "cyrus_14", "Di", "1001_essay.pdf"];
+    let times = files.iter().zip(20..).map(|(file, day)| format!("{file},2026-11-{day} 9:00Z\n"));
+    course.write("times.csv", &format!("submission,time\n{}", times.collect::<String>()));
+    let run =
+        |flag| course.command(&format!("{OPTIONS} --times=times.csv{flag}")).output().unwrap();
+    let term = |flag: &str| {
+        let mut term = command(&course.0, &["term", "--root=toy", "--out=term", "out"]);
+        let ended = term.args(flag.split_whitespace()).output().unwrap().status;
+        (ended.code().unwrap(), course.read("term/term.csv"), course.read("term/lab-canvas.csv"))
+    };
+    let mut codes = BTreeSet::new();
+    for seed in 0..20 {
+        let _ = fs::remove_file(course.0.join("out/matches.csv"));
+        run("");
+        let (mut below, answers) = (rng(seed), ["", "1001", "1002", "Cy", "Di", "T1", "nobody"]);
+        let rows = files.map(|file| format!("{file},Di,{}\n", answers[below(answers.len())]));
+        course.write("out/matches.csv", &format!("file,suggestion,decision\n{}", rows.concat()));
+        let flag = ["", " --accept-suggestions"][below(2)];
+        let before = term(flag);
+        assert_ne!(run(flag).status.code(), Some(2));
+        assert_eq!(before, term(""), "{rows:?}");
+        codes.insert(before.0);
+    }
+    assert_eq!(codes, [0, 1].into());
+}
+
+#[test]
+#[ignore = "make e2e"]
+fn a_term_that_lacks_the_runs_inputs_leaves_the_changed_rows_waiting() {
+    let course = Course::with_waiting_files("class-matches-term");
+    course.run(&format!("{OPTIONS} --accept-suggestions"), 0);
+    course.write("roster.csv", "name,sid\nAl,1002\nBo,1001");
     course.term(&[], 0);
-    course.write("out/matches.csv", &table.replace(",1004", ","));
-    assert!(course.term(&[], 2).contains(rerun));
-    course.write("roster.csv", &(course.read("roster.csv") + "2026-11-25T10:00:00Z"));
-    course.run(OPTIONS, 1);
-    course.write("out/matches.csv", &table);
-    assert!(course.term(&[], 2).contains(rerun));
+    course.decide("Bo (1002)", "1004");
+    assert!(course.term(&[], 1).contains("out: rerun `grade run` to apply matches.csv"));
+    assert_eq!(course.scores("term/term.csv", "lab_score"), "Al=0 Bo= Cy=35 Di=");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests the rule that matches files to students, through `grade run --list`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Output;
@@ -76,11 +76,11 @@ const PLAIN: &[&str] = &["--platform=none"];
 fn a_file_is_a_students_if_two_keys_agree() {
     let cases = [
         ("Ines Varga", "2026001_Ines|2026001_Nessa_Varga|x ivarga 2026001|Varga_Ines_ivarga_71001"),
-        ("Ines Varga", "2026001_Ines_Varga_Mara|old stuff ines.varga@example.edu 2026001"),
+        ("Ines Varga", "2026001_Ines_Varga_x_y|old stuff ines.varga@example.edu 2026001"),
         ("Müller, Ines", "PB26004_Ines|pb26004-muller-x"),
         ("王伟", "1班-2026005-王伟-分布式|2026005_wangwei|2026005_Wang|2026005_王伟_东西"),
-        ("王伟东", "2026006-王伟东|2026006_WangWeiDong|2026006_weidong_wang|2026006_伟东_x"),
-        ("José García López", "2026010_Jose_Garcia|2026010_josegarcia_x"),
+        ("王伟东", "2026006-王伟东|2026006_WangWeiDong|2026006_weidong_x|2026006_伟东"),
+        ("José García López", "2026010_Jose_Garcia|2026010_josegarcia"),
         ("Sam Roe (2026013)", "2026013_Sam_Roe"),
     ];
     expect(ROSTER, PLAIN, &cases);
@@ -108,6 +108,9 @@ fn every_other_file_waits_with_at_most_a_suggestion() {
     let cases = [
         ("?Ines Varga", "2026317_Ines_Varga|2026317_ines.varga|2026001_nessa|mystuff - Ines Varga"),
         ("?Ines Varga", "Ana Ines Varga|K_Varga|2026003_Ines_Varga|2026001_Mara_Varga"),
+        ("?Ines Varga", "2026001_Ines_Novak|2026001_x_y_Varga|2026001_Ines_Varga_and_Quill"),
+        ("?José García López", "2026010_Ana_Garcia_Lopez"),
+        ("?王伟", "2026005_Wang_Yue"),
         ("?Pavel Oduya", "jsmith2|2026002_江望月|2026002_x_2026002"),
         ("?王伟", "2026317_王伟|317_王伟|王伟强|2026006_王伟_x_y"),
         ("?王伟东", "2026005-王伟东"),
@@ -127,17 +130,37 @@ fn every_other_file_waits_with_at_most_a_suggestion() {
 }
 
 #[test]
+fn a_version_or_the_order_of_words_does_not_lead_to_a_classmate() {
+    let roster = "name,login,group\nWei Li,jsmith,team1\nLi Wei,jsmith2,team1\nAl,al3,team12";
+    let cases = [
+        ("Li Wei+Wei Li", "team1 (2)|team1_2|team-1"),
+        ("Al", "team12|Team 12|al_3"),
+        ("Li Wei", "jsmith2|JSmith2_lab3"),
+        ("?", "jsmith_2|jsmith (2)|jsmith-2-lab3"),
+        ("?Li Wei", "li-wei|Li_Wei_lab3"),
+    ];
+    expect(roster, PLAIN, &cases);
+}
+
+#[test]
 fn nothing_is_inferred_from_a_name_that_a_platform_wrote() {
     let moodle = |name: &str| format!("{name}_assignsubmission_file_lab");
-    let roster = "name,sid\nMaría José García López,1\nZoë Müller,2\nWei Li,3\nPavel Oduya,2026004";
+    let roster = "name,sid\nMaría José García López,1\nZoë Müller,2\nWei Li,3\nPavel Oduya,2026004\nLê Hùng,5";
     let cases = [
-        ("?", moodle("José López García_11")),
-        ("?Zoë Müller", moodle("Zoe Muller_12")),
+        ("?María José García López", moodle("José López García_11")),
+        ("Zoë Müller", moodle("Zoe Muller_12")),
+        ("?Lê Hùng", moodle("Lê Hưng_16")),
         // Two accounts are not one student.
         ("?Wei Li", moodle("Wei Li_13") + "|" + &moodle("Li Wei_14")),
         ("Pavel Oduya", moodle("Pavel Oduya_15") + "|2026004_v2"),
     ];
     expect(roster, &[], &cases.each_ref().map(|(who, names)| (*who, &**names)));
+
+    // Even if no file fits, the table can settle them.
+    let (name, other) = ("quillmara_4104_904_lab", "roeida_4105_905_lab");
+    let output = list(&[name, other], "name\nMara Jo Quill", b"", &[]);
+    assert!(students(&output).values().eq(["?Mara Jo Quill", "?"]));
+    assert!(text(&output.stderr).contains("roster.csv: no row matches a submission; from Canvas"));
 
     // Students do not know their ids on Canvas.
     let export = "Student,ID,SIS Login ID\nInes Varga,4101,ivarga\nMara Quill,4102,mquill";
@@ -164,7 +187,7 @@ fn numbered_roster() -> String {
 }
 
 /// Returns a function that draws a number below its argument.
-fn rng(seed: u64) -> impl FnMut(usize) -> usize {
+pub(super) fn rng(seed: u64) -> impl FnMut(usize) -> usize {
     let mut draws = 0..;
     move |count| {
         let drawn = hash::seed("matching", &seed.to_string(), draws.next().unwrap()).0;
@@ -174,28 +197,34 @@ fn rng(seed: u64) -> impl FnMut(usize) -> usize {
 
 #[test]
 fn other_files_never_change_a_files_student() {
-    const FORMS: [&str; 10] =
-        ["#", "@", "%", "#_@", "lab3 % #", "#_v2", "@_final", "#_nick", "t0", "2026317_%"];
-    let (mut seen, mut repeats) = (BTreeMap::new(), 0);
-    for seed in 0..100 {
-        let mut below = rng(seed);
-        let mut names = Vec::new();
-        for _ in 0..=below(25) {
-            let author = below(NAMES.len());
-            let number = if below(5) == 0 { below(10) } else { author };
-            let form = FORMS[below(FORMS.len())].replace('#', &format!("202600{number}"));
-            names.push(form.replace('%', NAMES[author].0).replace('@', NAMES[author].1));
+    // `#` is a number, `%` a name and `@` a way to write it. On a platform, `$` is the author's account.
+    for (platform, forms) in [
+        ("--platform=none", "#|@|%|#_@|lab3 % #|#_v2|@_final|#_nick|t0|2026317_%"),
+        ("--platform=moodle", "%_7$_assignsubmission_file_a|% Jr_8$_assignsubmission_file_a|#_v2"),
+        ("--platform=canvas", "@_41$_9000$_a|@_41$_9010$_b|t$_42$_9020$_a|#"),
+    ] {
+        let forms: Vec<&str> = forms.split('|').collect();
+        let (mut seen, mut repeats) = (BTreeMap::new(), 0);
+        for seed in 0..60 {
+            let mut below = rng(seed);
+            let mut names = BTreeSet::new();
+            for _ in 0..=below(25) {
+                let author = below(NAMES.len());
+                let number = if below(5) == 0 { below(10) } else { author };
+                let form = forms[below(forms.len())].replace('#', &format!("202600{number}"));
+                let (name, written) = NAMES[author];
+                let form = form.replace('$', &author.to_string()).replace('%', name);
+                names.insert(form.replace('@', &written.to_lowercase()));
+            }
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            for (file, student) in students(&list(&names, &numbered_roster(), b"", &[platform])) {
+                repeats += usize::from(seen.contains_key(&file));
+                assert_eq!(*seen.entry(file).or_insert(student.clone()), student, "{names:?}");
+            }
         }
-        names.sort();
-        names.dedup();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        for (file, student) in students(&list(&names, &numbered_roster(), b"", &[])) {
-            repeats += usize::from(seen.contains_key(&file));
-            assert_eq!(*seen.entry(file.clone()).or_insert(student.clone()), student, "{names:?}");
-        }
+        let waiting = seen.values().filter(|student| student.starts_with('?')).count();
+        assert!(repeats > 300 && waiting > 4 && seen.len() - waiting > 4, "{repeats} {seen:?}");
     }
-    let waiting = seen.values().filter(|student| student.starts_with('?')).count();
-    assert!(repeats > 500 && waiting > 30 && seen.len() - waiting > 50, "{repeats} {seen:?}");
 }
 
 #[test]

@@ -82,27 +82,38 @@ fn canvas_gets_one_reply_to_each_graded_file() {
 #[ignore = "make e2e"]
 fn no_reply_on_canvas_is_personal_if_others_can_see_it() {
     let course = Course::new("class-upload-audiences", "seeds = 1", 0);
-    // Al and Bo share a file, and Bo and Cy a group. Di's teammate has no file. Flo works alone.
-    for name in ["al_11_901", "bo_12_901", "cy_13_903", "di_14_904", "flo_16_906"] {
+    // Al and Bo share a file, and Bo and Cy a group. Di's teammate has no file. Gus shares a report with Al, and Hal a
+    // file with a stranger. Ida's is named after a group, and Jo and Kit differ only by an edit. Flo works alone.
+    let files = "al_11_901 bo_12_901 cy_13_903 di_14_904 flo_16_906 gus_17_907 hal_18_908 x_99_908 \
+        owls_19_909 jo_20_910 kit_21_910";
+    for name in files.split(' ') {
         course.hand_in(&format!("{name}_lab"), r#""safety""#);
     }
+    course.write("class/gus_17_950_report.pdf", "");
+    course.write("class/al_11_950_report.pdf", "");
     let roster = "Student,ID,SIS Login ID,group,excused\nAl,11,a,,yes\nBo,12,b,T1,\nCy,13,c,t1,yes\n\
-        Di,14,d,T2,yes\nEd,15,e,T2,\nFlo,16,f,T3,yes";
+        Di,14,d,T2,yes\nEd,15,e,T2,yes\nFlo,16,f,T3,yes\nGus,17,g,,yes\nHal,18,h,,yes\nIda,19,i,,yes\n\
+        Jo,20,j,,\nKit,21,k,,";
     course.write("roster.csv", roster);
+    course.write("out/matches.csv", "file,suggestion,decision\nx_99/,,nobody\nowls_19/,,Ida");
     course.run("--out=out --roster=roster.csv", 0);
-    for name in ["bo_12", "di_14", "flo_16"] {
+    for name in ["bo_12", "di_14", "flo_16", "owls_19"] {
         course.write(&format!("out/{name}/feedback/note.txt"), "See me.");
     }
+    let report = "out/jo_20/feedback/report.txt";
+    course.write(report, &course.read(report).replacen("points", "points (excused)", 1));
     let said = course.run("--out=out --roster=roster.csv", 0);
     assert!(said.contains("di_14/feedback/note.txt is not in the zip"), "{said}");
+    graded(&course.0, &["merge", "out", "--out=merged"]);
 
     let upload = course.upload("out/canvas-feedback.zip");
-    assert_eq!(upload.len(), 5);
+    assert!(upload.len() == 10 && upload == course.upload("merged/canvas-feedback.zip"));
     for (name, reply) in upload {
         let files = archive::unpack(&reply).unwrap();
         let is_alone = name.starts_with("for-flo");
         assert_eq!(text(&files["report.txt"]).contains("excused"), is_alone, "{name}");
         assert_eq!(files.contains_key("note.txt"), is_alone, "{name}");
+        assert!(files.keys().any(|file| file.starts_with("raft_3A.")), "{name}");
     }
 }
 

@@ -124,11 +124,9 @@ impl Adapter for Blackboard {
         table.has(Column::Login) && headers.any(is_typical)
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from Blackboard, download the gradebook under Work Offline and pass it as --roster; \
-             submission times come from the file names, so pass --time-zone instead of --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from Blackboard, download the gradebook under Work Offline and pass it as --roster; \
+         submission times come from the file names, so pass --time-zone instead of --times"
     }
 }
 

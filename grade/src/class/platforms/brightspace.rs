@@ -65,12 +65,10 @@ impl Adapter for Brightspace {
         Ok(names.into_iter().map(upload).collect())
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from Brightspace, export the grades in English, with first and last names, and pass \
-             them as --roster; submission times come from the file names, so pass --time-zone \
-             instead of --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from Brightspace, export the grades in English, with first and last names, and pass \
+         them as --roster; submission times come from the file names, so pass --time-zone \
+         instead of --times"
     }
 }
 

@@ -138,11 +138,9 @@ impl Adapter for Canvas {
         })
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from Canvas, export the gradebook and pass it as --roster; the gradebook has no \
-             submission times, so add them to the output of --list and pass that file as --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from Canvas, export the gradebook and pass it as --roster; the gradebook has no \
+         submission times, so add them to the output of --list and pass that file as --times"
     }
 }
 

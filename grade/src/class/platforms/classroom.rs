@@ -13,12 +13,13 @@ use crate::class::columns::Column;
 use crate::class::entry::Account;
 use crate::class::item::{self, Item};
 use crate::class::table::{Row, Table};
+use crate::maps::grouped;
 
 /// Returns `true` if the items look like Classroom repositories: for some prefix, more items are named
 /// `PREFIX-USERNAME` than just `USERNAME`. Here `USERNAME` is any username on the roster.
 pub(super) fn is_download(items: &[Item], hints: &Hints) -> bool {
     let plain = items.iter().filter(|item| hints.knows(&item.name)).count();
-    prefixes(items, hints).values().any(|count| *count > plain)
+    prefixes(items, hints).values().any(|users| users.len() > plain)
 }
 
 /// Returns `true` for the `ASSIGNMENT-submissions` folder that `gh classroom clone student-repos` creates.
@@ -29,29 +30,20 @@ pub(super) fn is_clone(folder: &Path, items: &[Item]) -> bool {
     })
 }
 
-/// Counts the items named `PREFIX-USERNAME` for each prefix, where `USERNAME` is any name from the roster. The keys of
-/// the result include the hyphen, as in `lab3-`.
-fn prefixes<'a>(items: &'a [Item], hints: &Hints) -> BTreeMap<&'a str, usize> {
-    let mut counts = BTreeMap::new();
-    for Item { name, .. } in items {
-        for (hyphen, _) in name.match_indices('-') {
-            let (prefix, user) = name.split_at(hyphen + 1);
-            if hints.knows(user) {
-                *counts.entry(prefix).or_default() += 1;
-            }
-        }
-    }
-    counts
+/// Maps each prefix, such as `lab3-`, to the names from the roster that follow it in the items' names.
+fn prefixes<'a>(items: &'a [Item], hints: &Hints) -> BTreeMap<&'a str, Vec<&'a str>> {
+    let splits = |it: &'a Item| it.name.match_indices('-').map(|(at, _)| it.name.split_at(at + 1));
+    grouped(items.iter().flat_map(splits).filter(|(_, user)| hints.knows(user)))
 }
 
 pub(super) struct Classroom;
 
 impl Adapter for Classroom {
     fn uploads(&self, items: Vec<Item>, hints: &Hints) -> Result<Vec<Upload>> {
-        let mut counts = prefixes(&items, hints);
-        let most = counts.values().copied().max();
-        counts.retain(|_, count| Some(*count) == most);
-        let prefix = match counts.into_keys().collect::<Vec<_>>()[..] {
+        let mut by_prefix = prefixes(&items, hints);
+        let most = by_prefix.values().map(Vec::len).max();
+        by_prefix.retain(|_, users| Some(users.len()) == most);
+        let prefix = match by_prefix.into_keys().collect::<Vec<_>>()[..] {
             [prefix] => prefix.to_owned(),
             [] => bail!(
                 "no repository name ends with a username from the roster; pass the GitHub \
@@ -78,10 +70,8 @@ impl Adapter for Classroom {
         table.has(Column::Github)
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from GitHub Classroom, download this assignment's grades, and pass them as --roster and --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from GitHub Classroom, download this assignment's grades, and pass them as --roster and --times"
     }
 }
 

@@ -48,8 +48,8 @@ impl Adapter for Gradescope {
         table.has(Column::SubmissionId)
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(EXPORT)
+    fn exports(&self) -> &'static str {
+        EXPORT
     }
 }
 

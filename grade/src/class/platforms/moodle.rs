@@ -62,11 +62,9 @@ impl Adapter for Moodle {
         is_number(id).then(|| Recipient::Moodle { id: id.clone() })
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from Moodle, download this assignment's grading worksheet in English, and pass it as --roster and \
-             --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from Moodle, download this assignment's grading worksheet in English, and pass it as --roster and \
+         --times"
     }
 }
 

@@ -106,11 +106,9 @@ impl Adapter for PrairieLearn {
         table.has(Column::Uid) && table.position("UIN").is_some()
     }
 
-    fn exports(&self) -> Option<&'static str> {
-        Some(
-            "from PrairieLearn, download the gradebook or groups.csv for --roster, and this assessment's \
-             all_submissions.csv for --times",
-        )
+    fn exports(&self) -> &'static str {
+        "from PrairieLearn, download the gradebook or groups.csv for --roster, and this assessment's \
+         all_submissions.csv for --times"
     }
 }
 

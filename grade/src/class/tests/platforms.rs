@@ -54,7 +54,10 @@ fn a_group_on_moodle_is_not_the_participant_with_its_number() {
     );
     assert_eq!(back(&MOODLE_GROUPS, WORKSHEET).matches(",80\n").count(), 4);
     let without_groups = WORKSHEET.replace("Group", "Gruppe");
-    expect_refusal(&MOODLE_GROUPS, &without_groups, "this assignment's grading worksheet");
+    assert!(
+        students(&MOODLE_GROUPS, &without_groups)
+            .starts_with("Team Heron_12=Team Heron_12; Team O")
+    );
 }
 
 #[test]
@@ -320,8 +323,8 @@ fn ids_of_another_kind_do_not_outweigh_names() {
     let files = ["vargaines_2_900_a.zip", "oduyapavel_17_901_a.zip", "tellerruna_18_902_a.zip"];
     let expected = "Ines Varga=vargaines_2; Pavel Oduya=oduyapavel_17; Runa Teller=tellerruna_18";
     assert_eq!(students(&files, "id,name\n1,Ines Varga\n2,Pavel Oduya\n3,Runa Teller"), expected);
-    expect_refusal(&files, "id,name\n17,Ines Varga\n2,Pavel Oduya", "no row matches");
-    expect_refusal(&CANVAS_GROUPS, "id,name\n1,Ines Varga\n2,Pavel Oduya", "no row matches");
+    assert!(!students(&files, "id,name\n17,Ines Varga\n2,Pavel Oduya").contains(" Varga="));
+    assert!(!students(&CANVAS_GROUPS, "id,name\n1,Ines Varga\n2,Pavel Oduya").contains(" Varga="));
     let logins = "name,login\nsam,skroll\nSamira,sam";
     assert_eq!(students(&["sam.zip", "skroll.zip"], logins), "sam=skroll; sam (unmatched)=sam");
     assert_eq!(students(&["ada.zip", "bob.zip"], "student,alias\nada,bob"), "ada=ada; ada=bob");

@@ -127,7 +127,6 @@ fn a_roster_that_could_be_misread_is_refused() {
         ("omar", "Zoë", "row 2, column `student`: `zoë` is in the roster twice, here and in row 3"),
         ("omar,12", ",", "row 3, column `student`: missing student name"),
         ("zoë", "\"zoë", "row 2: missing closing quote"),
-        (",1", ",5", "no row matches a submission"),
         ("student,alias,extra_days\n", "", "no header row found"),
     ] {
         let error = read(&CANVAS, ROSTER.replace(usual, other), "");
@@ -276,7 +275,7 @@ fn the_manual_lists_every_accepted_header() {
     let listed: Vec<_> =
         include_str!("../../../CLASS.md").split('`').map(crate::files::text::key).collect();
     let others = [ExtraDays, Submission, Time, Date, Credit];
-    for column in [&people::COLUMNS[..], &claims::COLUMNS, &others].concat() {
+    for column in [&people::columns()[..], &claims::COLUMNS, &others].concat() {
         for header in column.spellings().split_whitespace() {
             assert!(listed.iter().any(|one| one == header), "{header}");
         }

@@ -10,8 +10,9 @@ fn noted(files: &[&str], roster: &str, times: &str) -> String {
 }
 
 fn kinds(class: &Class) -> String {
-    let facts =
-        |student| class.unused.of(student).map(move |fact| format!("{student} {:?}", fact.kind));
+    let facts = |student| {
+        class.known.unused.of(student).map(move |fact| format!("{student} {:?}", fact.kind))
+    };
     let mut lines: Vec<String> =
         class.identities.keys().map(String::as_str).flat_map(facts).collect();
     lines.dedup();

@@ -13,6 +13,7 @@ use labworkspace::release;
 use serde::{Deserialize, Serialize};
 
 use super::scope::Scope;
+use crate::class::Inputs;
 use crate::class::identity::Identity;
 use crate::class::sheet::Sheet;
 use crate::files::{Files, hash, read_json, replace_text};
@@ -25,8 +26,8 @@ const FILE: &str = "grading.json";
 ///
 /// From version 2 on, the gradebook includes deadlines. A release that knows only version 1 would ignore the deadlines.
 /// The higher version number makes such a release refuse the output folder instead. Version 3 adds `release`, `commit`
-/// and `staff`, which older releases can ignore.
-const VERSION: u32 = 3;
+/// and `staff`, and version 4 adds `inputs`. Older releases can ignore these.
+const VERSION: u32 = 4;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Settings {
@@ -54,6 +55,9 @@ pub(crate) struct Settings {
     /// The staff who were left out of the roster, but whom another run may list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) staff: Vec<Identity>,
+    /// `None` if there is no roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) inputs: Option<Inputs>,
 }
 
 impl Settings {
@@ -73,6 +77,7 @@ impl Settings {
             sheet: None,
             identities: BTreeMap::new(),
             staff: Vec::new(),
+            inputs: None,
         })
     }
 

@@ -127,7 +127,7 @@ impl Note {
     /// If this note marks a score as unresolved, returns advice for staff on how to resolve the score.
     pub(super) fn remedy(self) -> Option<&'static str> {
         match self {
-            Note::NoScore => Some("finish the grading run, or set `score` in --exceptions"),
+            Note::NoScore => Some("rerun `grade run` to finish, or set `score` in --exceptions"),
             Note::InDoubt(_) => {
                 Some("see the grading run's index.html, or set `score` in --exceptions")
             }

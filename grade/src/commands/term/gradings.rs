@@ -62,14 +62,14 @@ pub(super) fn assign(
             ensure!(name.is_none(), "{shown} is specified twice");
             continue;
         }
-        let Some(settings) = Settings::find(folder)? else {
+        let Some(mut settings) = Settings::find(folder)? else {
             ensure!(name.is_none(), "{shown} does not contain a grading run");
             if !is_out {
                 eprintln!("{shown}: skipped, because it does not contain a grading run");
             }
             continue;
         };
-        let book = Gradebook::read(folder)?;
+        let mut book = Gradebook::read(folder)?;
         let assignment = if let Some(name) = name {
             let assignment = course.assignment(name)?;
             named.insert(&*assignment.name);
@@ -82,7 +82,8 @@ pub(super) fn assign(
             }
             only(&candidates, &settings, &book, labs).with_context(|| shown.to_string())?
         };
-        let (book, mut circumstances) = matches::read(folder, options.accept_suggestions)?;
+        let mut circumstances =
+            matches::apply(folder, &mut settings, &mut book, labs, options.accept_suggestions)?;
         circumstances.deadlines.trusts_policy |= options.trust_policy;
         let graded = Graded::new(folder, settings, book, circumstances);
         if let Some(other) = found.insert(&assignment.name, graded) {

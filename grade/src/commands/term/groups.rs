@@ -5,6 +5,7 @@ use anyhow::{Result, ensure};
 use super::exceptions::Exception;
 use super::gradings::Graded;
 use super::students::Student;
+use crate::class::gradebook::Row;
 use crate::files::text::key;
 use crate::policy::course::Course;
 
@@ -56,8 +57,7 @@ pub(super) fn apply(
 
 /// Returns `true` if the student is in the group, going by the roster or by a submission name such as `Team Heron_12`.
 fn is_member(grading: &Graded, student: &str, group: &str) -> bool {
-    let rows = grading.members[student].rows.iter();
-    let submissions = rows.filter_map(|row| row.submission.split(['@', '~']).next());
+    let submissions = grading.members[student].rows.iter().map(Row::author);
     let in_roster = grading.circumstances.groups.get(student).map(String::as_str);
     submissions.chain(in_roster).any(|name| key(name) == key(group))
 }

@@ -1,52 +1,64 @@
-//! Applies the decisions that staff have entered in a grading run's `matches.csv` since that run.
+//! Applies the changes that staff have made to a grading run's `matches.csv` since that run.
+//!
+//! The class is read again by the code that `grade run` uses, so the two commands cannot disagree. Only the test results
+//! are taken from the stored run.
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 
-use crate::class::circumstances::Circumstances;
-use crate::class::decisions::{self, cell_of};
+use crate::class::circumstances::{Circumstances, Guesses};
+use crate::class::decisions::{Decisions, gist};
 use crate::class::gradebook::{Gradebook, Row};
-use crate::class::names::order;
+use crate::class::{Class, Entry, Layout};
+use crate::commands::run::settings::Settings;
+use crate::labs::Labs;
 
-/// Reads a grading run's results, and gives the waiting files to the students that its table names. Fails if a decision
-/// takes more than that, because only `grade run` has the submissions and the other tables.
-pub(super) fn read(folder: &Path, accepts_suggestions: bool) -> Result<(Gradebook, Circumstances)> {
-    let (mut book, mut circumstances) = (Gradebook::read(folder)?, Circumstances::read(folder)?);
-    if book.roster.is_empty() || !decisions::has_table(folder) {
-        return Ok((book, circumstances));
+/// Updates `book` and `settings`, and returns the circumstances. If the class cannot be read as it was, the files whose
+/// rows have changed wait.
+pub(super) fn apply(
+    folder: &Path,
+    settings: &mut Settings,
+    book: &mut Gradebook,
+    labs: &Labs,
+    accepts: bool,
+) -> Result<Circumstances> {
+    let (stored, table) = (Circumstances::read(folder)?, Decisions::read(Some(folder))?.rows());
+    let Guesses { rows, waiting, .. } = &stored.guesses;
+    if book.roster.is_empty() || table == *rows && (!accepts || waiting.is_empty()) {
+        return Ok(stored);
     }
-    let Circumstances { guesses, unused, .. } = &mut circumstances;
-    let rerun = || format!("{}: rerun `grade run` to apply matches.csv", folder.display());
-    let decided = decisions::in_folder(folder, &guesses.roster);
-    ensure!(decided.is_ok() || !guesses.roster.is_empty(), rerun());
-    let mut decided = decided?;
-    for author in guesses.waiting.clone() {
-        let suggested = guesses.unmatched.iter().filter(|(_, files)| files.contains(&author));
-        let suggested: Vec<String> = suggested.map(|(name, _)| name.clone()).collect();
-        guesses.decided.remove(&cell_of(&author));
-        let students = match decided.remove(&cell_of(&author)) {
-            Some(Some(students)) => students,
-            None if accepts_suggestions && !suggested.is_empty() => {
-                guesses.inferred.insert(author.clone(), Vec::new());
-                suggested
-            }
-            _ => continue,
-        };
-        let rows: Vec<Row> = book.rows.extract_if(.., |row| row.student == author).collect();
-        ensure!(!rows.is_empty(), rerun());
-        for student in students {
-            // What the tables say about a student, such as a deadline or a draft, has not been applied to this file.
-            let has_facts = unused.of(&student).chain(unused.of(&author)).next().is_some()
-                || guesses.roster.iter().any(|one| one.name == student && one.has_deadline);
-            ensure!(!has_facts && book.roster.contains_key(&student), rerun());
-            let copy = |row: &Row| Row { student: student.clone(), ..row.clone() };
-            book.rows.extend(rows.iter().map(copy));
+    let class = class(folder, settings, labs, accepts).inspect_err(|why| {
+        eprintln!("{}: rerun `grade run` to apply matches.csv: {why:#}", folder.display());
+    });
+    let Ok(mut class) = class else {
+        for [file, ..] in table.symmetric_difference(rows).filter(|it| !waiting.contains(&it[0])) {
+            book.rows.retain(|row| gist(row.author()) != gist(file));
+            let (submission, student) = (file.clone(), file.clone());
+            book.rows.push(Row { submission, student, time: None, marks: None });
         }
-        guesses.waiting.remove(&author);
-        guesses.unmatched.retain(|_, files| !files.remove(&author) || !files.is_empty());
+        return Ok(stored);
+    };
+    class.continue_from(&stored);
+    let mut rows = class.gradebook(&book.tests, &settings.grading.policy).rows;
+    let marks = |entry: &Entry| book.rows.iter().find(|row| row.submission == entry.name);
+    for (row, entry) in rows.iter_mut().zip(&class.entries) {
+        // The members of a group share a path, and the first of them keeps the submission's name.
+        let shared = || class.entries.iter().filter(|it| it.path == entry.path).find_map(marks);
+        row.marks = marks(entry).or_else(shared).and_then(|graded| graded.marks.clone());
     }
-    ensure!(decided == guesses.decided, rerun());
-    book.rows.sort_by_cached_key(|row| (row.student.clone(), row.time, order(&row.submission)));
-    Ok((book, circumstances))
+    let circumstances = class.circumstances(stored.deadlines.clock, stored.deadlines.trusts_policy);
+    (book.rows, book.roster, book.sheet) = (rows, class.roster, class.sheet);
+    (settings.identities, settings.staff) = (class.identities, class.staff);
+    Ok(circumstances)
+}
+
+fn class(folder: &Path, settings: &Settings, labs: &Labs, accepts: bool) -> Result<Class> {
+    let mut inputs = settings.inputs.clone().context("an earlier release graded this class")?;
+    inputs.tables.earlier = Some(folder.to_owned());
+    inputs.tables.accept_suggestions |= accepts;
+    let labs = labs.clone().with(&settings.grading.choice)?.and_named_by(&settings.grading.tests);
+    let class = Class::find(&inputs.paths, &inputs.tables, Layout::Class, &labs)?;
+    ensure!(class.inputs.checksum == inputs.checksum, "the submissions or tables have changed");
+    Ok(class)
 }
