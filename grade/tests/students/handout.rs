@@ -35,7 +35,7 @@ fn staff_files_are_not_handed_out() {
         "raft/src/new_file.rs",
         "raft/src/raft.rs",
         "raft/tests/cluster.rs",
-        "raft/mutants/wrong/R01-double-vote.patch",
+        "raft/mutants/wrong/R10-no-log-check.patch",
         "staff/selftest/main.rs",
         "somebody's notes",
     ];

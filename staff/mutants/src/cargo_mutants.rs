@@ -46,7 +46,8 @@ pub(crate) fn run(
     if let Some(design) = design {
         let home = &lab_of(package, &options.root, &sources.labs)?.mutants;
         edited = &copy.folder;
-        workspace::write(sources.design(&format!("{home}/designs/{design}"))?, edited)?;
+        let design = sources.design(&format!("{home}/designs/{design}"))?;
+        workspace::write(&workspace::overlay(&sources.files, design), edited)?;
     }
     let list = ["mutants", "--list", "--json", "--diff", "--no-config", "-p", package];
     let list = cargo::run(edited, &list, &[]);

@@ -7,8 +7,8 @@
 //!  right/*.patch ─┘   with one patch applied         of its lab   ──▶ MATRIX.csv ──▶ TABLE.md
 //! ```
 //!
-//! Each [`mutant`] is a patch: a header followed by a unified diff against the reference solution
-//! or an alternative design. A lab's `lab.toml` names the directory that holds its patches and
+//! Each [`mutant`] is a patch: a header followed by a unified diff against a release's reference
+//! solution or an alternative design. A lab's `lab.toml` names the directory that holds its patches and
 //! result tables. Run `make help-all` for the available commands.
 //!
 //! # How mutants are tested

@@ -10,6 +10,7 @@
 //! go:     sometimes
 //! step:   vote
 //! by:     any
+//! base:   33c030a1
 //!
 //! --- a/raft/src/election.rs
 //! +++ b/raft/src/election.rs
@@ -26,8 +27,11 @@
 //! `lacks: 3C 3D`, the parts whose subject it lacks, and `fails: crash persist_`, words in the names of the tests about
 //! what it lacks. See [`hollow`](crate::hollow).
 //!
+//! `base` pins the patch to a release in `staff/stored`, whose solution replaces the `src` folders of all solution crates. Without
+//! it, the diff is against the working tree, and must be updated when the reference changes.
+//!
 //! With `design: timers` the diff is against `designs/timers` beside the folder of the patch, whose `src` folders replace
-//! those of the reference. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
+//! those of the base. This is for bugs that cannot occur in the reference. A patch without a diff stands for the
 //! reference or the design itself.
 //!
 //! `source:` names the public report of a bug. `ungraded: alone::` names the tests without points that must fail a server
@@ -54,6 +58,8 @@ pub(crate) struct Mutant {
     pub(crate) paper: String,
     pub(crate) part: String,
     pub(crate) lab: Lab,
+    /// The release whose solution it changes; `None` for the working tree.
+    pub(crate) base: Option<String>,
     /// The design that it changes; `None` for the reference.
     pub(crate) design: Option<String>,
     pub(crate) kind: String,
@@ -153,6 +159,7 @@ impl Mutant {
             paper,
             part,
             lab,
+            base: field("base").ok(),
             design,
             kind,
             go,

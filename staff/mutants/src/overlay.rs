@@ -56,7 +56,7 @@ impl<'a> Overlay<'a> {
         Ok(Overlay { build: Build { root }, folder, sources, settings })
     }
 
-    /// Replaces the contents of the folder by the design of a patch, with these files changed.
+    /// Replaces the contents of the folder by the base and design of a patch, with these files changed.
     pub(crate) fn write(&self, mutant: &Mutant, changed: &BTreeMap<String, String>) -> Result<()> {
         self.sources.copy_solution_with(mutant, changed, &self.folder)
     }

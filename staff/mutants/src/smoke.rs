@@ -84,6 +84,9 @@ pub(crate) fn run(options: &Options, all: &[Mutant], sources: &Sources) -> Resul
 
 /// Builds the tests with those patches of the reference that can be behind a switch. Returns their cases, each with
 /// the tests that have it switched on.
+///
+/// The list checks the tester, so any version of the reference will do. All patches that apply to the base of the
+/// first one share its build.
 fn build_switched<'c, 'a>(
     cases: &'c [Case<'a>],
     overlay: &Overlay,
@@ -95,7 +98,7 @@ fn build_switched<'c, 'a>(
     let read = |path: &str| sources.text(first.mutant, path);
     let mut changes: BTreeMap<u32, Change> = BTreeMap::new();
     for (number, case) in (0..).zip(&of_reference) {
-        let patched = sources.patched(case.mutant).with_context(|| case.mutant.id())?;
+        let Ok(patched) = case.mutant.apply(read) else { continue };
         changes.extend(switches::change(&patched, read).map(|change| (number, change)));
     }
     overlay.write(first.mutant, &Switched::new(&changes, read).files)?;

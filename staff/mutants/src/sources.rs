@@ -7,16 +7,19 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use grade::labs::{Lab, Labs, crates_of};
 use grade::workspace::{self, Files, is_source_of};
+use labworkspace::files::tarball;
 
 use crate::fairness;
 use crate::mutant::Mutant;
 
-/// The text files of the workspace, with the reference and with each design in its place.
+/// The text files of the workspace, and the solutions that can take the place of its reference.
 #[derive(Clone)]
 pub(crate) struct Sources {
     pub(crate) labs: Labs,
     pub(crate) files: Files,
-    /// By their folders.
+    /// The `src` folders of each stored release, by its commit.
+    releases: BTreeMap<String, Files>,
+    /// The `src` folders of each design, by its folder.
     designs: BTreeMap<String, Files>,
     /// `true` if copies get other names for the methods and fields of messages.
     has_other_names: bool,
@@ -46,6 +49,13 @@ const ASIDE: [&str; 12] = [
 impl Sources {
     pub(crate) fn read(root: &Path) -> Result<Sources> {
         let mut files = workspace::read(root)?;
+        let mut releases = BTreeMap::new();
+        for (path, packed) in workspace::below(&files, "staff/stored") {
+            if let Some(commit) = path.strip_suffix("/solution.tar.gz") {
+                let solution = tarball::unpack(packed).with_context(|| path.to_owned())?;
+                releases.insert(commit.to_owned(), solution);
+            }
+        }
         files.retain(|path, contents| !is_skipped(path) && str::from_utf8(contents).is_ok());
         ensure!(files.contains_key("raft/src/lib.rs"), "{} is not the workspace", root.display());
         let labs = Labs::of(&files)?;
@@ -59,22 +69,30 @@ impl Sources {
             }
         }
         files.retain(|path, _| !path.contains("/designs/"));
-        for design in designs.values_mut() {
-            *design = workspace::overlay(&files, design);
-        }
-        Ok(Sources { labs, files, designs, has_other_names: false })
+        Ok(Sources { labs, files, releases, designs, has_other_names: false })
     }
 
     pub(crate) fn with_other_names(&self) -> Sources {
         Sources { has_other_names: true, ..self.clone() }
     }
 
-    /// Returns the files that a patch is applied to.
-    fn files_of(&self, mutant: &Mutant) -> Result<&Files> {
-        mutant.design_folder().map_or(Ok(&self.files), |folder| self.design(&folder))
+    /// Returns the base of a patch and then its design, if it has them. Each replaces whole `src` folders.
+    fn layers(&self, mutant: &Mutant) -> Result<Vec<&Files>> {
+        let base = mutant.base.iter().map(|commit| {
+            self.releases
+                .get(commit)
+                .with_context(|| format!("staff/stored has no release {commit}"))
+        });
+        base.chain(mutant.design_folder().map(|folder| self.design(&folder))).collect()
     }
 
-    /// Returns the workspace with the design in this folder.
+    /// Returns the files that a patch is applied to.
+    fn files_of(&self, mutant: &Mutant) -> Result<Files> {
+        let layers = self.layers(mutant)?.into_iter();
+        Ok(layers.fold(self.files.clone(), |files, layer| workspace::overlay(&files, layer)))
+    }
+
+    /// Returns the `src` folders of the design in this folder.
     pub(crate) fn design(&self, folder: &str) -> Result<&Files> {
         self.designs.get(folder).with_context(|| format!("there is no design {folder}"))
     }
@@ -82,7 +100,7 @@ impl Sources {
     /// Returns a hash of the patch and of the sources that affect its tests.
     pub(crate) fn key(&self, mutant: &Mutant) -> String {
         let mut hasher = DefaultHasher::new();
-        let files = self.files_of(mutant).unwrap_or(&self.files);
+        let files = self.files_of(mutant).unwrap_or_default();
         for (path, contents) in
             files.iter().filter(|(path, _)| decides(path, &mutant.lab, &self.labs))
         {
@@ -98,12 +116,17 @@ impl Sources {
     }
 
     pub(crate) fn patched(&self, mutant: &Mutant) -> Result<BTreeMap<String, String>> {
-        let files = self.files_of(mutant)?;
-        mutant.apply(|path| str::from_utf8(files.get(path)?).ok())
+        // An unknown base or design is a better error than a missing file.
+        self.layers(mutant)?;
+        mutant.apply(|path| self.text(mutant, path))
     }
 
+    /// Returns one of the files that a patch is applied to.
     pub(crate) fn text(&self, mutant: &Mutant, path: &str) -> Option<&str> {
-        str::from_utf8(self.files_of(mutant).ok()?.get(path)?).ok()
+        let crate_root = format!("{}/src/lib.rs", path.split('/').next()?);
+        let mut layers = self.layers(mutant).ok()?.into_iter();
+        let files = layers.rfind(|layer| layer.contains_key(&crate_root)).unwrap_or(&self.files);
+        str::from_utf8(files.get(path)?).ok()
     }
 
     /// Makes `copy` the workspace of a patch, with these files changed.
@@ -134,7 +157,7 @@ impl Sources {
     }
 
     fn files_with(&self, mutant: &Mutant, changed: &BTreeMap<String, String>) -> Result<Files> {
-        let mut files = self.files_of(mutant)?.clone();
+        let mut files = self.files_of(mutant)?;
         files.extend(changed.iter().map(|(path, text)| (path.clone(), text.clone().into_bytes())));
         for (path, contents) in files.iter_mut().filter(|_| self.has_other_names) {
             if crates_of(self.labs.all()).iter().any(|name| is_source_of(name, path)) {
@@ -183,14 +206,21 @@ fn decides(path: &str, lab: &Lab, labs: &Labs) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+
+    fn read() -> Result<(Sources, Vec<Mutant>)> {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let sources = Sources::read(&root)?;
+        let mutants = Mutant::read_all(&root, &sources.labs)?;
+        Ok((sources, mutants))
+    }
 
     /// After a change to the reference, this lists the patches that must be updated.
     #[test]
     fn every_patch_applies() -> Result<()> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let sources = Sources::read(&root)?;
-        let mutants = Mutant::read_all(&root, &sources.labs)?;
+        let (sources, mutants) = read()?;
         assert!(mutants.len() > 200, "{} patches", mutants.len());
         let problems: Vec<String> = mutants
             .iter()
@@ -198,6 +228,44 @@ mod tests {
             .map(|(id, problem)| format!("{id}: {problem:#}"))
             .collect();
         assert_eq!(problems, Vec::<String>::new());
+        Ok(())
+    }
+
+    /// The book, the end-to-end tests and `staff/stored/record` apply patches to the working tree.
+    #[test]
+    fn exactly_the_patches_that_are_applied_elsewhere_have_no_base() -> Result<()> {
+        let (sources, mutants) = read()?;
+        let users = ["book/en/", "book/zh/", "grade/tests/", "staff/e2e/", "staff/stored/record"];
+        let files = sources.files.iter();
+        let files = files.filter(|(path, _)| users.iter().any(|user| path.starts_with(user)));
+        let text: String = files.map(|(_, contents)| String::from_utf8_lossy(contents)).collect();
+        let words: BTreeSet<&str> =
+            text.split(|c: char| !c.is_alphanumeric() && c != '-').collect();
+        let recorded = text.split("record_mutant ").filter_map(|rest| rest.split(' ').next());
+        let recorded: BTreeSet<&str> = recorded.collect();
+        for mutant in mutants.iter().filter(|mutant| mutant.text.contains("\n--- ")) {
+            let is_applied = words.contains(&*mutant.id()) || recorded.contains(&*mutant.number);
+            assert_eq!(mutant.base.is_none(), is_applied, "{}", mutant.id());
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn a_pinned_patch_does_not_depend_on_the_reference() -> Result<()> {
+        let (sources, mutants) = read()?;
+        let mut edited = sources.clone();
+        for name in crates_of(sources.labs.all()) {
+            edited.files.insert(format!("{name}/src/lib.rs"), Vec::new());
+            edited.files.insert(format!("{name}/src/added.rs"), Vec::new());
+        }
+        for (number, is_pinned) in [("R01", true), ("C315", true), ("R50", false)] {
+            let mutant = mutants.iter().find(|mutant| mutant.number == number).context(number)?;
+            assert_eq!(edited.files_of(mutant)? == sources.files_of(mutant)?, is_pinned);
+            assert_eq!(edited.text(mutant, "raft/src/added.rs").is_none(), is_pinned);
+        }
+        let unknown = Mutant { base: Some("0123abcd".into()), ..Mutant::sample("R99") };
+        let error = sources.patched(&unknown).unwrap_err();
+        assert_eq!(error.to_string(), "staff/stored has no release 0123abcd");
         Ok(())
     }
 

@@ -96,7 +96,7 @@ impl<'a> WorkingCopy<'a> {
 
     /// Builds the patches lazily, many in one build. Advancing the iterator may replace the previous test binary.
     fn builds<'m>(&self, mutants: &[&'m Mutant]) -> impl Iterator<Item = Result<Built<'m>>> {
-        by_design(mutants).into_iter().flat_map(move |mut remaining| {
+        by_build(mutants).into_iter().flat_map(move |mut remaining| {
             let mut ready = Vec::new();
             match self.build_switched(&remaining) {
                 Ok(switched) => {
@@ -121,7 +121,7 @@ impl<'a> WorkingCopy<'a> {
     }
 
     /// Builds the tests with all patches that can be behind a switch. Returns these patches, each with the tests that
-    /// have it switched on. All patches must be of one design and one test binary.
+    /// have it switched on. All patches must be of one base, one design and one test binary.
     fn build_switched<'m>(&self, mutants: &[&'m Mutant]) -> Result<Vec<(&'m Mutant, Tests)>> {
         // A single patch gains nothing from a switch.
         let &[first, _, ..] = mutants else { return Ok(Vec::new()) };
@@ -229,11 +229,12 @@ impl Tests {
     }
 }
 
-/// Groups patches by their test binary and the design that they change. A group can share a build.
-fn by_design<'a>(mutants: &[&'a Mutant]) -> Vec<Vec<&'a Mutant>> {
-    let mut groups: BTreeMap<(&str, Option<String>), Vec<&Mutant>> = BTreeMap::new();
+/// Groups patches by their test binary and the sources that they change. A group can share a build.
+fn by_build<'a>(mutants: &[&'a Mutant]) -> Vec<Vec<&'a Mutant>> {
+    let mut groups: BTreeMap<_, Vec<&Mutant>> = BTreeMap::new();
     for mutant in mutants {
-        groups.entry((&mutant.lab.tests, mutant.design_folder())).or_default().push(mutant);
+        let build = (&mutant.lab.tests, mutant.design_folder(), &mutant.base);
+        groups.entry(build).or_default().push(mutant);
     }
     groups.into_values().collect()
 }
