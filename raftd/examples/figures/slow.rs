@@ -28,14 +28,14 @@ fn run(line: &str) -> Result<String> {
 }
 
 /// Sends all traffic of these servers' peer ports through one bottleneck, whose queue holds 100 ms.
-fn throttle(megabits: usize, servers: &[usize]) -> Result<()> {
+fn throttle(megabits: usize, port: u16, servers: &[usize]) -> Result<()> {
     run(&format!(
         "tc qdisc add dev lo root handle 1: htb
          tc class add dev lo parent 1: classid 1:1 htb rate {megabits}mbit
          tc qdisc add dev lo parent 1:1 bfifo limit {}",
         megabits * 12_500
     ))?;
-    for port in servers.iter().map(|server| usize::from(PORT) + 100 + server) {
+    for port in servers.iter().map(|server| usize::from(port) + 100 + server) {
         for side in ["sport", "dport"] {
             run(&format!(
                 "tc filter add dev lo parent 1: protocol ip u32 match ip {side} {port} 0xffff flowid 1:1"
@@ -50,9 +50,9 @@ pub(crate) fn measure() -> Result<()> {
     run("ip link set lo up mtu 1500 gso_max_segs 1")?;
     for (connections, size, megabits) in [(16, 10_000, 10), (16, 10_000, 4), (50, 1000, 1)] {
         let load = Load { connections, depth: 1, size: Some(size), keys: connections };
-        let rate = |store: &dyn Store| -> Result<String> {
+        let rate = |store: &dyn Store, port| -> Result<String> {
             let term = store.term()?;
-            throttle(megabits, &[0, 1, 2])?;
+            throttle(megabits, port, &[0, 1, 2])?;
             let (puts, time) = store.run(load, Until::Time(Duration::from_secs(40)))?;
             run("tc qdisc del dev lo root")?;
             Ok(format!(
@@ -61,8 +61,8 @@ pub(crate) fn measure() -> Result<()> {
                 store.term()? - term
             ))
         };
-        let of_raftd = rate(&raftd(PORT)?)?;
-        let of_etcd = rate(&Etcd::start(PORT, &[])?)?;
+        let of_raftd = rate(&raftd(PORT)?, PORT)?;
+        let of_etcd = rate(&Etcd::start(PORT + 10, &[])?, PORT + 10)?;
         println!(
             "{connections} clients, {size} bytes, {megabits} Mbit/s: raftd {of_raftd}; etcd {of_etcd}"
         );
@@ -73,7 +73,7 @@ pub(crate) fn measure() -> Result<()> {
     cluster.kill(slow);
     cluster.run(Load::filling(5000), Until::Requests(5000))?;
     let leader = cluster.find_leader()?;
-    throttle(2, &[slow])?;
+    throttle(2, PORT, &[slow])?;
     cluster.kill(3 - leader - slow);
     let began = Instant::now();
     cluster.revive(slow)?;
