@@ -109,8 +109,9 @@ fn examine(function: &'static Reserved, caller: &'static Location<'static>) -> b
     let has_line_of_entry =
         entry.is_some_and(|entry| entry.line() == caller.line() && entry.file() == caller.file());
     // For a call through a function pointer, the compiler reports the location of the function's definition.
-    let has_no_line = caller.file() == function.file || place::is_in(caller, "library/core/src/");
-    if has_line_of_entry || has_no_line {
+    let has_no_line =
+        || caller.file() == function.file || place::is_in(caller, "library/core/src/");
+    if has_line_of_entry || has_no_line() {
         if entry.is_some() {
             refuse(function, None);
         }

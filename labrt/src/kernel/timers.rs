@@ -51,9 +51,14 @@ impl Timers {
     /// Removes the wake-up timers of every task for which `is_chosen` returns `true`. Returns them sorted by time,
     /// latest first.
     pub(crate) fn take(&mut self, is_chosen: impl Fn(TaskRef) -> bool) -> Vec<(u64, Due)> {
-        self.list
-            .extract_if(.., |(_, due)| matches!(due, Due::Wake(task) if is_chosen(*task)))
-            .collect()
+        // Few are chosen, so this is faster than `extract_if`, which moves the others one by one.
+        let is_taken = |(_, due): &(u64, Due)| matches!(due, Due::Wake(task) if is_chosen(*task));
+        let (mut taken, mut next) = (Vec::new(), 0);
+        while let Some(skipped) = self.list[next..].iter().position(is_taken) {
+            next += skipped;
+            taken.push(self.list.remove(next));
+        }
+        taken
     }
 
     /// Records that a task was woken before its timer fired, and removes all such stale timers once there are many of

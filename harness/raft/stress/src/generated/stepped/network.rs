@@ -133,10 +133,18 @@ impl<'a> SteppedNetwork<'a> {
     /// Applies `action_for` to each pending message. If any is delivered, waits for it to be handled and returns
     /// `true`.
     pub(super) fn act(&self, mut action_for: impl FnMut(&Pending<'_>) -> LateAction) -> bool {
+        // The closure runs for every pending message in every step, and this crate is not optimized.
+        let has_delayed = !self.delayed.borrow().is_empty();
+        let mut has_seen_marks = self.has_seen_marks.get();
         let delivered = act_on_late(self.cluster.network(), |call, message| {
-            self.has_seen_marks.update(|seen| seen || !marks::find(message.bytes).is_empty());
+            if !has_seen_marks && !marks::find(message.bytes).is_empty() {
+                has_seen_marks = true;
+                self.has_seen_marks.set(true);
+            }
             match (names::server(message.from), names::server(message.to)) {
-                (Some(from), Some(to)) if !self.delayed.borrow().contains(&call) => {
+                (Some(from), Some(to))
+                    if !has_delayed || !self.delayed.borrow().contains(&call) =>
+                {
                     action_for(&Pending {
                         from,
                         to,
