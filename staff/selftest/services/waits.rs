@@ -77,7 +77,9 @@ fn inject_fault<S: Harshly>(cluster: &mut Cluster<S>) {
     if cluster.servers[victim].is_none() {
         cluster.start(victim);
     }
-    calls.into_iter().for_each(|call| call.join().unwrap());
+    for call in calls {
+        call.join().unwrap();
+    }
 }
 
 /// Fails unless a command survives a short outage of the leader almost without delay.
