@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use labrpc::{Conditions, DelayRange, NetEventKind, Stats};
+use labrpc::{Bandwidth, Conditions, DelayRange, NetEventKind, Stats};
 use labrt::node::Node;
 use labrt::sim::{self, Config};
 use labrt::time::{self, Duration};
@@ -416,4 +416,39 @@ fn a_fault_without_effect_is_not_counted() {
         effects.count_pause(Situation::Pauses, 0, other);
         assert_eq!(coverage.to_string(), "met partitions=0 pauses=0");
     });
+}
+
+/// Returns how long a command of 10 kB takes until two servers have applied it, and until all three have.
+fn time_to_apply(cluster: &Cluster, leader: ServerId) -> [Duration; 2] {
+    let began = sim::elapsed();
+    let id = cluster.start(leader, &cluster.command_of(10_000)).expect("it leads");
+    [2, 3].map(|servers| {
+        cluster.expect_applied(id.index, servers);
+        sim::elapsed().saturating_sub(began)
+    })
+}
+
+#[test]
+fn bandwidth_is_limited_until_the_limit_is_lifted_unless_shrinking_omits_it() {
+    const TRANSFER: Duration = Duration::from_millis(200);
+    let no_faults = Subset { faults: Some([].into()), ..Subset::EVERYTHING };
+    for (kept, is_limited) in [(Subset::EVERYTHING, true), (no_faults, false)] {
+        play_keeping(&kept, RELIABLE, move |cluster| {
+            let ((leader, follower), slow) = (two(cluster), Bandwidth::bytes(50_000));
+            let are_slow = || time_to_apply(cluster, leader).map(|time| time >= TRANSFER);
+
+            cluster.world().set_bandwidth(slow);
+            assert_eq!(are_slow(), [is_limited; 2]);
+            // A link returns to the network's limit, not to none.
+            drop(cluster.group().limit_bandwidth(leader, follower, Bandwidth::UNLIMITED));
+            assert_eq!(are_slow(), [is_limited; 2]);
+            cluster.world().set_bandwidth(Bandwidth::UNLIMITED);
+
+            let limit = cluster.group().limit_bandwidth(leader, follower, slow);
+            assert_eq!(are_slow(), [false, is_limited]);
+            drop(limit);
+            let _other_direction = cluster.group().limit_bandwidth(follower, leader, slow);
+            assert_eq!(are_slow(), [false; 2]);
+        });
+    }
 }
