@@ -55,6 +55,7 @@ pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
 
     hold_up_new_tasks(cluster.world());
     campaign.run_workload(cluster, workload);
+    sim::remove_pause_hook();
 }
 
 /// Pauses tasks to expose races at startup. After a server starts or restarts, each of its first few operations on a

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use labtester::expect::ELECTION_TIMEOUT;
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
 use labtester::premises::{
     ENTRIES_DISCARDED, LEADER_REPLACED, RESTARTED_SERVER_APPLIES, SNAPSHOT_INSTALLED,
 };
@@ -42,13 +42,16 @@ fn an_acknowledged_snapshot_survives_a_crash() {
                 let follower = cluster.after(cluster.expect_one_leader(), 1);
                 cluster.crash(follower);
                 agree_on_many(cluster, 2);
+                let last = agree(cluster, 2);
 
                 // It comes back, and crashes and restarts each time its reply to a snapshot is delivered. The leader
                 // believes that reply, so the snapshot must already be on disk. The follower must then catch up.
                 let nemesis = cluster.crash_after_replies("Raft.InstallSnapshot", 1.0);
                 restart_and_connect(cluster, follower);
-                agree(cluster, 3);
+                // Each crash can leave a call hanging for seconds, so the deadline starts only when the crashes end.
+                cluster.applied_within(last, 3, AGREEMENT);
                 drop(nemesis);
+                agree(cluster, 3);
             }
         });
 }

@@ -61,6 +61,7 @@ impl Cluster {
             world.set_conditions(Conditions::reliable());
         }
         world.set_long_delays(false);
+        sim::remove_pause_hook();
         world.disturb();
         self.heal();
         for server in self.servers() {

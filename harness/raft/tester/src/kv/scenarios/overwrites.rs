@@ -1,6 +1,7 @@
 //! Scenarios in which a new leader overwrites the entries for which requests are waiting at the old one.
 
 use labrpc::{Conditions, DelayRange};
+use labrt::event;
 use labrt::rand::Rng;
 use labrt::time::Duration;
 use labworld::choices::ScenarioFault;
@@ -122,30 +123,35 @@ impl KvCluster {
     ) {
         let old = self.expect_settled_leader();
         let minority = self.minority_with(old, rng);
-        let mut writer = self.client().with_promise(2 * WITH_AN_ELECTION);
+        let mut writer = self.client().with_promise(3 * WITH_AN_ELECTION);
         writer.put("equal", "before");
         let count = rng.random_range(1..WAITING) + usize::from(has_retries);
         let clients: Vec<_> = (0..count).map(|_| self.client_at(old)).collect();
         self.split_off(&minority);
         writer.reach(&self.all_but(&minority));
-        let what = format!("each request of {} arrives twice", writer.name());
+        let (cluster, name) = (self.downgrade(), writer.name().to_owned());
+        let set_links = move |conditions| {
+            let Some(cluster) = cluster.upgrade() else { return };
+            for server in cluster.servers() {
+                cluster.network().set_link_conditions(&name, cluster.name_of(server), conditions);
+            }
+        };
+        let what = format!("for a while, each request of {} arrives twice", writer.name());
         if has_retries && self.world().injects(ScenarioFault::REORDER, &what) {
             let twice = Conditions {
                 duplicate: 1.0,
                 duplicate_delay: DelayRange::NONE,
                 ..Conditions::reliable()
             };
-            for server in self.servers() {
-                self.network().set_link_conditions(
-                    writer.name(),
-                    self.name_of(server),
-                    Some(twice),
-                );
-            }
+            set_links(Some(twice));
+            // A server may fail both copies of a request, so the duplicates end long before the writer's deadline.
+            let set_links = set_links.clone();
+            event::after(WITH_AN_ELECTION, move || set_links(None));
         }
         for _ in 0..=clients.len() {
             operation(&mut writer);
         }
+        set_links(None);
         writer.put("equal", "after");
         // The writer's own request will be replaced by one of its earlier ones.
         writer.reach(&[old]);
