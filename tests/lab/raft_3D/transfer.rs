@@ -1,5 +1,7 @@
 //! These tests end with a crash of all servers, as described in `raft_3D.rs`.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use labrpc::{Conditions, Decision, DelayRange, MessageKind};
@@ -12,6 +14,7 @@ use labtester::task::poll;
 use labtester::text::{at, span};
 use labtester::{Cluster, Failure, Purpose, Resource, takes_snapshot_at};
 use raftapi::ServerId;
+use raftapi::harness::Disk as _;
 
 use super::{
     COMMAND, MISSED, agree, expect_small_states, restart_and_connect, start_many, take_snapshots,
@@ -55,7 +58,7 @@ fn a_snapshot_replaces_stale_entries() {
 
             // The old leader returns. Once it has installed the snapshot, its saved log must be short.
             cluster.connect(old_leader);
-            if cluster.applied_within(last, 3, 2 * ELECTION_TIMEOUT) {
+            if cluster.applied_within(last, 3, AGREEMENT) {
                 expect_small_states(cluster);
             }
             agree(cluster, 3);
@@ -137,12 +140,16 @@ fn a_late_reply_to_a_snapshot_causes_no_resending() {
             let follower = cluster.after(leader, 1);
             cluster.disconnect(follower);
             agree_without_one(cluster);
+            let last = agree(cluster, 2);
 
-            // It returns and may be sent the snapshot. For half a second, its replies are delayed by up to 2.2 s.
+            // It returns and may be sent the snapshot. For half a second, its replies are delayed by up to 2.2 s. The
+            // leader may wait for longer than that, so the reply to the snapshot is delayed whenever it comes.
+            delay_reply_to_a_snapshot(cluster, follower);
             let late_replies = cluster.hold_back_replies(follower, leader);
             cluster.connect(follower);
             cluster.sleep(ELECTION_TIMEOUT / 2);
             drop(late_replies);
+            cluster.applied_within(last, 3, AGREEMENT);
 
             // Meanwhile, it stores commands that are large enough for any resending to show.
             for _ in 0..8 {
@@ -153,6 +160,21 @@ fn a_late_reply_to_a_snapshot_causes_no_resending() {
             // heartbeats.
             cluster.expect_only_heartbeats(3 * ELECTION_TIMEOUT);
         });
+}
+
+/// Delays the first reply that `follower` sends after it has saved another snapshot.
+fn delay_reply_to_a_snapshot(cluster: &Cluster, follower: ServerId) {
+    let what = format!("{follower}'s reply to its next snapshot is late");
+    let is_due = AtomicBool::new(cluster.world().injects(ScenarioFault::REORDER, &what));
+    let (name, disk) = (follower.to_string(), cluster.persister(follower));
+    let before = disk.snapshots();
+    cluster.network().intercept(move |message| {
+        let is_late = message.kind == MessageKind::Reply
+            && message.from == name
+            && disk.snapshots() > before
+            && is_due.swap(false, Ordering::Relaxed);
+        if is_late { Decision::Late(2 * ELECTION_TIMEOUT) } else { Decision::Default }
+    });
 }
 
 /// How long the test counts snapshots while the leader gets no reply.
@@ -376,7 +398,53 @@ fn a_snapshot_counts_as_a_heartbeat() {
             follow_snapshots(cluster, steps, Cluster::crash, restart_and_connect);
             follow_snapshots(cluster, steps, Cluster::disconnect, Cluster::connect);
         }
+        follow_copies_of_a_snapshot(cluster);
     });
+}
+
+/// Lets nothing reach a follower but copies of one snapshot. Most leaders send heartbeats beside a snapshot, which would
+/// keep the follower quiet.
+fn follow_copies_of_a_snapshot(cluster: &Cluster) {
+    let leader = cluster.expect_settled_leader();
+    let (follower, node) = (cluster.after(leader, 1), cluster.node(leader));
+    let what = format!("{follower} gets copies of its next snapshot, and nothing else");
+    if !cluster.world().injects(ScenarioFault::RESEND, &what) {
+        return;
+    }
+    let (name, weak, first) =
+        (follower.to_string(), cluster.downgrade(), Arc::new(OnceLock::new()));
+    let (end, seen) = (cluster.network().client_end(&node, &name), Arc::clone(&first));
+    let lost = cluster.lose_messages_on(vec![(leader, follower)]);
+    start_many(cluster, leader, SNAPSHOT_NEEDED);
+    agree(cluster, 2);
+    cluster.network().intercept(move |message| {
+        if message.to != name || message.kind == MessageKind::Reply {
+            return Decision::Default;
+        }
+        if weak
+            .upgrade()
+            .is_some_and(|cluster| cluster.purpose(message.method) == Purpose::Snapshot)
+        {
+            seen.get_or_init(|| (message.method, message.bytes.to_vec(), sim::elapsed()));
+        }
+        let is_other = seen.get().is_some_and(|(_, bytes, since)| {
+            bytes != message.bytes && sim::elapsed() < *since + ELECTION_TIMEOUT
+        });
+        if is_other { Decision::Lost } else { Decision::Default }
+    });
+    drop(lost);
+
+    poll(ELECTION_TIMEOUT, ELECTION_TIMEOUT / 50, || first.get().is_some());
+    if let Some((method, bytes, _)) = first.get().cloned() {
+        drop(node.spawn(move || {
+            for _ in 0..25 {
+                let _ = labrpc::harness::resend(&end, method, &bytes);
+                labrt::time::sleep(ELECTION_TIMEOUT / 25);
+            }
+        }));
+        cluster.expect_to_follow(follower, leader, ELECTION_TIMEOUT);
+    }
+    agree(cluster, 3);
 }
 
 /// Checks that a leader keeps calling its other follower while `absent` needs a snapshot.

@@ -112,9 +112,11 @@ impl Past {
                 };
                 (0..self.servers.len()).filter_map(last_of).cloned().collect()
             }
+            // The candidate needs a short log, but with an entry of this term, which the leader's first disk lacks.
             Promise::Snapshot(id) => others
                 .filter(|saved| saved.has_led && saved.term == id.term)
-                .take(3)
+                .skip(1)
+                .take(2)
                 .cloned()
                 .collect(),
         };

@@ -315,6 +315,24 @@ impl<'a> Director<'a> {
         None
     }
 
+    /// Like [`await_request`](Self::await_request), but the call also fails, while its request stays pending.
+    ///
+    /// A leader may send nothing but heartbeats until then, and a call can no longer be failed once a race has paused
+    /// its handler.
+    #[track_caller]
+    pub(super) fn await_failed_request(
+        &self,
+        link: (ServerId, ServerId),
+        content: Content,
+    ) -> Option<()> {
+        self.await_request(link, content, Others::Arrive)?;
+        let is_request = |message: &Pending<'_>| message.goes(&[link.0], &[link.1]);
+        self.network.act(
+            |message| if is_request(message) { LateAction::Abandon } else { LateAction::Wait },
+        );
+        Some(())
+    }
+
     /// Like [`await_request`](Self::await_request), but also delays the request.
     #[track_caller]
     pub(super) fn delay_request(

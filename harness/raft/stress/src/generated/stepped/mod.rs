@@ -10,10 +10,13 @@
 //!   applies, and is replayed with paused tasks to look for [`races`].
 //! - [`election`] pauses a server's tasks at each point of an election.
 //!
+//! One of the directed runs, [`bursts`], lets messages flow freely instead.
+//!
 //! No scene requires the servers to follow its script, so none is penalized merely for behaving differently. Instead,
 //! the checker and the [disk probes](crate::faults::durability) catch bugs by examining applied entries and leaders.
 
 mod breakpoints;
+mod bursts;
 mod director;
 pub(super) mod election;
 mod network;

@@ -56,6 +56,15 @@ impl SteppedNetwork<'_> {
         Some(delayed)
     }
 
+    /// Sets the pending requests on a link aside, and [abandons](Self::abandon) them. No task is paused, even in a race.
+    pub(in super::super) fn strand(&self, (from, to): (ServerId, ServerId)) -> Delayed {
+        let calls = self.await_calls(|message| message.goes(&[from], &[to]));
+        self.delayed.borrow_mut().extend(&calls);
+        let delayed = Delayed { calls, paused: None };
+        self.abandon(&delayed);
+        delayed
+    }
+
     /// Calls `prompt` to make `sender` send requests, and [delays](Self::delay) those to `receivers`. `prompt` should
     /// give up once it [is interrupted](Self::is_interrupted).
     #[track_caller]

@@ -6,6 +6,7 @@ use raftapi::ServerId;
 
 use super::{Context, Path, RULES, RULES_TESTED, Rule};
 use crate::generated::setting::{Part, pick};
+use crate::generated::stepped::bursts;
 use crate::generated::stepped::director::Director;
 use crate::generated::stepped::election::Scenario;
 use crate::generated::stepped::races::{End, Sweep};
@@ -37,6 +38,8 @@ enum Program {
     Race { rule: usize, path: Path, ends: &'static [End] },
     /// Like `Race`, for a rule and a path that the seed chooses.
     RandomRace,
+    /// The run looks for lost wake-ups.
+    Bursts,
 }
 
 impl Case {
@@ -62,6 +65,9 @@ impl Case {
             }
         }
         cases.push(Case { servers: 3, program: Program::RandomRace });
+        if part == Part::Log {
+            cases.push(Case { servers: 3, program: Program::Bursts });
+        }
         cases
     }
 
@@ -115,6 +121,10 @@ impl Case {
                 let all = Context::of(director.part, self.servers);
                 let Context { rule, path, .. } = all[director.draw(0..all.len())];
                 player.race(rule, path, &[End::Sender, End::Receiver], PLAYS_PER_RANDOM_RACE);
+            }
+            Program::Bursts => {
+                let rng = &mut director.rng.borrow_mut();
+                director.network.unhold(|| bursts::play(director.cluster, rng));
             }
         }
     }

@@ -16,8 +16,11 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     let [pivot, _, rival] = cast.heads();
     let (others, followers) = (director.all_but(&[pivot]), without(&cast.near_majority(), pivot));
 
+    // A leader may send a follower no entries while its snapshot is unanswered. So if there are enough servers, the
+    // snapshot goes to one that the majority does not need.
+    let laggard = cast.far.get(1).copied().unwrap_or(followers[0]);
     if context.path == SnapshotReply {
-        director.commit(pivot, &director.all_but(&followers[..1]))?;
+        director.commit(pivot, &director.all_but(&[laggard]))?;
         director.compact(&[pivot]);
     }
     let is_deposed_again = director.is_racing() || director.chance(0.15);
@@ -32,9 +35,9 @@ pub(super) fn figure_8(director: &Director<'_>, context: Context, leader: Server
     director.elect(pivot, &followers)?;
     let mut late_reply = None;
     if context.path == SnapshotReply {
-        director.await_request((pivot, followers[0]), Content::Snapshot, Others::Arrive)?;
-        director.deliver(&[pivot], &followers[..1])?;
-        late_reply = network.delay(&followers[..1], &[pivot]);
+        director.await_request((pivot, laggard), Content::Snapshot, Others::Arrive)?;
+        director.deliver(&[pivot], &[laggard])?;
+        late_reply = network.delay(&[laggard], &[pivot]);
     }
     for &follower in &followers {
         director.await_request((pivot, follower), Content::Entry(old), Others::Arrive)?;

@@ -26,7 +26,7 @@ pub(super) fn conflict(director: &Director<'_>, context: Context, leader: Server
     let others = director.all_but(&[pivot]);
 
     let first = director.start(leader, 1)?;
-    let more = director.draw(0..3);
+    let more = director.draw(0..if context.path == Snapshot { 4 } else { 3 });
     let last = director.start(leader, more).unwrap_or(first);
     if context.has(EarlierTerm) {
         director.elect(leader, &others)?;
@@ -154,7 +154,8 @@ fn diverge(director: &Director<'_>, context: Context, leader: ServerId) -> Optio
         }
         _ => {}
     }
-    director.start(pivot, director.draw(1..5))?;
+    // A snapshot should often end within these entries.
+    director.start(pivot, director.draw(1..if context.path == Snapshot { 8 } else { 5 }))?;
     if context.has(Compacted) {
         director.compact_before(pivot, director.draw(0..2));
     }
@@ -211,13 +212,10 @@ pub(super) fn late_request(
     }
     let mut content = Content::Entry(entry);
     if context.path == Snapshot {
-        director.await_request(link, content, Others::Arrive)?;
-        director.deliver(&[leader], &[pivot])?;
-        director.lose_answers(&[pivot], leader);
-        director.compact_for(link);
+        director.await_needless_snapshot(link, entry)?;
         content = Content::Snapshot;
     }
-    let send = || director.await_request(link, content, Others::Arrive);
+    let send = || director.await_failed_request(link, content);
     let request = network.delay_prompted(leader, &cast.pivots, send)?;
     network.abandon(&request);
 
@@ -280,8 +278,8 @@ pub(super) fn overtaken_requests(
         director.commit(leader, &others)?
     };
     network.lose(|_| true);
-    let mut late = vec![director.delay_request(link, Content::Entry(entry), Others::Arrive)?];
-    network.abandon(&late[0]);
+    let send = |content| director.await_failed_request(link, content);
+    let mut late = vec![network.delay_prompted(leader, &[pivot], || send(Content::Entry(entry)))?];
     if context.path == Snapshot && late[0].is_sent() {
         if !is_covered {
             director.start(leader, director.draw(1..3))?;
@@ -290,8 +288,7 @@ pub(super) fn overtaken_requests(
         // Leave an entry for the leader's next snapshot. With a task paused, it may be unable to commit another.
         director.compact_before(leader, 1);
         network.lose(|_| true);
-        late.push(director.delay_request(link, Content::Snapshot, Others::Arrive)?);
-        network.abandon(&late[1]);
+        late.push(network.delay_prompted(leader, &[pivot], || send(Content::Snapshot))?);
         if is_covered && late[1].is_sent() {
             network.release(late.remove(0));
             director.cluster.sleep(MOMENT);
@@ -378,6 +375,10 @@ pub(super) fn slow_service(
     }
     drop(stall);
     director.cluster.sleep(MOMENT);
+    // What queued up must be delivered without another command.
+    if director.catch_up(leader, &[pivot]).is_none() {
+        director.network.unhold(|| director.cluster.expect_quiet_recovery());
+    }
     if context.has(Restart) {
         director.restart(&[pivot]);
     }

@@ -33,7 +33,7 @@ use raftapi::ServerId;
 use self::Condition::{Compacted, EarlierTerm, Restart, SameCandidate};
 use self::Path::{Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
 pub(in crate::generated) use self::case::{Case, first_case};
-use super::director::{Content, Director, Others};
+use super::director::{Content, Director, Entry, Others};
 use super::network::Delayed;
 use super::races::End::{self, Receiver, Sender};
 use crate::generated::setting::Part;
@@ -298,6 +298,16 @@ const RULES: &[Rule] = &[
         races: &[],
         play: logs::lost_replies,
     },
+    Rule {
+        name: "a follower installs no snapshot from an earlier term",
+        paths: &[Snapshot],
+        conditions: &[],
+        first_part: Part::Snapshots,
+        plays: 1,
+        needs_five: false,
+        races: &[],
+        play: terms::stale_snapshot,
+    },
 ];
 
 /// A rule, and the circumstances in which a scenario tests it.
@@ -472,6 +482,21 @@ impl Director<'_> {
         self.await_request(link, Content::Snapshot, others)
     }
 
+    /// Like [`await_snapshot`](Self::await_snapshot), but the follower then gets `entry`, without the leader's knowledge.
+    ///
+    /// The entry arrives only after the snapshot is sent. A leader may ask with a heartbeat first, and would then learn
+    /// that the follower needs no snapshot.
+    #[track_caller]
+    fn await_needless_snapshot(&self, link: (ServerId, ServerId), entry: Entry) -> Option<()> {
+        self.await_request(link, Content::Entry(entry), Others::Arrive)?;
+        let entries = self.network.strand(link);
+        self.await_snapshot(link, Others::Arrive)?;
+        self.network.release(entries)?;
+        // In some solutions, the answer is a separate call.
+        self.network.lose(|message| message.goes(&[link.1], &[link.0]));
+        Some(())
+    }
+
     /// Compacts a leader's log, and drops its pending requests to a follower. If that follower has missed a committed
     /// entry, it now needs the snapshot.
     #[track_caller]
@@ -486,14 +511,8 @@ impl Director<'_> {
     fn delay_needless_request(&self, link: (ServerId, ServerId), path: Path) -> Option<Delayed> {
         let (leader, follower) = link;
         if matches!(path, Snapshot | SnapshotReply) {
-            // Force the leader to send a snapshot. Let the follower store a new entry, but drop the follower's reply.
-            // The leader then thinks that the follower lacks the entry. Next, compact the entry out of the leader's
-            // log.
             let entry = self.commit(leader, &self.all_but(&[follower]))?;
-            self.await_request(link, Content::Entry(entry), Others::Arrive)?;
-            self.deliver(&[leader], &[follower])?;
-            self.lose_answers(&[follower], leader);
-            self.compact_for(link);
+            self.await_needless_snapshot(link, entry)?;
             self.delay_request(link, Content::Snapshot, Others::Arrive)
         } else {
             self.delay_request(link, Content::Anything, Others::AreLost)

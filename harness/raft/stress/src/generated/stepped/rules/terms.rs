@@ -5,11 +5,12 @@ use labrt::sim;
 use labtester::Failure;
 use labtester::text::at;
 use raftapi::ServerId;
+use raftapi::harness::Disk as _;
 
 use super::Condition::{Compacted, Restart, SameCandidate};
 use super::Path::{self, Append, AppendReply, Snapshot, SnapshotReply, Vote, VoteReply};
 use super::{Cast, Context, Side};
-use crate::generated::links::HEARTBEAT;
+use crate::generated::links::{HEARTBEAT, MOMENT};
 use crate::generated::setting::Part;
 use crate::generated::stepped::director::{Content, Director, Others, without};
 
@@ -144,6 +145,39 @@ pub(super) fn follower_rejects_old_leader(
     let paths = if director.part == Part::Snapshots { 3 } else { 2 };
     let news = [Vote, Append, Snapshot][director.draw(0..paths)];
     old_leader_returns(director, context, leader, news, context.path)
+}
+
+/// The pivot (the server under test) needs a snapshot, which arrives only after the pivot has entered a newer term.
+///
+/// The snapshot's entries are committed, so installing it does no visible harm. The rule is therefore checked directly.
+pub(super) fn stale_snapshot(director: &Director<'_>, _: Context, leader: ServerId) -> Option<()> {
+    let [pivot, new, old] = Cast::new(director, leader, Side::Far).heads();
+    let last = director.commit(old, &director.all_but(&[pivot]))?.id;
+    director.await_snapshot((old, pivot), Others::Arrive)?;
+    let request = director.network.strand((old, pivot));
+    director.elect(new, &director.all_but(&[old]))?;
+    director.cluster.sleep(MOMENT);
+
+    let (term, disk) = (director.network.term(pivot), director.cluster.persister(pivot));
+    let snapshots = disk.snapshots();
+    (term > last.term && director.applied(pivot) < last.index).then_some(())?;
+    director.network.release(request)?;
+    director.cluster.sleep(MOMENT);
+    if disk.snapshots() == snapshots || director.applied(pivot) < last.index {
+        return Some(());
+    }
+    Failure::safety("a server accepted a snapshot from an earlier term")
+        .servers([pivot, old])
+        .term(last.term)
+        .expected("a server rejects every request of an earlier term (Raft 5.1; Figure 13, rule 1)")
+        .observed(format!(
+            "{pivot} was in {term}, but {} it installed a snapshot that {old} had sent in {}",
+            at(sim::elapsed()),
+            last.term
+        ))
+        .hint("that the handler of InstallSnapshot compares the terms first")
+        .always()
+        .raise()
 }
 
 /// Delays a leader's request until that leader has lost its leadership and been re-elected with a different log.
