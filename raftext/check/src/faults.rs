@@ -1,13 +1,15 @@
 //! The faults that Lab 6's scenarios have in common: partitions, delayed messages and clock drift.
 
+use labrpc::harness::{LateAction, act_on_late};
 use labrpc::{DelayRange, Outgoing};
 use labrt::time::Duration;
 use labtester::choices::Verb;
 use labtester::cluster::LinkConditions;
-use labtester::topic;
+use labtester::task::poll;
+use labtester::{Purpose, marks, topic};
 use raftapi::ServerId;
 
-use crate::ExtCluster;
+use crate::{ExtCluster, HEARTBEAT};
 
 /// The rate of a slow clock, if the test does not limit clock drift. At this rate, a leader takes seconds to notice
 /// that it has lost its majority.
@@ -71,7 +73,8 @@ impl ExtCluster {
     }
 
     /// Immediately delivers the delayed messages for which `is_chosen` returns `true`, in the order they were sent.
-    pub(crate) fn release(&self, mut is_chosen: impl FnMut(&Outgoing<'_>) -> bool) {
+    #[doc(hidden)]
+    pub fn release(&self, mut is_chosen: impl FnMut(&Outgoing<'_>) -> bool) {
         let mut delay = Duration::ZERO;
         labrpc::harness::deliver_early(self.network(), |message| {
             is_chosen(message).then(|| {
@@ -79,6 +82,33 @@ impl ExtCluster {
                 delay
             })
         });
+    }
+
+    /// Drops the requests that are held back from `leader` to `follower`, until one can be delivered: the first snapshot
+    /// if `wants_snapshot`, and otherwise the first request. Returns `false` if none is sent within a heartbeat interval.
+    #[doc(hidden)]
+    pub fn deliver_one(&self, leader: ServerId, follower: ServerId, wants_snapshot: bool) -> bool {
+        let mut is_delivered = false;
+        poll(HEARTBEAT, Duration::from_millis(2), || {
+            let snapshot = self.persister(leader).shared_snapshot();
+            act_on_late(self.network(), |_, message| {
+                if (message.from, message.to) != (self.name_of(leader), self.name_of(follower)) {
+                    return LateAction::Wait;
+                }
+                let is_snapshot = || {
+                    self.purpose(message.method) == Purpose::Snapshot
+                        || !snapshot.is_empty() && marks::contains(message.bytes, &snapshot)
+                };
+                if is_delivered || wants_snapshot && !is_snapshot() {
+                    return LateAction::Lose;
+                }
+                is_delivered = true;
+                LateAction::Deliver(Duration::ZERO)
+            });
+            is_delivered
+        });
+        self.sleep(IN_TRANSIT);
+        is_delivered
     }
 
     /// Restarts a server and connects it. If the server is running, it is crashed first.

@@ -6,12 +6,13 @@
 //! as `max_clock_ratio` permits.
 
 use labrpc::DelayRange;
+use labrpc::MessageKind::Request;
 use labrt::time::Duration;
 use labworld::Premise;
-use raftapi::harness::Disk as _;
+use raftapi::ServerId;
 use raftext_lab::generated::Part;
 use raftext_lab::premises::{READ_AT_OLD_LEADER, READ_FROM_LEASE};
-use raftext_lab::{HEARTBEAT, TIMEOUT, lab};
+use raftext_lab::{ExtCluster, HEARTBEAT, INSTANTLY, TIMEOUT, lab};
 use rand::RngExt as _;
 
 /// The `max_clock_ratio` in these tests: other clocks may run up to this many times as fast as the leader's.
@@ -103,50 +104,96 @@ fn a_lease_expires_during_a_pause() {
     });
 }
 
+/// The request with which a leader renews its lease.
+#[derive(Clone, Copy, PartialEq)]
+enum Contact {
+    Heartbeat,
+    /// An AppendEntries whose log check fails.
+    Rejected,
+    Snapshot,
+    /// A snapshot of entries that the follower has committed.
+    OldSnapshot,
+}
+
 /// A follower that has just renewed the leader's lease refuses to vote, even for a candidate to which it granted a
-/// pre-vote earlier.
+/// pre-vote earlier. Any one request of the leader can be such a renewal.
 #[test]
 fn voters_respect_the_lease() {
+    use Contact::{Heartbeat, OldSnapshot, Rejected, Snapshot};
     let lab = lab("6C", "a lease and a candidate").worth(1, PREMISES).leases(RATIO);
     lab.snapshot_every(1).after_lost_elections(Part::Reads).run(|cluster| {
         let mut rng = cluster.rng("contexts");
-        for millis in [60, 120, 180].repeat(3) {
-            let old_leader = cluster.expect_reading_leader();
-            let term = cluster.term_of(old_leader);
-            let [voter, rival] = [1, 2].map(|steps| cluster.after(old_leader, steps));
-            let needs_snapshot = rng.random();
-            if needs_snapshot {
-                cluster.leave_behind(old_leader, voter);
+        labrpc::harness::await_late_requests(cluster.network(), 1.0);
+        for contact in [Heartbeat, Snapshot, Rejected, Snapshot, OldSnapshot].repeat(4) {
+            let leader = cluster.expect_reading_leader();
+            let voter = cluster.after(leader, 1);
+
+            // The leader's service takes its snapshot only at the last moment, so that none is in flight by then.
+            let wants_snapshot = matches!(contact, Snapshot | OldSnapshot);
+            let stall = wants_snapshot.then(|| cluster.stall_service(leader));
+            let (old_leader, rival) = fall_behind(cluster, leader, voter, contact);
+            if wants_snapshot && rng.random() {
+                // Some leaders resend data only when the follower answers a heartbeat. Keep such an answer for later.
+                let _held = cluster.hold_messages(|from, to| (from, to) == (voter, old_leader));
+                cluster.sleep(HEARTBEAT);
             }
+            let term = cluster.term_of(old_leader);
             let _drift = cluster.slow_down(old_leader);
 
-            // `rival` stops hearing from the leader, and its requests to `voter` are slow.
+            // Neither follower hears from the leader, until `rival` has won its pre-vote and become a candidate. Only
+            // its pre-vote requests reach `voter`.
             let _cut = cluster.cut_between(&[(old_leader, rival)]);
-            let slow = cluster.delay_requests(rival, voter, DelayRange::millis(millis, millis));
-
-            // Drop the leader's messages to `voter` too, until `rival` has won its pre-vote and become a candidate.
             let silence = cluster.lose_messages_on(vec![(old_leader, voter)]);
-            let campaigns =
-                cluster.wait_for(2 * TIMEOUT, || (cluster.term_of(rival) > term).then_some(()));
+            let slow = cluster.hold_messages(|from, to| (from, to) == (rival, voter));
+            let campaigns = cluster.wait_for(2 * TIMEOUT, || {
+                let campaigns = cluster.term_of(rival) > term;
+                cluster.release(|message| {
+                    !campaigns && message.kind == Request && message.from == cluster.name_of(rival)
+                });
+                campaigns.then_some(())
+            });
             cluster.world().count_moment("a rival campaigns against a lease", campaigns.is_some());
 
-            // While the vote request is in flight, the leader reaches `voter` again, which renews the leader's lease.
-            // `voter` must now refuse the vote. Otherwise `rival` could commit during that lease.
-            drop((slow, silence));
-            if needs_snapshot {
-                // InstallSnapshot is the only request that gets through.
-                let snapshots = || cluster.persister(voter).snapshots();
-                let before = snapshots();
-                cluster.wait_for(HEARTBEAT, || (snapshots() > before).then_some(()));
-            } else {
-                cluster.begin_read(old_leader);
-                cluster.wait_for_leader(&[rival], HEARTBEAT);
-            }
+            // While the vote request is in flight, one request of the leader reaches `voter`, which renews the leader's
+            // lease. `voter` must now refuse the vote. Otherwise `rival` could commit during that lease.
+            drop((silence, stall));
+            let held = cluster.hold_messages(|from, to| (from, to) == (old_leader, voter));
+            cluster.sleep(INSTANTLY);
+            cluster.release(|message| message.to == cluster.name_of(old_leader));
+            cluster.begin_read(old_leader);
+            cluster.deliver_one(old_leader, voter, wants_snapshot);
             cluster.split_off(&[old_leader]);
+            drop((slow, held));
+            cluster.release(|_| true);
             cluster.write_behind(old_leader);
             cluster.heal();
         }
     });
+}
+
+/// Leaves `voter` in a state in which `contact` is the leader's next request. Returns that leader and the third server.
+fn fall_behind(
+    cluster: &ExtCluster,
+    leader: ServerId,
+    voter: ServerId,
+    contact: Contact,
+) -> (ServerId, ServerId) {
+    let third = cluster.all_but(&[leader, voter])[0];
+    let _lost = cluster.lose_messages_on(match contact {
+        Contact::Heartbeat => return (leader, third),
+        Contact::OldSnapshot => vec![(voter, leader)],
+        Contact::Rejected | Contact::Snapshot => vec![(leader, voter), (third, voter)],
+    });
+    cluster.propose(leader);
+    cluster.propose(leader);
+    cluster.sleep(HEARTBEAT);
+    // A new leader assumes that its followers have its whole log.
+    if contact == Contact::Rejected && cluster.try_transfer(leader, third, HEARTBEAT) {
+        cluster.propose(third);
+        cluster.sleep(HEARTBEAT / 5);
+        return (third, leader);
+    }
+    (leader, third)
 }
 
 /// A restarted server refuses to vote at first, because it may have renewed the leader's lease just before it crashed.
