@@ -193,7 +193,8 @@ fn unreliable_net() {
 /// A clerk resends a request until it gets a reply, and returns `Maybe` only if the outcome is uncertain.
 #[test]
 fn a_clerk_resends_until_it_is_answered() {
-    lab("2A", "many losses in a row").worth(3, &[SHARED, RESENT, IN_DOUBT]).run(|world| {
+    let lab = lab("2A", "many losses in a row").worth(3, &[SHARED, RESENT, IN_DOUBT]);
+    lab.time_limit(Duration::from_mins(15)).run(|world| {
         type Operation = fn(&KvClient, &str);
         let service = Service::start(world);
         let client = service.client().with(Client::unshrinkable);
@@ -219,6 +220,20 @@ fn a_clerk_resends_until_it_is_answered() {
             // Messages lost during earlier operations are no reason to return `Maybe`.
             client.expect_put(key, "c", Version(1), Err(WrongVersion));
             service.client().get(key);
+        }
+
+        // Finally, a get and a put lose all their messages for a long time. Neither may give up.
+        if labrt::sim::active() {
+            let (began, writer) = (Instant::now(), service.client());
+            let clients = [client.client(), writer.client()];
+            clients.into_iter().for_each(Client::disconnect);
+            let get = client.begin(|client| drop(client.get("k1")));
+            let put = writer.begin(|client| _ = client.put("late", "a", Version::ABSENT));
+            world.sleep(labworld::LONG_OUTAGE);
+            clients.into_iter().for_each(Client::connect);
+            world.settle_after_outage(began, &|| get.has_ended() && put.has_ended());
+            get.wait();
+            put.wait();
         }
     });
 }

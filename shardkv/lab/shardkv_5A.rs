@@ -416,6 +416,7 @@ fn many_concurrent_clerk_unreliable() {
 }
 
 /// A clerk with an outdated configuration finds a shard's new owner, whether the old owner rejects it or is shut down.
+/// Clerks and the controller wait for a group that is down, however long that takes.
 #[test]
 fn old_clerks_follow_their_shards() {
     lab("5A", "clerks with old configurations").worth(2, &[FOLLOWED]).run(|world| {
@@ -438,6 +439,11 @@ fn old_clerks_follow_their_shards() {
         service.leave(G1);
         service.begin_read(&unanswered_get, shard).expect_end();
         service.begin_write(&unanswered_put, shard).expect_end();
+
+        // Silence does not always mean that a group has left. G1 returns, and gets a shard while the two groups are down
+        // in turn, for 100 s at a time.
+        service.join(G1);
+        service.move_through_outages(G2, G1);
         service.finish();
     });
 }

@@ -16,7 +16,7 @@ use shardcheck::{Job, Sharded};
 use crate::solution::SOLUTION;
 use crate::{G1, G2, RELIABLE, lab, start, start_as_mit};
 
-/// Makes G2 join and then leave, and ends the test with `finish`. G1 is down at the start of each of these two changes.
+/// Makes G2 join and then leave. G1 is down at the start of each of these two changes.
 /// `outage` says how long G1 stays down.
 ///
 /// At the end of each outage, the `has_ended` callback checks whether the change has ended prematurely. If the change
@@ -58,7 +58,6 @@ fn changes_wait(
         service.expect_published(new.num, "change_config_to has returned, and had no rival");
         service.verify();
     }
-    service.finish();
 }
 
 /// Makes G2 join, and kills the controller while shards are moving. While a new controller recovers the join, either G1
@@ -91,6 +90,7 @@ fn join_leave() {
     lab("5B", "a change waits for its groups").worth(2, &[MOVED, WAITED]).run(|world| {
         let service = start_as_mit(world, RELIABLE);
         changes_wait(world, &service, Duration::from_secs(2), |change, _| has_returned(change));
+        service.finish();
     });
 }
 
@@ -108,6 +108,11 @@ fn a_change_outlasts_a_long_outage() {
             let is_published = service.query().num == new.num;
             is_published.then_some("query returns it").or(has_returned(change))
         });
+
+        // Finally, each step of a recovered move meets an outage of 100 s.
+        service.change_to(&service.with_joined(G2));
+        service.move_through_outages(G1, G2);
+        service.finish();
     });
 }
 

@@ -42,7 +42,7 @@ use labtester::kv::premises::{
 };
 use labtester::kv::{Begun, Campaign, Client, rewrites};
 use labtester::premises::{MESSAGE_LOST, Premise};
-use labtester::{KvCluster, requirements};
+use labtester::{KvCluster, LONG_OUTAGE, requirements};
 use raftapi::ServerId;
 use rand::seq::IteratorRandom as _;
 
@@ -336,16 +336,37 @@ fn a_returning_leader_answers_nothing_stale() {
     });
 }
 
-/// Clients pause between their attempts when there is no leader (Raft 8).
+/// Clients pause between their attempts when there is no leader, and never give up (Raft 8).
 #[test]
 fn clients_without_a_leader_send_few_requests() {
-    let lab = lab_4a("requests without a leader");
+    let lab = lab_4a("requests without a leader").time_limit(2 * TIME_LIMIT);
     lab.worth(1, &[ASKED_WITHOUT_A_LEADER, WRITE_IS_RETRIED]).run_kv(|kv| {
         // Restart all servers in isolation, so that none can be elected and each refuses requests at once. A clerk with
         // a pending get may send at most 1,000 requests in a second, and must be served after the partition heals.
         kv.hold_a_retry_during(|| kv.expect_few_requests_without_a_leader());
+        if kv.time_is_free() {
+            outlast_an_outage(kv);
+        }
         kv.expect_any_majority_to_serve();
     });
+}
+
+/// Crashes all servers for a long time. A get and an append must wait for them, however many attempts that takes.
+fn outlast_an_outage(kv: &KvCluster) {
+    let [reader, writer] = [(); 2].map(|()| kv.client());
+    let began = Instant::now();
+    kv.servers().for_each(|server| kv.crash(server));
+    let get = reader.begin(|client| drop(client.get("outage")));
+    let append = writer.begin(|client| client.append("outage", "late"));
+    kv.sleep(LONG_OUTAGE);
+    kv.expect_under_way(&get, "a get");
+    kv.expect_under_way(&append, "an append");
+
+    kv.servers().for_each(|server| kv.start_again(server));
+    kv.world().settle_after_outage(began, &|| get.has_ended() && append.has_ended());
+    get.wait();
+    append.wait();
+    kv.client().get("outage");
 }
 
 /// A candidate that cannot win rejects requests, so that clients go on to find the leader (Raft 8).

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use labrt::time::Instant;
+use labworld::LONG_OUTAGE;
 use shardapi::{Config, ConfigNum, GroupId, Move, Shard};
 
 use crate::clerks::{OldClerk, Request};
@@ -176,6 +178,50 @@ impl Sharded {
     /// same request again after everything that happened during the pause.
     pub fn lose_replies_in_pauses(&self, are_lost: bool) {
         self.wire.lose_replies_in_pauses(are_lost);
+    }
+
+    /// Moves a shard from `from` to `to` while the two groups are down in turn, each time for very long, so that the
+    /// freeze, the install and the delete each meet an outage. Neither the controller nor a clerk may give up.
+    ///
+    /// In a service [with recovery](Self::with_recovery), the controller is killed at once, and `recover` has to wait.
+    #[doc(hidden)]
+    pub fn move_through_outages(&self, from: GroupId, to: GroupId) {
+        let shards: Vec<Shard> = self.query().shards_of(from).take(2).collect();
+        let [reader, writer] = [0, 1].map(|n| self.old_clerk(shards[n]).clerk);
+        let (new, began) = (self.with_moved(&shards[..1], to), Instant::now());
+        let mut controller = self.controller_to_interrupt();
+        self.stop(from);
+        let mut job = self.begin_change(&controller, &new, None);
+        job.await_call_to_a_group();
+        if self.has_recovery() {
+            job.kill();
+            controller = self.new_controller();
+            job = self.begin_recovery(&controller, None);
+        }
+        let put = self.begin_write(&writer, shards[1]);
+        self.world.sleep(LONG_OUTAGE);
+
+        self.stop(to);
+        self.restart(from);
+        self.world.sleep(LONG_OUTAGE);
+        // The shard is probably frozen, so the get is first refused for a while, and then unanswered.
+        let get = self.begin_read(&reader, shards[0]);
+        self.world.sleep(LONG_OUTAGE / 20);
+
+        self.stop(from);
+        self.restart(to);
+        self.world.sleep(LONG_OUTAGE);
+
+        self.restart(from);
+        let has_ended = || job.has_returned() && get.has_ended() && put.has_ended();
+        self.world.settle_after_outage(began, &has_ended);
+        job.expect_return();
+        self.put_in_charge(&controller);
+        self.expect_published(new.num, "its controller has returned, after its groups were down");
+        get.expect_end();
+        put.expect_end();
+        self.verify_shards(shards);
+        self.expect_moved_data_deleted();
     }
 
     /// Starts a new controller after an interrupted change. Checks that some configuration with the number

@@ -48,6 +48,7 @@ mod moments;
 pub mod names;
 #[doc(hidden)]
 pub mod note;
+mod outage;
 mod premise;
 #[doc(hidden)]
 pub mod recording;
@@ -76,6 +77,8 @@ pub use group::{Env, Group, Monitor, Program, Running};
 pub use hold_up::Gaps;
 pub use labdisk::{Persister, ServerId, SnapshotWrite};
 pub use measures::{Counts, Measures};
+#[doc(hidden)]
+pub use outage::LONG_OUTAGE;
 pub use premise::Premise;
 pub use report::{Attachment, Failure, Verdict};
 pub use requirement::Requirement;
