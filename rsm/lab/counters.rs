@@ -52,6 +52,8 @@ struct Incarnation {
 /// A call to `submit`, running in a task on its server.
 pub(crate) struct Submit {
     op: Increment,
+    server: ServerId,
+    since: Duration,
     /// Whether the server was the leader when the call began, or `None` if that could not be observed. This is used
     /// only in failure reports.
     was_leader: Option<bool>,
@@ -133,20 +135,30 @@ impl Counters {
         self.submit_with(server, String::new())
     }
 
+    /// Submits an operation that equals that of an `earlier` call.
+    pub(crate) fn submit_again(&self, server: ServerId, earlier: &Submit) -> Submit {
+        self.ledger.lock().repeat(earlier.op);
+        self.call(server, earlier.op, String::new())
+    }
+
     fn submit_with(&self, server: ServerId, ballast: String) -> Submit {
+        let op = self.ledger.lock().add(server);
+        self.call(server, op, ballast)
+    }
+
+    fn call(&self, server: ServerId, op: Increment, ballast: String) -> Submit {
         let incarnation =
             self.incarnations.lock()[server.0].clone().expect("every server has been started");
         let ledger = Arc::clone(&self.ledger);
-        let op = ledger.lock().add(server);
         self.world().measures().commands.fetch_add(1, Ordering::Relaxed);
         let was_leader = self.observe_state(server).map(|(_, is_leader)| is_leader);
         let (running, ended) = channel::bounded(0);
         incarnation.node.clone().spawn(move || {
             let result = incarnation.rsm.enter().submit(Op { increment: op, ballast });
-            ledger.lock().returned(op, result);
+            ledger.lock().returned(server, op, result);
             drop(running);
         });
-        Submit { op, was_leader, ended }
+        Submit { op, server, since: sim::elapsed(), was_leader, ended }
     }
 
     /// Submits `count` operations to a server at the same time.
@@ -294,7 +306,8 @@ impl Counters {
     ) {
         let deadline = Instant::now() + limit;
         let Some(submit) = submits.iter().find(|submit| !submit.ends_by(deadline)) else { return };
-        let Record { server, submitted, executed_here, .. } = self.record(submit);
+        let (server, submitted, record) = (submit.server, submit.since, self.record(submit));
+        let executed_here = record.executed_here.filter(|_| record.calls == 1);
         let (fate, hint) = match executed_here {
             Some(executed) => (format!("executed it {}", at(executed)), MISSED_OUTPUT),
             None if submit.was_leader == Some(false) => (

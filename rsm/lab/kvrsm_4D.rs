@@ -13,15 +13,16 @@ use std::time::Duration;
 
 use kvcheck::{KvClient, Load};
 use kvrsm::{KvClerk as _, Version};
-use labrpc::Conditions;
+use labrpc::{Conditions, DelayRange};
 use labrt::sim;
 use labrt::time::Instant;
 use labrun::Test;
 use labstress::generated::OtherService;
 use labtester::kv::{Campaign, rewrites};
 use labtester::premises::SNAPSHOT_INSTALLED;
+use labtester::requirements;
 use labworld::text::{at, span};
-use labworld::{Begun, Client, Failure, ServerId, World};
+use labworld::{Begun, Client, Failure, LONG_OUTAGE, ServerId, World};
 use rand::RngExt as _;
 
 use crate::generated;
@@ -29,7 +30,7 @@ use crate::premises::{
     ANSWERED_DESPITE_LOSS, PUT_ACKNOWLEDGED, PUT_OUTLIVES_LEADER, PUT_REJECTED, PUTS_RACE,
     READ_AFTER_RESTART, RESTART_FROM_SNAPSHOT, TWO_LEADERS_ANSWER,
 };
-use crate::servers::{LOSSY, Shape, lab};
+use crate::servers::{LIMIT, LOSSY, Shape, lab};
 use crate::service::{LONGEST_PAUSE, Service};
 use crate::visitors::Visitors;
 
@@ -485,6 +486,10 @@ fn results_are_those_of_one_server() {
             let _ = client.put("absent", "too new", Version(1));
             client.expect_get("absent", None);
 
+            // `max_raft_state` is `None`, so no server may take a snapshot.
+            service.enforce(requirements::NO_NEEDLESS_SNAPSHOT);
+            client.overwrite("large", &".".repeat(10 * LIMIT));
+
             // An empty value is a value like any other: the key still exists.
             let _ = client.put("k", "", Version(1));
             client.expect_get("k", Some(("", Version(2))));
@@ -555,7 +560,60 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
     });
 }
 
-/// A clerk finds the new leader if the leader that it was using is cut off or never answers again (Raft 8).
+/// Sends a get to a leader that has just been replaced, and lets it hear from its former followers: by late replies, or
+/// by being reconnected. Neither proves that it still leads, so it must not answer with the old value.
+fn read_at_a_replaced_leader(service: &Service, has_late_replies: bool) {
+    let old_leader = service.expect_settled_leader();
+    let others = service.all_but(&[old_leader]);
+    let [early, late] =
+        [(); 2].map(|()| service.client_with(&[&[old_leader], &others[..]].concat()));
+    early.overwrite("stale", "old");
+    late.get("stale");
+
+    // An earlier get is still waiting for the followers' replies when the leader is cut off.
+    service.disturb();
+    let delay = |from| service.delay_replies(from, old_leader, DelayRange::millis(3000, 3000));
+    let held: Vec<_> = others.iter().copied().filter(|_| has_late_replies).map(delay).collect();
+    let first = early.begin(|client| drop(client.get("stale")));
+    service.sleep(Duration::from_millis(10));
+    service.split_off(&[old_leader]);
+    drop(held);
+    client_of_majority(service, &others).overwrite("stale", "new");
+
+    let second = late.begin(|client| drop(client.get("stale")));
+    let moment = "a request reaches a server that must refuse it";
+    service.await_requests(moment, old_leader, [second.client().name()]);
+    if has_late_replies {
+        service.deliver_early(Duration::from_millis(5));
+    } else {
+        // The followers have stored the put, but may not know that it is committed.
+        service.split_off(service.leader_now().map(|(_, leader)| leader).as_slice());
+    }
+    service.sleep(Duration::from_millis(100));
+    service.heal();
+    service.settle();
+    first.wait();
+    second.wait();
+}
+
+/// Crashes all servers for a long time. A get and a put must wait for them, however many attempts that takes.
+fn outlast_an_outage(service: &Service) {
+    let (world, began) = (service.world(), Instant::now());
+    service.servers().for_each(|server| service.crash(server));
+    let get = service.client().begin(|client| drop(client.get("outage")));
+    let put = service.client().begin(|client| _ = client.put("outage", "late", Version::ABSENT));
+    world.sleep(LONG_OUTAGE);
+    expect_waiting(world, &get, "a get");
+    expect_waiting(world, &put, "a put");
+
+    service.servers().for_each(|server| service.start_again(server));
+    world.settle_after_outage(began, &|| get.has_ended() && put.has_ended());
+    get.wait();
+    put.wait();
+}
+
+/// A clerk finds the new leader if the leader that it was using is cut off or never answers again, and waits however
+/// long there is none. A replaced leader answers nothing stale (Raft 8).
 #[test]
 fn a_client_finds_the_new_leader() {
     const LONG: usize = 250;
@@ -575,6 +633,13 @@ fn a_client_finds_the_new_leader() {
             service.heal();
             service.settle();
             let _ = put.wait();
+
+            for has_late_replies in [true, true, false].repeat(2) {
+                read_at_a_replaced_leader(service, has_late_replies);
+            }
+            if service.time_is_free() {
+                outlast_an_outage(service);
+            }
 
             let client = service.client().with(|client| client.with_promise(WITH_ELECTIONS));
             client.overwrite("k", "with the first leader");
@@ -625,7 +690,15 @@ fn generated_runs() {
             }
 
             // The untouched keys must have survived every restart and snapshot.
-            stock.read_all(&service.client());
+            let client = service.client().with(Client::unshrinkable);
+            stock.read_all(&client);
+
+            // However the run went, all servers must still take snapshots, even for a few large values.
+            if world.rng("large values").random_bool(0.3) {
+                service.expect_large_entries_to_be_compacted(&|bytes| {
+                    client.overwrite("large", &".".repeat(bytes));
+                });
+            }
         });
     });
 }

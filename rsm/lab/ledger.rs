@@ -3,6 +3,7 @@
 //! Every operation has a unique id and is submitted only once. This lets the tester check each call to `apply`, and
 //! each result of `submit`, as soon as it happens.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,6 +57,8 @@ pub(crate) struct Ledger {
     records: Vec<Record>,
     /// The operations in the order in which they were first executed. Every server must follow this order.
     order: Vec<Increment>,
+    /// The counter values that `submit` calls have returned.
+    claimed: BTreeSet<usize>,
     /// The current value of each server's counter.
     counts: Vec<usize>,
     /// The highest value that each server's counter has reached, in any incarnation.
@@ -86,6 +89,9 @@ pub(crate) struct Record {
     pub(crate) returned: Option<Return>,
     /// The counter's value after the operation, or `None` if no server has executed it yet.
     pub(crate) count: Option<usize>,
+    /// How many calls have submitted this operation. Each of them may get it executed once.
+    pub(crate) calls: usize,
+    executions: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -163,8 +169,9 @@ impl StateMachine for Counter {
                 .hint("that commands are encoded and decoded with the same type")
                 .raise()
         };
-        if self.count == ledger.order.len() && record.count.is_none() {
+        if self.count == ledger.order.len() && record.executions < record.calls {
             ledger.expect_committed(op, self.server);
+            ledger.records[op.0].executions += 1;
             ledger.order.push(op);
         }
         if ledger.order.get(self.count) != Some(&op) {
@@ -233,6 +240,7 @@ impl Ledger {
         Ledger {
             records: Vec::new(),
             order: Vec::new(),
+            claimed: BTreeSet::new(),
             counts: vec![0; shape.servers],
             peaks: vec![0; shape.servers],
             first_to_succeed: None,
@@ -252,18 +260,46 @@ impl Ledger {
             executed_here: None,
             returned: None,
             count: None,
+            calls: 1,
+            executions: 0,
         });
         Increment(self.records.len() - 1)
     }
 
+    /// Registers another call that submits `op`. The operation's record then mixes up the times and results of its calls.
+    pub(crate) fn repeat(&mut self, op: Increment) {
+        self.records[op.0].calls += 1;
+    }
+
     /// Records and checks what `submit` has returned.
-    pub(crate) fn returned(&mut self, op: Increment, result: Result<Receipt, SubmitError>) {
+    pub(crate) fn returned(
+        &mut self,
+        server: ServerId,
+        op: Increment,
+        result: Result<Receipt, SubmitError>,
+    ) {
         self.records[op.0].returned = Some(Return { result, at: sim::elapsed() });
         self.expect_refusal_to_hold(op);
 
         let Ok(receipt) = result else { return };
-        if receipt.op == op {
+        if receipt.op == op && self.claimed.insert(receipt.count) {
             return self.witness_success(op);
+        }
+        if receipt.op == op {
+            self.mark(op, None);
+            Failure::safety("submit returned the output of another operation")
+                .servers([server])
+                .expected("each call gets the output of its own entry, even if operations are equal (Raft 8)")
+                .observed(format!(
+                    "operation {} was submitted several times. A call on {server} returned the count {} {}, \
+                     but another call had already returned that count",
+                    op.0,
+                    receipt.count,
+                    at(sim::elapsed())
+                ))
+                .hint("how submit recognizes its entry: another caller may submit an equal operation")
+                .always()
+                .raise();
         }
         self.mark(op, Some(receipt.op));
         let record = &self.records[op.0];
@@ -367,11 +403,11 @@ impl Ledger {
 
     /// Checks that the operation was not both rejected with `NotLeader` and executed.
     fn expect_refusal_to_hold(&mut self, op: Increment) {
-        let Record { server, returned, count, .. } = self.records[op.0];
+        let Record { server, returned, count, calls, .. } = self.records[op.0];
         let Some(Return { result: Err(SubmitError::NotLeader), at: refused }) = returned else {
             return;
         };
-        let Some(count) = count.filter(|_| self.tells_errors_apart) else { return };
+        let Some(count) = count.filter(|_| self.tells_errors_apart && calls == 1) else { return };
         self.mark(op, None);
         Failure::safety("an operation was executed although submit returned NotLeader")
             .servers([server])

@@ -27,8 +27,8 @@ use labrt::time::Instant;
 use labrt::{sim, thread};
 use labrun::Test;
 use labstress::generated::OtherService;
-use labtester::KvCluster;
 use labtester::kv::{Incarnations, Workload};
+use labtester::{KvCluster, requirements};
 use labworld::task::poll;
 use labworld::text::{at, span};
 use labworld::{Begun, Failure, ServerId};
@@ -268,11 +268,14 @@ fn snapshot() {
     });
 }
 
-/// Calls that are waiting return when their server is killed, whether or not Raft closes its apply channel.
+/// Calls that are waiting return when their server is killed, whether or not Raft closes its apply channel. No call
+/// leaves its channel or condition variable behind.
 #[test]
 fn kill_ends_waiting_calls() {
     lab_4c("kill ends the calls that wait").worth(1, &[CALL_IS_STRANDED]).run(|world| {
         Counters::play(world, THREE, |counters| {
+            expect_failed_calls_to_be_freed(counters);
+
             // Kill the servers while the leader has calls that cannot commit. Every call must return anyway.
             let submits = kill_while_calls_wait(counters);
             counters.expect_all_return(&submits, PATIENCE, "after its server was killed");
@@ -281,12 +284,48 @@ fn kill_ends_waiting_calls() {
     });
 }
 
-/// A log that has grown far beyond its limit is compacted again, and stays short even if the servers restart often
-/// (Raft 7).
+/// Checks that a candidate refuses calls, and that servers free what refused, abandoned and answered calls waited on.
+fn expect_failed_calls_to_be_freed(counters: &Counters) {
+    const EACH: usize = 60;
+    let leader = counters.expect_settled_leader();
+    let before = sim::waitables().unwrap_or_default();
+    let left = || sim::waitables().unwrap_or_default().saturating_sub(before);
+
+    // Without a majority, the leader may give up on its calls, and the other servers become candidates.
+    let candidate = counters.after(leader, 1);
+    counters.disconnect_each(&[leader, candidate]);
+    counters.strand(leader, EACH);
+    counters.sleep(Duration::from_secs(3));
+    counters.expect_all_return(&counters.submit_many(candidate, EACH), PATIENCE, "on a candidate");
+
+    // A waiter may be kept until an entry is applied at its index, or until a timer removes it.
+    counters.connect_each(&[leader, candidate]);
+    for _ in 0..EACH {
+        counters.increment();
+    }
+    counters.expect_agreement();
+    poll(Duration::from_mins(1), Duration::from_secs(1), || left() <= EACH / 2);
+    if left() > EACH / 2 {
+        Failure::budget("channels or condition variables pile up")
+            .expected("the channel or condition variable of a call is freed, whatever its result")
+            .observed(format!(
+                "{EACH} calls each were stranded, refused and answered. A minute later, there were {} more \
+                 channels and condition variables than before",
+                left()
+            ))
+            .hint("that a call is removed from the table of waiting calls on every path")
+            .raise();
+    }
+}
+
+/// Snapshots are taken when the Raft state nears its limit in bytes. A log that has grown far beyond its limit is
+/// compacted again, and stays short even if the servers restart often (Raft 7).
 #[test]
 fn snapshots_resume_after_a_burst() {
     lab_4c("a burst of operations").worth(1, &[CALL_IS_STRANDED, RESTORED_AT_START]).run(|world| {
         Counters::play(world, THREE.snapshots(), |counters| {
+            expect_snapshots_near_the_limit(counters);
+
             // Cut the leader off briefly, so that its log grows far beyond the limit before anything can commit.
             let leader = counters.expect_settled_leader();
             counters.disconnect(leader);
@@ -303,6 +342,19 @@ fn snapshots_resume_after_a_burst() {
             restart_all(counters);
         });
     });
+}
+
+/// Checks that snapshots are taken neither too late nor all the time, whatever the size of the operations.
+fn expect_snapshots_near_the_limit(counters: &Counters) {
+    const OPERATIONS: u64 = 150;
+    for _ in 0..OPERATIONS {
+        counters.offer(1, LIMIT / 20);
+        counters.sleep(Duration::from_millis(20));
+    }
+    counters.expect_state_within(8 * LIMIT, "operations come slowly, and there are no faults");
+    counters
+        .expect_snapshots_at_most(OPERATIONS * 3 / 4, "several operations fit within the limit");
+    counters.expect_large_entries_to_be_compacted(&|bytes| counters.offer(1, bytes));
 }
 
 /// Executes `MANY` operations and lets the servers idle for a second. Then checks that every server's saved Raft state
@@ -436,6 +488,10 @@ fn an_entry_may_be_applied_before_submit_waits() {
     let lab = lab_4c("tasks that are held up").worth(2, &[SUBMIT_SUCCEEDS]).virtual_time_only();
     lab.run(|world| {
         Counters::play(world, THREE, |counters| {
+            // `max_raft_state` is `None`, so no server may take a snapshot.
+            counters.enforce(requirements::NO_NEEDLESS_SNAPSHOT);
+            counters.offer(10, LIMIT);
+
             // Pause the solution's tasks at random pause points. An entry can then be
             // applied after Raft's `start` returns but before `submit` waits for it.
             generated::hold_up_tasks(world, |rng| {
@@ -493,6 +549,13 @@ fn a_call_gets_no_other_operations_output() {
                 counters.expect_agreement();
             }
 
+            // Operations may be equal, so their contents do not identify an entry.
+            for _ in 0..3 {
+                let submits = submit_equal_operations(counters);
+                counters.expect_all_return(&submits, PATIENCE, "on a connected server");
+                counters.expect_agreement();
+            }
+
             // Finally, the old leader is elected again while its calls wait, and may itself reuse their indexes.
             for replacing in [5, 1, 2, 1].repeat(2) {
                 let mut submits = Vec::new();
@@ -511,6 +574,24 @@ fn a_call_gets_no_other_operations_output() {
             }
         });
     });
+}
+
+/// Submits one operation several times to a new leader, and then to the old one just before it is reconnected.
+fn submit_equal_operations(counters: &Counters) -> Vec<Submit> {
+    let old_leader = counters.expect_settled_leader();
+    counters.disconnect(old_leader);
+    let new_leader = counters.expect_one_leader();
+    let mut submits = vec![counters.submit(new_leader)];
+    for server in [new_leader, old_leader] {
+        for _ in 0..CALLS {
+            submits.push(counters.submit_again(server, &submits[0]));
+        }
+        counters.sleep(Duration::from_millis(20));
+    }
+    counters.connect(old_leader);
+    // The next entry may reach the old leader sooner than the next heartbeat.
+    counters.offer(1, 0);
+    submits
 }
 
 /// Gets an old leader re-elected, so that its entries replace those of a later term. Returns the calls on both leaders.

@@ -126,6 +126,19 @@ impl KvCluster {
         }
     }
 
+    /// Checks that `max_raft_state` counts bytes, not entries. `write` must write a value of the given size.
+    #[doc(hidden)]
+    pub fn expect_large_entries_to_be_compacted(&self, write: &dyn Fn(usize)) {
+        let ServiceKind::Kv { max_raft_state: Some(limit) } = self.setup().service else { return };
+        for _ in 0..2 {
+            write((TIMES_LIMIT + 2) * limit);
+            // A service may check its snapshot timer only when it applies an entry.
+            self.sleep(Duration::from_secs(1));
+            write(0);
+            self.expect_short_logs_at_rest();
+        }
+    }
+
     /// Checks that no server's saved Raft state has exceeded `bytes` so far.
     pub fn expect_state_within(&self, bytes: usize, why: &str) {
         let Sizes { state, .. } = *self.shared.sizes.lock();
