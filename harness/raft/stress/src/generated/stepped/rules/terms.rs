@@ -246,8 +246,10 @@ fn old_leader_returns(
     requests.push(network.delay_prompted(old, &cast.pivots, send)?);
 
     director.elect(new, &voters)?;
-    if news != Vote {
-        hear_from_leader(director, (new, pivot), news, &voters)?;
+    if news != Vote && hear_from_leader(director, (new, pivot), news, &voters).is_none() {
+        // Some leaders never open with a snapshot. If the rule is about the stale request, any news will do.
+        (news != context.path || stale == Snapshot).then_some(())?;
+        hear_from_leader(director, (new, pivot), Append, &voters)?;
     }
     // The new leader commits either before or after the old leader's delayed requests arrive. If the pivot (the server
     // under test) wrongly accepts those requests, the old leader can commit too. Whichever leader commits second then

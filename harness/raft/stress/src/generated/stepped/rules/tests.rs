@@ -22,6 +22,14 @@ const TESTS: [(Part, &str); 4] = [
 
 const DEFAULT_SEEDS: u64 = 10;
 
+/// The contexts in which a snapshot brings the news of a term. The reference solution sends a snapshot only to a server
+/// that has answered in this term. `make smoke` reaches such a context with R126, whose base does not wait.
+const NEWS_BY_SNAPSHOT: [&str; 3] = [
+    "a candidate counts only the votes of its current election (InstallSnapshot)",
+    "a follower adopts a newer term (InstallSnapshot",
+    "a leader steps down for a newer term (InstallSnapshot",
+];
+
 #[test]
 fn the_table_lists_every_rule_with_its_contexts() {
     let row = |rule: &Rule| {
@@ -44,6 +52,10 @@ fn the_default_seeds_reach_every_context_with_every_number_of_servers() {
         for servers in SIZES {
             let mut missing: BTreeSet<_> =
                 Context::of(part, servers).iter().map(Context::to_string).collect();
+            missing.retain(|context| {
+                context.contains("reply")
+                    || !NEWS_BY_SNAPSHOT.iter().any(|news| context.starts_with(news))
+            });
             for seed in (0..DEFAULT_SEEDS).map(|n| Seed::derived(test, n)) {
                 let cases = (0..).map(|case| seed.with_case(first_case(part) + case));
                 for (seed, case) in cases.zip(Case::all(part)) {
