@@ -226,6 +226,7 @@ fn a_clerk_resends_until_it_is_answered() {
         if labrt::sim::active() {
             let (began, writer) = (Instant::now(), service.client());
             let clients = [client.client(), writer.client()];
+            world.disturb();
             clients.into_iter().for_each(Client::disconnect);
             let get = client.begin(|client| drop(client.get("k1")));
             let put = writer.begin(|client| _ = client.put("late", "a", Version::ABSENT));
