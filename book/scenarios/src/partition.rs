@@ -72,7 +72,7 @@ fn draw(run: &Run) -> Drawn {
     let heartbeat = heartbeat.ok_or("the new leader reaches S0")?.request.sent;
     let windows = [
         ended.min(heartbeat) - 900..=ended.min(heartbeat) + 400,
-        ended.max(heartbeat) - 300..=ended.max(heartbeat) + 1_000,
+        ended.max(heartbeat) - 300..=ended.max(heartbeat) + 1_600,
     ];
     Ok(vec![("a", logs(run, a)), ("healing", lanes(run, &windows)), ("b", logs(run, b))])
 }

@@ -9,7 +9,7 @@ use crate::scenario::{
     Drawn, Scenario, all_who_took, calls, lab, log, moment, must, servers, when,
 };
 
-pub(crate) const SCENARIO: Scenario = Scenario { name: "repair", seed: 320, play, draw };
+pub(crate) const SCENARIO: Scenario = Scenario { name: "repair", seed: 619, play, draw };
 
 /// Leaders are isolated one after the other, each with commands that no other server receives.
 fn play() {
