@@ -124,7 +124,10 @@ fn voters_respect_the_lease() {
     lab.snapshot_every(1).after_lost_elections(Part::Reads).run(|cluster| {
         let mut rng = cluster.rng("contexts");
         labrpc::harness::await_late_requests(cluster.network(), 1.0);
-        for contact in [Heartbeat, Snapshot, Rejected, Snapshot, OldSnapshot].repeat(4) {
+        for contact in
+            [Heartbeat, Snapshot, OldSnapshot, Rejected, Snapshot, OldSnapshot, OldSnapshot]
+                .repeat(4)
+        {
             let leader = cluster.expect_reading_leader();
             let voter = cluster.after(leader, 1);
 
