@@ -7,6 +7,7 @@ use labrt::{
     channel::{self, Receiver, RecvTimeoutError, Sender},
     sync::Mutex,
     thread,
+    time::Instant,
 };
 use raft::{EntryId, Persister, Raft};
 use tracing::debug;
@@ -87,17 +88,23 @@ impl<M: StateMachine> Rsm<M> {
         // Hold the lock until the waiter is added, since the entry may be applied immediately.
         // Raft's `start` waits for no other server.
         let mut waiters = self.waiters.lock();
-        if waiters.patience.is_over() {
+        if waiters.patience.is_stuck(|| self.raft.get_state().0) {
             return Err(SubmitError::NotLeader);
         }
         let entry = self.raft.start(command).map_err(|_| SubmitError::NotLeader)?;
-        let output = waiters.add(entry);
+        let (output, limit) = (waiters.add(entry), waiters.patience.limit());
         drop(waiters);
 
-        self.wait(entry, &output)
+        self.wait(entry, limit, &output)
     }
 
-    fn wait(&self, entry: EntryId, output: &Receiver<M::Output>) -> Result<M::Output, SubmitError> {
+    fn wait(
+        &self,
+        entry: EntryId,
+        limit: Duration,
+        output: &Receiver<M::Output>,
+    ) -> Result<M::Output, SubmitError> {
+        let since = Instant::now();
         loop {
             match output.recv_timeout(LEADERSHIP_POLL) {
                 Ok(output) => return Ok(output),
@@ -110,7 +117,10 @@ impl<M: StateMachine> Rsm<M> {
                 return Err(SubmitError::Unknown);
             }
             let mut waiters = self.waiters.lock();
-            if output.is_empty() && waiters.patience.is_over() {
+            if output.is_empty()
+                && since.elapsed() >= limit
+                && waiters.patience.gives_up(entry.term, limit)
+            {
                 debug!(target: "kv", "{entry} was not committed in time");
                 return Err(SubmitError::Unknown);
             }

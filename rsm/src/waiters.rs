@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use labrt::channel::{self, Receiver, Sender};
+use labrt::time::Instant;
 use raft::{EntryId, LogIndex, Term};
 
 use crate::patience::Patience;
@@ -17,6 +18,7 @@ pub(crate) struct Waiters<T> {
 struct Waiter<T> {
     /// The term in which this server appended the entry.
     term: Term,
+    since: Instant,
     output: Sender<T>,
 }
 
@@ -29,7 +31,8 @@ impl<T: Send + 'static> Waiters<T> {
     /// at the same index.
     pub(crate) fn add(&mut self, entry: EntryId) -> Receiver<T> {
         let (output, receiver) = channel::bounded(1);
-        self.by_index.insert(entry.index, Waiter { term: entry.term, output });
+        self.by_index
+            .insert(entry.index, Waiter { term: entry.term, since: Instant::now(), output });
         receiver
     }
 
@@ -39,9 +42,8 @@ impl<T: Send + 'static> Waiters<T> {
         // With another term, a new leader has put another operation at this index (§5.3).
         if waiter.term == entry.term {
             // This fails only if the caller has given up.
-            if waiter.output.send(output).is_err() {
-                self.patience.on_late_commit();
-            }
+            let is_late = waiter.output.send(output).is_err();
+            self.patience.on_commit(waiter.since.elapsed(), is_late);
         }
     }
 

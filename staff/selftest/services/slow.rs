@@ -202,6 +202,9 @@ fn kvrsm_waits_for_slow_followers_but_not_at_an_isolated_leader() {
             });
         }
         within(millis(40_000), "a put", || put_and_get(&clerk, "x"));
+        for key in 0..20 {
+            assert_eq!(clerk.put(&key.to_string(), "x", Version::ABSENT), Ok(()));
+        }
 
         is_slow.store(false, Relaxed);
         cluster.partition(&[leader]);
