@@ -1,7 +1,7 @@
 //! The tester's state machine, and the record of what happened to each operation.
 //!
-//! Every operation has a unique id and is submitted only once. This lets the tester check each call to `apply`, and
-//! each result of `submit`, as soon as it happens.
+//! Every operation has an id, and is submitted once, except in a scene with equal operations. This lets the tester check
+//! each call to `apply`, and each result of `submit`, as soon as it happens.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -284,14 +284,36 @@ fn kill_ends_waiting_calls() {
     });
 }
 
-/// Checks that a candidate refuses calls, and that servers free what refused, abandoned and answered calls waited on.
-fn expect_failed_calls_to_be_freed(counters: &Counters) {
-    const EACH: usize = 60;
-    let leader = counters.expect_settled_leader();
-    let before = sim::waitables().unwrap_or_default();
-    let left = || sim::waitables().unwrap_or_default().saturating_sub(before);
+/// How many calls are stranded, refused and answered in one round.
+const EACH: usize = 60;
 
+/// Checks that servers free what calls waited on. A server may keep a pool for reuse, so only endless growth fails.
+fn expect_failed_calls_to_be_freed(counters: &Counters) {
+    const ROUNDS: usize = 8;
+    let count = || sim::waitables().unwrap_or_default();
+    let first = count();
+    for _ in 0..ROUNDS {
+        let limit = count() + EACH / 2;
+        strand_refuse_and_answer_calls(counters);
+        poll(Duration::from_mins(1), Duration::from_secs(1), || count() <= limit);
+        if count() <= limit {
+            return;
+        }
+    }
+    Failure::budget("channels or condition variables pile up")
+        .expected("the channel or condition variable of a call is freed or reused, whatever its result")
+        .observed(format!(
+            "in each of {ROUNDS} rounds, {EACH} calls each were stranded, refused and answered. The number of channels \
+             and condition variables grew in every round, by {} in all",
+            count() - first
+        ))
+        .hint("that a call is removed from the table of waiting calls on every path")
+        .raise();
+}
+
+fn strand_refuse_and_answer_calls(counters: &Counters) {
     // Without a majority, the leader may give up on its calls, and the other servers become candidates.
+    let leader = counters.expect_settled_leader();
     let candidate = counters.after(leader, 1);
     counters.disconnect_each(&[leader, candidate]);
     counters.strand(leader, EACH);
@@ -304,18 +326,6 @@ fn expect_failed_calls_to_be_freed(counters: &Counters) {
         counters.increment();
     }
     counters.expect_agreement();
-    poll(Duration::from_mins(1), Duration::from_secs(1), || left() <= EACH / 2);
-    if left() > EACH / 2 {
-        Failure::budget("channels or condition variables pile up")
-            .expected("the channel or condition variable of a call is freed, whatever its result")
-            .observed(format!(
-                "{EACH} calls each were stranded, refused and answered. A minute later, there were {} more \
-                 channels and condition variables than before",
-                left()
-            ))
-            .hint("that a call is removed from the table of waiting calls on every path")
-            .raise();
-    }
 }
 
 /// Snapshots are taken when the Raft state nears its limit in bytes. A log that has grown far beyond its limit is
