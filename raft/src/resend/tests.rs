@@ -1,3 +1,5 @@
+use raftapi::Term;
+
 use super::*;
 use crate::message::{AppendEntriesArgs, Request};
 use crate::progress::{HEARTBEAT_INTERVAL, RETRY_DELAY};
@@ -77,4 +79,11 @@ fn a_failed_heartbeat_is_not_repeated_early() {
     let heartbeat = append_to(&state.on_timer(later), S1);
     state.on_no_reply(S1, &Request::Append(heartbeat), later);
     assert_eq!(state.deadline(), later + HEARTBEAT_INTERVAL);
+}
+
+#[test]
+fn a_failed_call_of_an_earlier_term_loses_nothing() {
+    let (mut state, first) = leader_that_sent(LARGE);
+    state.on_no_reply(S1, &Request::Append(AppendEntriesArgs { term: Term(1), ..first }), NOW);
+    assert!(copies(&mut state, NOW).is_empty());
 }
