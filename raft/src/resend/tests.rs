@@ -41,7 +41,7 @@ fn a_silent_follower_gets_only_heartbeats_and_its_silence_is_one_loss() {
     let (mut state, first) = leader_that_sent(10);
     state.on_no_reply(S1, &Request::Append(first), NOW);
     let back = NOW + 100 * HEARTBEAT_INTERVAL;
-    assert_eq!(append_to(&send(&mut state, "b", back - HEARTBEAT_INTERVAL), S1).entries, []);
+    assert_eq!(append_to(&send(&mut state, "b", NOW + 99 * HEARTBEAT_INTERVAL), S1).entries, []);
     assert_eq!(answer(&mut state, back).unwrap().entries.len(), 2);
     assert_eq!(copies(&mut state, back)[0], 2);
 }
