@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::Metadata;
 use crate::open::{Open, Start};
@@ -127,14 +128,18 @@ impl File {
     /// [power loss](crate::Volume::lose_power).
     pub fn sync_all(&self) -> io::Result<()> {
         match &self.0 {
-            Handle::Real(file) => file.sync_all(),
+            Handle::Real(file) => file.sync_all().map(|()| count_sync()),
             Handle::Simulated(open) => open.sync(),
         }
     }
 
     /// Like [`sync_all`](Self::sync_all), but may not sync the timestamps of a real file.
     pub fn sync_data(&self) -> io::Result<()> {
-        if let Handle::Real(file) = &self.0 { file.sync_data() } else { self.sync_all() }
+        if let Handle::Real(file) = &self.0 {
+            file.sync_data().map(|()| count_sync())
+        } else {
+            self.sync_all()
+        }
     }
 
     /// Truncates the file to `size` bytes, or extends it with zeros.
@@ -152,6 +157,13 @@ impl File {
             Handle::Simulated(open) => Ok(open.entry.metadata()),
         }
     }
+}
+
+/// How often this process has synced a real file.
+pub(crate) static REAL_SYNCS: AtomicU64 = AtomicU64::new(0);
+
+fn count_sync() {
+    REAL_SYNCS.fetch_add(1, Relaxed);
 }
 
 /// Positional reads and writes, as in `std::os::unix::fs::FileExt`, plus `try_clone`.

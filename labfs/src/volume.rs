@@ -133,6 +133,12 @@ impl Volume {
         mounts().places.lock().insert(Node::current().name(), Place::Real(root));
     }
 
+    /// Returns how often this process has synced a real file.
+    #[doc(hidden)]
+    pub fn real_syncs() -> u64 {
+        crate::file::REAL_SYNCS.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     /// Enables strict mode on every volume in this run: a directory entry is durable only after its
     /// own directory is synced.
     ///

@@ -18,8 +18,8 @@ use labrt::node::Node;
 use crate::boot::{Env, Running, ServerId};
 use crate::net::{NoReply, Peer};
 
-const REMEDY: &str = "If the folder was moved or is not mounted, put it back. Do not restore an older copy. \
-    If the cluster has never served, stop all servers and empty all their folders";
+const REMEDY: &str =
+    "If the cluster has never served, stop all servers and empty all their folders";
 
 /// The addresses and settings of a cluster, which its servers and clients share.
 #[derive(Debug, Clone)]
@@ -118,7 +118,8 @@ impl Cluster {
     ///
     /// Fails if the certificates are missing, or `client` panics. Also stops `client` and fails if it sends a request
     /// that can never succeed, because it is too large, cannot be decoded, or has a method that clients may not call.
-    /// The same happens if a reply exceeds `max_message`, although that request has been executed.
+    /// The same happens if a reply exceeds `max_message`, although that request has been executed, or if more servers
+    /// refuse the client's cluster file or certificates than accept them.
     pub fn connect<T: Send + 'static>(
         &self,
         client: impl FnOnce(Vec<Peer>) -> T + Send + 'static,
@@ -127,13 +128,15 @@ impl Cluster {
         let main = move || {
             let (member, refusal) = (config.member("client")?, Arc::new(OnceLock::new()));
             let is_over = Arc::new(AtomicBool::new(false));
-            let peers = config.servers.iter().enumerate().map(|(to, address)| {
-                let peer =
-                    wire::Peer::new(member.clone(), to, address.clone(), config.call_timeout());
-                let is_over = Arc::clone(&is_over);
+            let pool = |(to, address): (usize, &Address)| {
+                wire::Peer::new(member.clone(), to, address.clone(), config.call_timeout())
+                    .for_client()
+            };
+            let servers: Arc<[_]> = config.servers.iter().enumerate().map(pool).collect();
+            let peers = (0..servers.len()).map(|to| {
+                let (is_over, servers) = (Arc::clone(&is_over), Arc::clone(&servers));
                 let give_up = Arc::new(move || is_over.load(Relaxed));
-                let route =
-                    Route { peer: peer.for_client(), give_up, refusal: Arc::clone(&refusal) };
+                let route = Route { servers, to, give_up, refusal: Arc::clone(&refusal) };
                 client_end(&format!("S{to}"), Arc::new(route))
             });
             let result = Node::new("client").run(|| {
@@ -171,15 +174,12 @@ fn run<S: Running>(
     let host = Host::open(config, Start::Plain, None, REMEDY)?;
     let files = config.data.join("files");
     let marker = config.data.join("has-files");
-    if !marker.exists() {
-        let created =
-            fs::create_dir_all(&files).and_then(|()| fs::File::open(&config.data)?.sync_all());
-        created
-            .and_then(|()| fs::write(marker, ""))
-            .with_context(|| files.display().to_string())?;
-    }
-    ensure!(files.is_dir(), "{} is missing. {REMEDY}", files.display());
-    labfs::Volume::mount_directory(std::path::absolute(files)?);
+    let is_missing = marker.exists() && !files.is_dir();
+    ensure!(
+        !is_missing,
+        "{} is missing. If it was moved or is not mounted, put it back",
+        files.display()
+    );
 
     let gate = Arc::new(wire::Gate::new(client_methods.to_vec()));
     let address = host.listen(Some(Arc::clone(&gate)))?;
@@ -189,6 +189,15 @@ fn run<S: Running>(
         gate.stop()
     });
     host.meet_everyone();
+    host.begin_use(labfs::Volume::real_syncs)?;
+    if !marker.exists() {
+        let created =
+            fs::create_dir_all(&files).and_then(|()| fs::File::open(&config.data)?.sync_all());
+        created
+            .and_then(|()| fs::write(marker, ""))
+            .with_context(|| files.display().to_string())?;
+    }
+    labfs::Volume::mount_directory(std::path::absolute(files)?);
     let (me, persister) = (ServerId(config.me), Arc::clone(&host.disk));
     let server = boot(Env { me, node: Node::current(), peers: host.ends(), persister });
     let service = server.service();
@@ -205,7 +214,8 @@ fn run<S: Running>(
 
 /// A client's transport to one server.
 struct Route {
-    peer: wire::Peer,
+    servers: Arc<[wire::Peer]>,
+    to: usize,
     give_up: Arc<dyn Fn() -> bool + Send + Sync>,
     refusal: Arc<OnceLock<String>>,
 }
@@ -214,12 +224,14 @@ impl Transport for Route {
     fn call(&self, method: &str, request: &[u8]) -> Result<Vec<u8>, NoReply> {
         // Lets a task end with its client, even if it does nothing but call.
         labrt::thread::yield_now();
-        self.peer.call_as_client(method, request, &self.give_up).unwrap_or_else(|reason| {
-            // Given `NoReply`, a clerk would retry forever.
-            self.refusal.get_or_init(|| format!("{method} failed: {reason}"));
-            Node::current().kill();
-            Err(NoReply)
-        })
+        self.servers[self.to]
+            .call_as_client(&self.servers, method, request, &self.give_up)
+            .unwrap_or_else(|reason| {
+                // Given `NoReply`, a clerk would retry forever.
+                self.refusal.get_or_init(|| format!("{method} failed: {reason}"));
+                Node::current().kill();
+                Err(NoReply)
+            })
     }
 }
 

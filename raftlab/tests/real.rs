@@ -43,7 +43,8 @@ impl Rpc for Touch {
 
 fn start(env: Env) -> Service {
     assert!(env.peers[env.me.0].call(&Internal).is_err());
-    let touch = |Touch(name)| raftlab::fs::write(name.to_string(), "").unwrap();
+    let touch =
+        |Touch(name)| raftlab::fs::File::create(name.to_string()).unwrap().sync_all().unwrap();
     Service::new().on(touch).on(|Internal| ()).on(move |Swap(bytes)| {
         if bytes.is_empty() {
             raftlab::exit();
@@ -170,6 +171,67 @@ fn servers_without_data_cannot_start_over_together() {
     for server in emptied {
         server.exits(2, "previously ran with different data");
     }
+    assert!(!processes.folder.path().join("S0").exists());
+}
+
+#[test]
+fn a_server_that_keeps_only_files_is_refused_with_an_older_copy() {
+    let processes = Processes::new(2, "");
+    let path = |name: &str| processes.folder.path().join(name);
+    let (server, witness) = (processes.start(0), processes.start(1));
+    witness.logs("serves at");
+    server.logs("serves at");
+    let backup = fs::read(path("S0/state")).unwrap();
+    processes.call(Touch(1)).unwrap();
+    eventually(|| (fs::read(path("S0/state")).unwrap() != backup).then_some(()));
+    server.stops();
+
+    // These servers never call each other, so S1 learns the position from the greeting of a restart.
+    let server = processes.start(0);
+    server.logs("serves at");
+    drop(witness);
+    let witness = processes.start(1);
+    witness.logs("serves at");
+    drop(server);
+    fs::write(path("S0/state"), &backup).unwrap();
+    processes.start(0).exits(2, "the folder is an older copy");
+    assert_eq!(fs::read(path("S0/state")).unwrap(), backup);
+}
+
+#[test]
+fn a_client_ends_if_most_servers_refuse_its_settings() {
+    let processes = Processes::new(3, "certs = 'certs'");
+    processes.cluster.create_certs().unwrap();
+    let servers = [0, 1, 2].map(|me| processes.start(me));
+    for server in &servers {
+        server.logs("serves at");
+    }
+    let file = processes.folder.path().join("client.toml");
+    let settings = fs::read_to_string(file.with_file_name("cluster.toml")).unwrap();
+    let with = |old: &str, new: &str| {
+        fs::write(&file, settings.replace(old, new)).unwrap();
+        Cluster::read(&file).unwrap()
+    };
+    with("'certs'", "'others'").create_certs().unwrap();
+    let ending = |client: Cluster| {
+        client
+            .connect(|servers| eventually(|| servers[0].call(&Touch(0)).ok()))
+            .unwrap_err()
+            .to_string()
+    };
+    assert!(ending(with("'c'", "'d'")).contains(r#"belongs to cluster "d", not "c""#));
+    assert!(ending(with("certs = 'certs'", "")).contains("this one needs `certs` too"));
+    assert!(ending(with("'certs'", "'others'")).contains("`ca.pem` does not vouch"));
+    fs::copy(file.with_file_name("certs/ca.pem"), file.with_file_name("others/ca.pem")).unwrap();
+    assert!(ending(with("'certs'", "'others'")).contains("rejects this one's certificate"));
+
+    let stranger = Processes::new(1, "");
+    let server = stranger.start(0);
+    server.logs("serves at");
+    let client = with(&processes.addresses[0].to_string(), &stranger.addresses[0].to_string());
+    let replies = client.connect(|servers| [0, 0, 1].map(|to| servers[to].call(&Touch(0)).is_ok()));
+    assert_eq!(replies.unwrap(), [false, false, true]);
+    server.logs("the other side uses TLS");
 }
 
 #[test]

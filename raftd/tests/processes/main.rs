@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod folders;
 mod libraries;
 mod members;
 mod protocol;

@@ -166,7 +166,7 @@ fn a_server_greets_and_welcomes_a_released_one() {
     loop {
         let mut connection = caller.s2.accept().unwrap().0;
         match Frame::read(&mut connection).unwrap() {
-            Frame { number: 2, .. } => refusal.send(&mut connection),
+            Frame { number: 2 | 4, .. } => refusal.send(&mut connection),
             second_attempt => break assert_eq!(second_attempt, *hello),
         }
     }
@@ -186,7 +186,13 @@ fn a_server_with_lab_6_talks_like_a_released_one() {
     let folder = unpack("9ef42a1c", "released-wire", 4).folder;
 
     let caller = Lone::start(&folder, 0, 4, &[]);
-    assert_eq!(Frame::read(&mut caller.s2.accept().unwrap().0).unwrap(), frames[0]);
+    loop {
+        let mut connection = caller.s2.accept().unwrap().0;
+        match Frame::read(&mut connection).unwrap() {
+            Frame { number: 4, .. } => recorded_frames("fc4ec35")[0].send(&mut connection),
+            second_attempt => break assert_eq!(second_attempt, frames[0]),
+        }
+    }
     caller.stop();
 
     let mut server = Lone::start(&folder, 2, 4, &[]);
@@ -198,5 +204,31 @@ fn a_server_with_lab_6_talks_like_a_released_one() {
             (Frame::read(&mut connection).unwrap() == *expected).then_some(())
         });
     }
+    server.stop();
+}
+
+/// The fixture of wire version 4: S0 of that cluster, at position 5 of its run 7, greets S2 and asks for a vote.
+#[test]
+fn servers_exchange_their_positions() {
+    let frames = recorded_frames("9ef42a1c");
+    let mut server = Lone::start(&unpack("9ef42a1c", "positions", 4).folder, 2, 4, &[]);
+    let mut connection = server.connect();
+    Frame { number: 4, body: [&frames[0].body[..], &[7, 5, 5, 0, 0]].concat() }
+        .send(&mut connection);
+    let welcome = Frame::read(&mut connection).unwrap();
+    let report = welcome.body.strip_prefix(&frames[1].body[..]).unwrap();
+    let [_run, now, start, 0, 0]: [u64; 5] = labgob::from_bytes(report).unwrap() else {
+        panic!("S0 was seen")
+    };
+    assert!(welcome.number == 4 && now == start && start > 0);
+
+    let at = |frame: &Frame, saves: u64| Frame {
+        number: frame.number,
+        body: [&frame.body[..], &saves.to_le_bytes()].concat(),
+    };
+    eventually(|| {
+        at(&frames[2], 5).send(&mut connection);
+        (Frame::read(&mut connection).unwrap() == at(&frames[3], now)).then_some(())
+    });
     server.stop();
 }

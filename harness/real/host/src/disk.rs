@@ -12,7 +12,7 @@
 //! - Any other save appends what has changed in the Raft state, and syncs once.
 //! - After that sync, the *mark* is set to the file length that is now durable. An invalid frame within that length
 //!   therefore means corruption, which stops the server. An invalid frame beyond it is an interrupted save, which is
-//!   discarded with a warning.
+//!   discarded with a warning. Valid frames beyond it are written again, in case their sync has failed.
 //!
 //! The mark itself is not synced until the next save. If the power fails *and* the last save is corrupted, the
 //! corruption can therefore be mistaken for an interrupted save. Like most databases, the format assumes that a write
@@ -20,17 +20,20 @@
 
 mod change;
 mod folder;
+#[cfg(test)]
+mod simulated;
 mod store;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use anyhow::{Context as _, Result};
 use raftapi::harness::{Device as _, Disk as _, Write};
 use raftapi::{Persister, SnapshotWrite};
 
 use self::folder::Folder;
+pub(crate) use self::folder::Missing;
 pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log;
@@ -53,9 +56,9 @@ pub(crate) struct Locked<'a> {
 }
 
 impl Locked<'_> {
-    pub(crate) fn new(path: &Path) -> Result<Locked<'_>> {
-        let folder = Folder::lock(path).with_context(|| path.display().to_string())?;
-        Ok(Locked { path, folder })
+    pub(crate) fn new(path: &Path) -> Result<(Locked<'_>, Missing)> {
+        let (folder, missing) = Folder::lock(path).with_context(|| path.display().to_string())?;
+        Ok((Locked { path, folder }, missing))
     }
 
     /// Returns `true` if no server has saved anything here.
@@ -63,22 +66,23 @@ impl Locked<'_> {
         self.folder.is_unused()
     }
 
-    /// Like [`open`], but for a folder that is already locked.
-    pub(crate) fn open(self, owner: &str) -> Result<Arc<Persister>> {
+    /// Reads the state file, or creates it in an unused folder. Call [`StateFile::recover`] before the first save.
+    pub(crate) fn open(self, owner: &str) -> Result<(StateFile, Arc<Persister>)> {
         let place = self.path.join(folder::CURRENT).display().to_string();
         let (store, state, snapshot) =
             Store::open(self.folder, owner).with_context(|| place.clone())?;
-        std::fs::write(self.path.join(folder::USED), "").with_context(|| place.clone())?;
+        let used =
+            std::fs::File::options().append(true).create(true).open(self.path.join(folder::USED));
+        used.with_context(|| place.clone())?;
         let persister = Persister::new();
         persister.save(state, SnapshotWrite::Replace(snapshot));
         let (state, snapshot) = persister.contents();
         store.remember(state, snapshot);
+        let file = StateFile { store: Arc::new(store), place };
         let appends = Arc::new(AtomicBool::new(false));
-        let heard = Arc::clone(&appends);
+        let (heard, shared) = (Arc::clone(&appends), file.clone());
         persister.on_write(move |write| {
-            if let Err(error) = store.write(write) {
-                log::exit(2, &format!("stops, because it cannot save {place}: {error}"));
-            }
+            shared.exit_on_error(shared.store.write(write));
             heard.fetch_or(matches!(write, Write::Appended { .. }), Relaxed);
         });
         persister.on_save(move |persister| {
@@ -86,7 +90,37 @@ impl Locked<'_> {
                 if appends.load(Relaxed) { SNAPSHOT_PER_LOG } else { SNAPSHOT_PER_WHOLE_LOG };
             persister.set_allowance(persister.snapshot_size() / ratio);
         });
-        Ok(Arc::new(persister))
+        Ok((file, Arc::new(persister)))
+    }
+}
+
+/// The file behind a persister.
+#[derive(Clone)]
+pub(crate) struct StateFile {
+    store: Arc<Store<Folder>>,
+    place: String,
+}
+
+impl StateFile {
+    /// Makes the contents durable, and cleans up after a crash.
+    pub(crate) fn recover(&self) -> Result<()> {
+        self.store.recover().with_context(|| self.place.clone())
+    }
+
+    /// Returns the number of saves so far, and a counter of those that are known to be durable.
+    pub(crate) fn saves(&self) -> (u64, Arc<AtomicU64>) {
+        (self.store.generation(), Arc::clone(&self.store.durable))
+    }
+
+    /// Makes a save that changes nothing.
+    pub(crate) fn advance(&self) {
+        self.exit_on_error(self.store.advance());
+    }
+
+    fn exit_on_error(&self, saved: std::io::Result<()>) {
+        if let Err(error) = saved {
+            log::exit(2, &format!("stops, because it cannot save {}: {error}", self.place));
+        }
     }
 }
 
@@ -95,7 +129,9 @@ impl Locked<'_> {
 /// If a save fails, the process exits. The save is not retried, because after a failed sync the OS may drop the data
 /// and then report success for the next sync.
 pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
-    Locked::new(folder)?.open(owner)
+    let (file, persister) = Locked::new(folder)?.0.open(owner)?;
+    file.recover()?;
+    Ok(persister)
 }
 
 /// Simulates a power failure by tearing any write in `folder` that has not been synced. The folder's server must not be

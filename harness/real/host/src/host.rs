@@ -1,31 +1,46 @@
 //! The part of a server that is the same for every service: its data folder, and its connections to its peers.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 use labrpc::{ClientEnd, Service};
 use raftapi::harness::Disk as _;
 use raftapi::{ApplyMsg, Persister};
 use raftext::Extension;
 
+use crate::data::Data;
 use crate::extended::Start;
-use crate::identity::Identity;
-use crate::log::{Complaints, TOPIC};
+use crate::log::{self, Complaints, TOPIC};
 use crate::net::{self, spawn_task};
 use crate::peers::{POOL, Peers};
 use crate::wire::{self, Gate, Member};
-use crate::{Address, Config, Event, disk};
+use crate::{Address, Config, Event};
 
-/// A server's disk and network.
+/// How long a starting server waits for a silent peer's verdict on its data. A later verdict still stops it.
+const VERDICTS: Duration = Duration::from_secs(1);
+
+/// How often the positions of the peers are saved.
+const SAVE_POSITIONS: Duration = Duration::from_millis(100);
+
+/// A server's disk and network. If it is dropped before it listens, the data folder is left as it was found.
 pub struct Host {
-    pub(crate) identity: Arc<Identity>,
+    pub(crate) data: Arc<Data>,
     pub(crate) peers: Arc<Peers>,
-    /// The server's disk.
+    /// The server's disk. Nothing may be saved before [`begin_use`](Self::begin_use).
     pub disk: Arc<Persister>,
     address: SocketAddr,
+    is_listening: AtomicBool,
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        if !self.is_listening.load(Relaxed) {
+            self.data.undo(|| ());
+        }
+    }
 }
 
 impl Host {
@@ -43,14 +58,14 @@ impl Host {
         let address = config.listen.map_or_else(|| servers[me].to_listen_on(), Ok)?;
         let can_grow = extensions.is_some_and(|parts| parts.contains(&Extension::Membership));
         ensure!(start != Start::Join || can_grow, "`--join` needs part 6D");
-        let (identity, disk) = open_data(config, start, extensions.is_some(), remedy)?;
+        let (data, disk) = Data::open(config, start, extensions.is_some(), remedy)?;
 
+        let identity = &data.identity;
         let member = Member { size: if identity.has_joined { 0 } else { member.size }, ..member };
         let count = servers.len().max(if identity.is_extended && can_grow { POOL } else { 0 });
-        let peers =
-            Peers::new(member, Arc::clone(&identity), config.call_timeout(), &servers, count);
+        let peers = Peers::new(member, Arc::clone(&data), config.call_timeout(), &servers, count);
         watch_deliveries(config.report_applied, crc32fast::hash(&disk.contents().1));
-        Ok(Host { identity, peers, disk, address })
+        Ok(Host { data, peers, disk, address, is_listening: false.into() })
     }
 
     /// Returns a client end for each server, including this one.
@@ -59,13 +74,57 @@ impl Host {
     }
 
     /// Starts to accept connections from servers, and from clients if there is a `gate`. Calls fail until
-    /// [`answer_with`](Self::answer_with) is called.
+    /// [`answer_with`](Self::answer_with) is called. Exits if a peer that is up does not accept this server's data.
     pub fn listen(&self, gate: Option<Arc<Gate>>) -> Result<SocketAddr> {
-        let (identity, peers) = (Arc::clone(&self.identity), Arc::clone(&self.peers));
-        net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
+        let (data, peers) = (Arc::clone(&self.data), Arc::clone(&self.peers));
+        let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
             let hear = |caller| peers.hear(caller);
-            peers.member.answer_as(Some(&identity), gate.as_deref(), to, &peers.local, hear)
-        })
+            peers.member.answer_as(Some(&data), gate.as_deref(), to, &peers.local, hear)
+        })?;
+        self.is_listening.store(true, Relaxed);
+        self.greet_everyone();
+        Ok(address)
+    }
+
+    /// Greets each peer once. Followers do not call each other, so they could not otherwise tell when one of them has
+    /// lost data. A stranger gets a few more attempts, which is enough, since a server that starts later greets this one.
+    fn greet_everyone(&self) {
+        let Member { size, me, .. } = self.peers.member;
+        let (greeting, all_greeted) = mpsc::channel::<()>();
+        for peer in (0..POOL.max(size))
+            .filter(|&peer| peer != me && (peer < size || self.peers.has_met(peer)))
+        {
+            let (peers, greeting) = (Arc::clone(&self.peers), greeting.clone());
+            labrt::thread::spawn(move || {
+                let _ = peers.greet_once(peer);
+                drop(greeting);
+                for attempt in (0..10).take_while(|_| !peers.has_met(peer)) {
+                    labrt::time::sleep(Duration::from_millis(50 << attempt));
+                    let _ = peers.greet_once(peer);
+                }
+            });
+        }
+        drop(greeting);
+        let _ = all_greeted.recv_timeout(VERDICTS);
+    }
+
+    /// Prepares the disk for the service. `other_syncs` counts the syncs of any files that the service keeps beside it.
+    pub fn begin_use(&self, other_syncs: fn() -> u64) -> Result<()> {
+        self.data.begin_use()?;
+        let (data, complaints, mut counted) = (Arc::clone(&self.data), Complaints::default(), 0);
+        labrt::thread::spawn(move || {
+            loop {
+                labrt::time::sleep(SAVE_POSITIONS);
+                if let Err(error) = data.positions.save() {
+                    complaints.log(format!("cannot save the positions of its peers: {error}"));
+                }
+                // Those files are not in the state file, so only this lets peers notice their loss.
+                if std::mem::replace(&mut counted, other_syncs()) != counted {
+                    data.file.advance();
+                }
+            }
+        });
+        Ok(())
     }
 
     /// Sets the server's RPC handlers.
@@ -73,35 +132,31 @@ impl Host {
         self.peers.local.get_or_init(|| service);
     }
 
-    /// Returns the initial members with which this server has never exchanged data folder IDs.
-    fn strangers(&self) -> impl Iterator<Item = (usize, Address)> {
-        let Member { size, me, .. } = self.peers.member;
-        let strangers = (0..size).filter(move |&peer| peer != me && !self.peers.has_met(peer));
-        strangers.filter_map(|peer| Some((peer, self.peers.address(peer)?)))
-    }
-
-    /// Greets the strangers in the background. Followers do not call each other, so they could not otherwise tell when
-    /// one of them has lost its data. A few attempts are enough, since a server that starts later greets this one.
-    pub(crate) fn greet_strangers(&self) {
-        for (peer, address) in self.strangers() {
-            let peers = Arc::clone(&self.peers);
-            labrt::thread::spawn(move || {
-                for attempt in 0..10 {
-                    if peers.has_met(peer) || peers.greet(peer, address.clone()).is_ok() {
-                        break;
-                    }
-                    labrt::time::sleep(Duration::from_millis(50 << attempt));
+    /// Warns if this server has a new data folder, and is part of a majority before every server has seen that folder.
+    pub(crate) fn warn_of_strangers(&self) {
+        let (peers, is_new) = (Arc::clone(&self.peers), self.data.is_new);
+        labrt::thread::spawn(move || {
+            while is_new && strangers(&peers).next().is_some() {
+                if peers.has_leader() {
+                    let names: Vec<_> =
+                        strangers(&peers).map(|(peer, _)| format!("S{peer}")).collect();
+                    return log::warn(&format!(
+                        "warning: serves from a new data folder, which {} has not seen. This is safe only if the \
+                         cluster is new; if the folder was emptied, acknowledged writes may be missing",
+                        names.join(" or ")
+                    ));
                 }
-            });
-        }
+                labrt::time::sleep(Duration::from_millis(10));
+            }
+        });
     }
 
     /// Blocks until there is no stranger. If every server does this before it starts its service, one that has lost its
     /// data can never form a majority with servers that do not remember it.
     pub fn meet_everyone(&self) {
         let complaints = Complaints::default();
-        while self.strangers().next().is_some() {
-            for (peer, address) in self.strangers() {
+        while strangers(&self.peers).next().is_some() {
+            for (peer, address) in strangers(&self.peers) {
                 if let Err(error) = self.peers.greet(peer, address.clone()) {
                     let error = wire::cause(&error);
                     complaints.log(format!(
@@ -114,32 +169,11 @@ impl Host {
     }
 }
 
-fn open_data<A>(
-    config: &Config<A>,
-    start: Start,
-    can_extend: bool,
-    remedy: &str,
-) -> Result<(Arc<Identity>, Arc<Persister>)> {
-    let (me, size) = (config.me, config.servers.len());
-    let advice = format!(
-        "S{me} cannot rejoin without its data. The other servers keep working if they form a majority. {remedy}"
-    );
-    let folder = disk::Locked::new(&config.data)?;
-    let identity = Identity::open(&config.data, me, folder.is_unused(), start, can_extend)?;
-    let disk = folder.open(&format!("S{me} of {size} in {:?}", config.cluster));
-    let disk = disk.map_err(|error| match error.downcast_ref::<disk::Damaged>() {
-        Some(_) => anyhow!("{error:#}. {advice}"),
-        None => error,
-    })?;
-    let (state, snapshot) = (disk.contents().0.len(), disk.snapshot_size());
-    if state > 0 {
-        let place = config.data.display();
-        tracing::info!(
-            target: TOPIC,
-            "recovers {state} bytes of Raft state and {snapshot} bytes of snapshot from {place}"
-        );
-    }
-    Ok((Arc::new(identity.with_advice(advice)), disk))
+/// Returns the initial members with which this server has never exchanged data folder IDs.
+fn strangers(peers: &Peers) -> impl Iterator<Item = (usize, Address)> {
+    let Member { size, me, .. } = peers.member;
+    let strangers = (0..size).filter(move |&peer| peer != me && !peers.has_met(peer));
+    strangers.filter_map(|peer| Some((peer, peers.address(peer)?)))
 }
 
 /// Logs the snapshots that Raft delivers to the service, and optionally reports the commands to the supervisor.

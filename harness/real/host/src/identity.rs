@@ -1,19 +1,18 @@
 //! Detects a server that has restarted with an empty data folder under its old server number.
 //!
-//! A server that has lost its data has forgotten its votes and the entries that it acknowledged, so it must not rejoin
-//! the cluster. To detect this, each data folder gets a random ID, and each server remembers the IDs of its peers.
+//! Each data folder gets a random ID, and each server remembers the IDs of its peers.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::extended::Start;
-use crate::log;
+use crate::process;
 
 const FILE: &str = "identity";
 const VERSION: u32 = 1;
@@ -35,13 +34,12 @@ struct Record {
 /// The ID of this server's data folder, and the IDs that it has recorded for its peers.
 pub(crate) struct Identity {
     folder: PathBuf,
-    me: usize,
     pub(crate) id: u64,
     pub(crate) is_extended: bool,
     pub(crate) has_joined: bool,
     record: Mutex<Record>,
-    /// What to tell the operator if this server has lost its data.
-    advice: String,
+    /// The file as this process found it.
+    found: Option<Vec<u8>>,
 }
 
 impl Identity {
@@ -51,14 +49,18 @@ impl Identity {
     /// implements Lab 6.
     pub(crate) fn open(
         folder: &Path,
-        me: usize,
         is_unused: bool,
         start: Start,
         can_extend: bool,
     ) -> Result<Identity> {
         let path = folder.join(FILE);
-        let saved = if is_unused { None } else { read(&path)? };
-        let id = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
+        let found = match fs::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            bytes => Some(bytes.with_context(|| path.display().to_string())?),
+        };
+        let saved = found.as_deref().filter(|_| !is_unused).map(parse).transpose();
+        let saved = saved.with_context(|| path.display().to_string())?;
+        let id = process::random()?;
         // By default, enable the Lab 6 extensions only for an unused folder. If a folder has data but no identity file,
         // it dates from before raftd supported Lab 6. The other servers' folders are then probably just as old.
         let extended = is_unused && can_extend && start != Start::Plain;
@@ -81,17 +83,12 @@ impl Identity {
         }
         Ok(Identity {
             folder: folder.to_owned(),
-            me,
             id: record.id,
             is_extended: record.extended,
             has_joined: record.joined,
             record: Mutex::new(record),
-            advice: String::new(),
+            found,
         })
-    }
-
-    pub(crate) fn with_advice(self, advice: String) -> Identity {
-        Identity { advice, ..self }
     }
 
     /// Returns the data folder ID that `server` had on first contact, or `None` if there has been no contact yet.
@@ -113,27 +110,24 @@ impl Identity {
         Ok(true)
     }
 
-    /// Reports that this server has lost its data, and exits the process. `witness` is the peer that remembers a
-    /// different data folder ID for this server.
-    pub(crate) fn stop_without_data(&self, witness: usize) -> ! {
-        let (me, folder) = (self.me, self.folder.display());
-        let advice = &self.advice;
-        log::exit_with_line(
-            2,
-            &format!(
-                "S{witness} reports that S{me} previously ran with different data than is in {folder}. {advice}"
-            ),
-        )
+    /// Returns `true` if no peer's ID is on record.
+    pub(crate) fn has_met_nobody(&self) -> bool {
+        self.record.lock().met.is_empty()
     }
-}
 
-fn read(path: &Path) -> Result<Option<Record>> {
-    let bytes = match fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        bytes => bytes.with_context(|| path.display().to_string())?,
-    };
-    let record = parse(&bytes).with_context(|| path.display().to_string())?;
-    Ok(Some(record))
+    /// Puts the file back as it was found, and then runs `finish` while nothing can change it. Tells `finish` whether
+    /// the folder is still the one that was opened; if an operator has replaced it, nothing is touched.
+    pub(crate) fn undo<T>(&self, finish: impl FnOnce(bool) -> T) -> T {
+        let (_record, path) = (self.record.lock(), self.folder.join(FILE));
+        let now = fs::read(&path).unwrap_or_default();
+        let is_ours = parse(&now).is_ok_and(|record| record.id == self.id);
+        match &self.found {
+            Some(found) if is_ours && *found != now => _ = write_bytes(&self.folder, found),
+            None if is_ours => _ = fs::remove_file(path),
+            _ => {}
+        }
+        finish(is_ours)
+    }
 }
 
 fn parse(bytes: &[u8]) -> Result<Record> {
@@ -148,9 +142,13 @@ fn parse(bytes: &[u8]) -> Result<Record> {
 }
 
 fn write(folder: &Path, record: &Record) -> io::Result<()> {
+    write_bytes(folder, &serde_json::to_vec(record)?)
+}
+
+fn write_bytes(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     let draft = folder.join("identity.new");
     let mut file = File::create(&draft)?;
-    file.write_all(&serde_json::to_vec(record)?)?;
+    file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(draft, folder.join(FILE))?;
     File::open(folder)?.sync_all()
@@ -167,7 +165,7 @@ mod tests {
     fn data_keeps_its_mode_and_the_first_id_of_each_server() {
         let scratch = tempfile::tempdir().unwrap();
         let folder = scratch.path();
-        let open = |start, can_extend| Identity::open(folder, 0, false, start, can_extend);
+        let open = |start, can_extend| Identity::open(folder, false, start, can_extend);
         assert!(!open(Start::AsBefore, true).unwrap().is_extended, "old data stays plain");
         assert!(open(Start::Join, true).is_err());
         assert!(open(Start::Extended, true).unwrap().is_extended);

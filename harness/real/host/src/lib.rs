@@ -15,7 +15,8 @@
 //! - `process` and `Host` are the parts of it that serve any service.
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
-//! - [`disk`] writes Raft's persistent state and snapshots to disk.
+//! - [`disk`] writes Raft's persistent state and snapshots to disk. `data` stops a server that has
+//!   lost some of it.
 //! - [`resp`] implements the Redis protocol for clients, and [`http`] serves the metrics.
 //! - [`extended`] supports Lab 6 solutions: reads that bypass the log, batches and membership
 //!   changes.
@@ -30,6 +31,7 @@ mod caller;
 mod clients;
 mod command;
 mod config;
+mod data;
 pub mod disk;
 mod executor;
 pub mod extended;
@@ -44,6 +46,7 @@ mod members;
 mod metrics;
 pub mod net;
 mod peers;
+mod positions;
 #[doc(hidden)]
 pub mod process;
 pub mod resp;

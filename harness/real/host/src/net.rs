@@ -2,15 +2,16 @@
 
 use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
+use crate::frame::invalid;
 use crate::log::Complaints;
-use crate::socket::GiveUp;
 pub use crate::socket::Socket;
-use crate::tls::Tls;
+use crate::socket::{GiveUp, SLICE};
+use crate::tls::{self, Tls};
 
 /// The maximum number of connections per listener. Each uses a thread.
 pub(crate) const MAX_CONNECTIONS: usize = 2048;
@@ -18,9 +19,8 @@ pub(crate) const MAX_CONNECTIONS: usize = 2048;
 /// The total time allowed for a handshake, which ends when the handler calls [`Socket::set_idle_limit`].
 const HANDSHAKE: Duration = Duration::from_secs(10);
 
-/// The timeout of the first attempt to connect, if the caller can cancel. Each retry increases the timeout by this
-/// amount.
-const ATTEMPT: Duration = Duration::from_millis(50);
+/// The round trips that a new connection needs: for TCP, for TLS and for the handshake.
+const ROUND_TRIPS: u32 = 3;
 
 /// The size in bytes of the read buffer for an incoming connection. Pipelined write commands that fit in one read are
 /// saved to disk together.
@@ -60,34 +60,71 @@ pub fn connect(
     tls: Option<(&Tls, &str)>,
     timeout: Duration,
 ) -> io::Result<Connection> {
-    connect_unless(address, tls, timeout, None)
+    let mut connection =
+        connect_by(address, timeout, Instant::now() + timeout, tls, timeout, None)?;
+    connection.get_mut().socket().take_deadline();
+    Ok(connection)
 }
 
-/// Like [`connect`], but stops waiting when `give_up` returns `true`.
-pub(crate) fn connect_unless(
+/// Like [`connect`], but waits up to `share` for TCP, and stops waiting when `give_up` returns `true`.
+///
+/// No wait outlasts `deadline`, until [`Socket::take_deadline`] is called. The time that a distant server's round trips
+/// take is added to it.
+pub(crate) fn connect_by(
     address: SocketAddr,
+    share: Duration,
+    deadline: Instant,
     tls: Option<(&Tls, &str)>,
     timeout: Duration,
     give_up: Option<&GiveUp>,
 ) -> io::Result<Connection> {
     let began = Instant::now();
-    // A connection attempt cannot be interrupted. To allow cancellation, make several short attempts with increasing
-    // timeouts, and check `give_up` between them.
-    let mut attempt = if give_up.is_some() { ATTEMPT.min(timeout) } else { timeout };
-    let goes_on = || began.elapsed() < timeout && give_up.is_some_and(|give_up| !give_up());
-    let tcp = loop {
-        match TcpStream::connect_timeout(&address, attempt) {
-            Err(error) if error.kind() == ErrorKind::TimedOut && goes_on() => attempt += ATTEMPT,
-            result => break result?,
-        }
-    };
+    let tcp = open(address, share, give_up)?;
     let mut socket = Socket::new(tcp, timeout, None)?;
     socket.set_patience(timeout, give_up)?;
+    socket.set_deadline(deadline + ROUND_TRIPS * began.elapsed());
     Ok(BufReader::new(match tls {
-        Some((tls, name)) => tls.connect(socket, name)?,
+        Some((tls, name)) => tls.connect(socket, name).map_err(tls::explain)?,
         None => Box::new(socket),
     }))
 }
+
+fn open(address: SocketAddr, limit: Duration, give_up: Option<&GiveUp>) -> io::Result<TcpStream> {
+    let connect = move || TcpStream::connect_timeout(&address, limit.max(SLICE));
+    let Some(give_up) = give_up else { return connect() };
+    // The attempt cannot be interrupted, so it is left to another thread.
+    let (done, result) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || done.send(connect()))?;
+    loop {
+        match result.recv_timeout(SLICE) {
+            Ok(tcp) => return tcp,
+            Err(_) if give_up() => return Err(ErrorKind::TimedOut.into()),
+            Err(_) => {}
+        }
+    }
+}
+
+/// The cause of an error that no retry can cure: the two sides have different settings or certificates.
+#[derive(Debug)]
+pub(crate) struct Mismatch(String);
+
+impl Mismatch {
+    pub(crate) fn error(cause: impl Into<String>) -> io::Error {
+        invalid(Mismatch(cause.into()))
+    }
+
+    pub(crate) fn is_cause_of(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<Mismatch>)
+    }
+}
+
+impl std::fmt::Display for Mismatch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Mismatch {}
 
 /// Wraps an incoming connection. Reads fail once `limit` has passed, unless the handler has ended the handshake by
 /// calling `Socket::set_idle_limit`.
@@ -137,10 +174,8 @@ pub(crate) fn listen_or_refuse(
     refusal: &'static [u8],
     serve: impl Fn(&mut Connection) -> io::Result<()> + Send + Sync + 'static,
 ) -> Result<SocketAddr> {
-    ensure_protected(address, tls.as_ref())?;
     let refusal = if tls.is_some() { b"" } else { refusal };
-    let listener =
-        TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))?;
+    let listener = bind(address, tls.as_ref())?;
     let address = listener.local_addr()?;
     let handle = Arc::new(move |socket| serve(&mut accept(socket, tls.as_ref(), HANDSHAKE)?));
     let complaints = Arc::new(Complaints::default());
@@ -154,7 +189,7 @@ pub(crate) fn listen_or_refuse(
             Ok((socket, from)) => {
                 let (handle, complaints) = (Arc::clone(&handle), Arc::clone(&complaints));
                 spawn(Box::new(move || {
-                    if let Err(error) = handle(socket)
+                    if let Err(error) = handle(socket).map_err(tls::explain)
                         && error.kind() == ErrorKind::InvalidData
                     {
                         complaints.log(format!("refuses {}: {error}", from.ip()));
@@ -167,13 +202,18 @@ pub(crate) fn listen_or_refuse(
             }
         }
     };
-    let (started, has_started) = std::sync::mpsc::channel();
+    let (started, has_started) = mpsc::channel();
     spawn(Box::new(move || {
         let _ = started.send(());
         accept();
     }));
     has_started.recv().with_context(|| format!("cannot start a thread to listen on {address}"))?;
     Ok(address)
+}
+
+pub(crate) fn bind(address: SocketAddr, tls: Option<&Tls>) -> Result<TcpListener> {
+    ensure_protected(address, tls)?;
+    TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"))
 }
 
 /// Spawns `job` as a labrt task, so that it can call lab code. In a real server, such a task is not simulated.

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use raftapi::ServerId;
 use raftext::Configuration;
 
-use crate::identity::Identity;
+use crate::data::Data;
 use crate::socket::GiveUp;
 use crate::wire::{Member, Peer};
 use crate::{Address, caller};
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 pub(crate) struct Peers {
     pub(crate) member: Member,
-    identity: Arc<Identity>,
+    data: Arc<Data>,
     timeout: Duration,
     /// The other servers, indexed by server number.
     others: Vec<Mutex<Other>>,
@@ -68,14 +68,14 @@ impl Peers {
     /// addresses; the rest have no address yet.
     pub(crate) fn new(
         member: Member,
-        identity: Arc<Identity>,
+        data: Arc<Data>,
         timeout: Duration,
         addresses: &[Address],
         count: usize,
     ) -> Arc<Peers> {
         let peers = Peers {
             member,
-            identity,
+            data,
             timeout,
             others: (0..count).map(|_| Mutex::default()).collect(),
             local: OnceLock::new(),
@@ -112,7 +112,7 @@ impl Peers {
     fn set_address(&self, server: usize, address: &Address) {
         if self.address(server).as_ref() != Some(address) {
             let peer = Peer::new(self.member.clone(), server, address.clone(), self.timeout);
-            let peer = peer.with_identity(Arc::clone(&self.identity));
+            let peer = peer.with_data(Arc::clone(&self.data));
             self.others[server].lock().peer = Some(Arc::new(peer));
         }
     }
@@ -123,7 +123,7 @@ impl Peers {
 
     /// Returns `true` if this server has ever completed a handshake with `server`.
     pub(crate) fn has_met(&self, server: usize) -> bool {
-        self.identity.of(server).is_some()
+        self.data.identity.of(server).is_some()
     }
 
     /// Performs a handshake with `server`. Retries if the connection is refused, because `server` may be starting up.
@@ -133,7 +133,7 @@ impl Peers {
     pub(crate) fn greet(&self, server: usize, address: Address) -> io::Result<()> {
         let (began, patience) = (Instant::now(), self.timeout / 2);
         let peer = Peer::new(self.member.clone(), server, address, patience);
-        let peer = peer.with_identity(Arc::clone(&self.identity));
+        let peer = peer.with_data(Arc::clone(&self.data));
         loop {
             match peer.connect(None) {
                 Err(error)
@@ -145,6 +145,12 @@ impl Peers {
                 result => return result.map(drop),
             }
         }
+    }
+
+    /// Makes one attempt at a handshake with `server`.
+    pub(crate) fn greet_once(&self, server: usize) -> io::Result<()> {
+        let peer = self.others.get(server).and_then(|other| other.lock().peer.clone());
+        peer.ok_or(ErrorKind::NotConnected)?.connect(None).map(drop)
     }
 
     /// Records an incoming call from `server`.
@@ -164,6 +170,11 @@ impl Peers {
         let caller = callers.next().filter(|_| callers.next().is_none())?;
         let since = self.others[caller].lock().calling_since?;
         (since.elapsed() > 2 * SILENCE).then_some(ServerId(caller))
+    }
+
+    /// Returns `true` if this server leads, or seems to follow.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.leads.load(Relaxed) || self.steady_caller().is_some()
     }
 
     /// Returns `false` if Raft's most recent call to `server` failed.
@@ -210,7 +221,7 @@ impl Peers {
     ///
     /// Always returns `false` if Lab 6's extensions are enabled, because they make such a leader step down.
     fn leads_alone(&self) -> bool {
-        if self.identity.is_extended || !self.leads.load(Relaxed) {
+        if self.data.identity.is_extended || !self.leads.load(Relaxed) {
             return false;
         }
         let reachable = (0..self.others.len()).filter(|server| self.is_reachable(*server));

@@ -25,10 +25,14 @@ pub fn on_real_engine<T: Send + 'static>(
     main: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     // Clerk IDs are derived from this seed, so it must be different in every process.
-    let seed = getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))?;
+    let seed = random()?;
     let engine =
         sim::Config { engine: Engine::Real, stack_size: 1 << 20, ..sim::Config::with_seed(seed) };
     sim::run(engine, main).result.map_err(|failure| anyhow!("{failure}"))?
+}
+
+pub(crate) fn random() -> Result<u64> {
+    getrandom::u64().map_err(|error| anyhow!("cannot get random numbers: {error}"))
 }
 
 /// Makes this process a server, and runs `main` on the server's node. `program` labels the host's log lines.

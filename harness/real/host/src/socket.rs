@@ -13,7 +13,7 @@ use crate::frame::invalid;
 use crate::tcp;
 
 /// How often a blocked socket wakes up to check for cancellation or to read ahead.
-const SLICE: Duration = Duration::from_millis(10);
+pub(crate) const SLICE: Duration = Duration::from_millis(10);
 
 /// The limit on the total bytes buffered, across all sockets, for clients that send without reading their replies.
 const MAX_BACKLOG: usize = 1 << 30;
@@ -40,6 +40,8 @@ pub struct Socket {
     is_calling: bool,
     give_up: Option<GiveUp>,
     backlog: Option<Arc<Backlog>>,
+    /// Set once a write has timed out. TLS ignores that error and tries again, which must not start another wait.
+    is_stalled: bool,
 }
 
 /// Moves the deadline to `period` from now whenever `received` reaches `bytes`.
@@ -84,6 +86,7 @@ impl Socket {
             is_calling: false,
             give_up: None,
             backlog: None,
+            is_stalled: false,
         };
         socket.set_timeouts()?;
         Ok(socket)
@@ -115,6 +118,16 @@ impl Socket {
         let is_unchanged = self.limit == Some(limit) && self.is_calling;
         (self.is_calling, self.give_up) = (true, give_up.cloned());
         if is_unchanged { Ok(()) } else { self.set_idle_limit(Some(limit)) }
+    }
+
+    /// Ends every wait of a calling socket at this time.
+    pub(crate) fn set_deadline(&mut self, deadline: Instant) {
+        self.deadline = Some(deadline);
+    }
+
+    /// Removes the deadline, and returns the time that was left.
+    pub(crate) fn take_deadline(&mut self) -> Option<Duration> {
+        Some(self.deadline.take()?.saturating_duration_since(Instant::now()))
     }
 
     /// Makes the socket keep reading while a write is blocked. Without this, a client that sends a long pipeline before
@@ -168,20 +181,24 @@ impl Socket {
             wait.note(tcp::unacknowledged(&self.tcp));
         }
         self.limit.is_none_or(|limit| wait.since.elapsed() < limit)
+            && self.deadline.is_none_or(|deadline| !self.is_calling || Instant::now() < deadline)
             && !self.give_up.as_ref().is_some_and(|give_up| give_up())
     }
 
-    fn write_with(&self, write: impl Fn(&TcpStream) -> io::Result<usize>) -> io::Result<usize> {
+    fn write_with(&mut self, write: impl Fn(&TcpStream) -> io::Result<usize>) -> io::Result<usize> {
         let mut wait = Wait::begin();
-        loop {
+        while !self.is_stalled {
             let result = write(&self.tcp);
             if !self.is_write_sliced() || !self.goes_on(&result, &mut wait) {
+                self.is_stalled =
+                    result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
                 return result;
             }
             if let Some(backlog) = &self.backlog {
                 backlog.fill(usize::MAX)?;
             }
         }
+        Err(ErrorKind::WouldBlock.into())
     }
 }
 
@@ -190,6 +207,9 @@ impl Read for Socket {
         if let Some(count @ 1..) = self.backlog.as_ref().map(|backlog| backlog.take(buffer)) {
             return Ok(count);
         }
+        if self.is_stalled {
+            return Err(ErrorKind::WouldBlock.into());
+        }
         let mut wait = Wait::begin();
         loop {
             if let Some(deadline) = self.deadline {
@@ -197,7 +217,9 @@ impl Read for Socket {
                 if left.is_zero() {
                     return Err(ErrorKind::TimedOut.into());
                 }
-                self.tcp.set_read_timeout(Some(left))?;
+                if !self.is_calling {
+                    self.tcp.set_read_timeout(Some(left))?;
+                }
             }
             let result = (&*self.tcp).read(buffer);
             if let (Ok(count), Some(renewal)) = (&result, &mut self.renewal) {

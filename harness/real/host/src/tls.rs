@@ -9,14 +9,14 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::client::verify_server_name;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{
     ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
 };
 
 use crate::frame::invalid;
-use crate::net::{Socket, Stream};
+use crate::net::{Mismatch, Socket, Stream};
 
 /// A DNS name that appears in every server's certificate, so that a client can use it to verify any server.
 pub const ANY_SERVER: &str = "server.raftd";
@@ -69,21 +69,19 @@ pub struct Tls {
 impl Tls {
     /// Reads the files that [`make_certs`] has written for `owner`, such as `S0` or `client`.
     pub fn load(folder: &Path, owner: &str) -> Result<Tls> {
-        let read = |name: &str| {
-            let path = folder.join(name);
-            fs::read(&path).with_context(|| path.display().to_string())
-        };
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(&read("ca.pem")?)?)?;
-        let chain = vec![CertificateDer::from_pem_slice(&read(&format!("{owner}.pem"))?)?];
-        let key = PrivateKeyDer::from_pem_slice(&read(&format!("{owner}.key"))?)?;
+        roots.add(read_pem(&folder.join("ca.pem"), "certificate")?)?;
+        let chain: Vec<CertificateDer<'_>> =
+            vec![read_pem(&folder.join(format!("{owner}.pem")), "certificate")?];
+        let key: PrivateKeyDer<'_> = read_pem(&folder.join(format!("{owner}.key")), "private key")?;
         #[expect(deprecated, reason = "ring has no post-quantum algorithms, but builds quickly")]
         let ring = || Arc::new(rustls::crypto::ring::default_provider());
         let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone().into(), ring());
         let server = ServerConfig::builder_with_provider(ring())
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(verifier.build()?)
-            .with_single_cert(chain.clone(), key.clone_key())?;
+            .with_single_cert(chain.clone(), key.clone_key())
+            .with_context(|| format!("{owner}.key does not fit {owner}.pem"))?;
         let client = ClientConfig::builder_with_provider(ring())
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
@@ -100,9 +98,52 @@ impl Tls {
 
     pub(crate) fn accept(&self, mut socket: Socket) -> io::Result<Box<dyn Stream>> {
         let mut session = ServerConnection::new(Arc::clone(&self.server)).map_err(invalid)?;
-        session.complete_io(&mut socket)?;
+        if let Err(error) = session.complete_io(&mut socket) {
+            if error.kind() == io::ErrorKind::InvalidData {
+                let _ = socket.linger(); // so that the caller gets the alert
+            }
+            return Err(error);
+        }
         Ok(Box::new(StreamOwned::new(session, socket)))
     }
+}
+
+fn read_pem<T: PemObject>(path: &Path, what: &str) -> Result<T> {
+    let bytes = fs::read(path).with_context(|| path.display().to_string())?;
+    T::from_pem_slice(&bytes)
+        .with_context(|| format!("{} has no {what} in PEM format", path.display()))
+}
+
+/// Returns `true` if these bytes begin like a TLS greeting or alert. As a frame, they would exceed any handshake.
+pub(crate) fn is_record(bytes: &[u8]) -> bool {
+    matches!(bytes, [21 | 22, 3, 1..=4, ..])
+}
+
+/// Replaces the error of a TLS handshake with its cause.
+pub(crate) fn explain(error: io::Error) -> io::Error {
+    use rustls::AlertDescription::{
+        BadCertificate, CertificateRequired, CertificateUnknown, DecryptError, UnknownCA,
+    };
+    use rustls::CertificateError::NotValidForNameContext;
+    use rustls::Error::{AlertReceived, InvalidCertificate, InvalidMessage};
+
+    let Some(tls) = error.get_ref().and_then(|error| error.downcast_ref()) else { return error };
+    let cause = match tls {
+        InvalidCertificate(NotValidForNameContext { .. }) => {
+            "the other side has the certificate of a different server"
+        }
+        InvalidCertificate(_) => {
+            "`ca.pem` does not vouch for the other side's certificate; both need `certs` from one set"
+        }
+        AlertReceived(
+            BadCertificate | CertificateRequired | CertificateUnknown | DecryptError | UnknownCA,
+        ) => "the other side rejects this one's certificate; both need `certs` from one set",
+        InvalidMessage(rustls::InvalidMessage::InvalidContentType) => {
+            "the other side does not use TLS; both need `certs`, or neither"
+        }
+        _ => return error,
+    };
+    Mismatch::error(format!("{cause} ({tls})"))
 }
 
 impl Stream for StreamOwned<ClientConnection, Socket> {

@@ -10,11 +10,14 @@
 //! Every frame has a number. The first two frames are the handshake, and their number is the protocol version. In later
 //! frames, the number is `n` for the connection's n-th call.
 //!
+//! Frames between servers also carry the position of the sender's disk; see `link`.
+//!
 //! Each connection carries one call at a time, so concurrent calls use separate connections. As a result, the calling
 //! task reads its own reply, the handler runs in the connection's task, and a snapshot does not hold up heartbeats.
 
 mod gate;
 mod hello;
+mod link;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -28,9 +31,11 @@ use parking_lot::Mutex;
 
 #[doc(hidden)]
 pub use self::gate::Gate;
+use self::gate::Standing;
+use self::link::Link;
 use crate::Address;
-use crate::frame::{self, invalid};
-use crate::identity::Identity;
+use crate::data::Data;
+use crate::frame::invalid;
 use crate::log::{self, Complaints};
 use crate::net::Connection;
 use crate::socket::GiveUp;
@@ -76,12 +81,12 @@ impl Member {
         self.answer_as(None, None, connection, &service.clone().into(), |_| ())
     }
 
-    /// Like [`answer`](Self::answer), but if `identity` is given, the handshake also checks that neither server has
+    /// Like [`answer`](Self::answer), but if `data` is given, the handshake also checks that neither server has
     /// lost its data. Calls `hear` with the caller's server number before handling each request. Passes a client on to
     /// `gate`.
     pub(crate) fn answer_as(
         &self,
-        identity: Option<&Identity>,
+        data: Option<&Arc<Data>>,
         gate: Option<&Gate>,
         connection: &mut Connection,
         service: &OnceLock<Service>,
@@ -91,17 +96,17 @@ impl Member {
         if let (hello::CLIENT, Some(gate)) = (hello.0, gate) {
             return gate.answer(self, &hello.1, connection, service);
         }
-        let caller = hello::welcome(self, identity, hello, connection)?;
+        let (caller, link) = hello::welcome(self, data, hello, connection)?;
         connection.get_mut().socket().set_idle_limit(Some(IDLE))?;
         loop {
             let mut body = Vec::new();
-            let number = frame::read(connection, self.max_message, &mut body)?;
+            let number = link.read(connection, self.max_message, &mut body)?;
             hear(caller);
             let (method, request) = split(&body)?;
             let Some(service) = service.get() else { return Ok(()) };
             let reply = dispatch(service, method, request).map_err(invalid)?;
             drop(body);
-            frame::send(connection.get_mut(), number, &[&reply])?;
+            link.send(connection, number, &[&reply])?;
         }
     }
 }
@@ -127,20 +132,30 @@ struct LastWait {
     turn: Mutex<()>,
 }
 
+/// A connection after its handshake.
+pub(crate) struct Pooled {
+    connection: Connection,
+    link: Link,
+    calls: u64,
+    last_used: Instant,
+}
+
 /// A pool of connections to another server.
 pub struct Peer {
     member: Member,
     to: usize,
     address: Address,
-    identity: Option<Arc<Identity>>,
+    data: Option<Arc<Data>>,
     timeout: Duration,
     last_waits: Mutex<BTreeMap<CallClass, Arc<LastWait>>>,
-    /// The idle connections, most recently used last. Each is stored with the frame number and time of its last call.
-    idle: Mutex<Vec<(Connection, u64, Instant)>>,
+    /// The idle connections, most recently used last.
+    idle: Mutex<Vec<Pooled>>,
     /// The time of the last failed connection attempt, and how long to back off after it.
     back_off: Mutex<Option<(Instant, Duration)>>,
     /// Whether the caller is a client, and not a server.
     is_client: bool,
+    /// How the last handshake ended, if there was one.
+    standing: Mutex<Option<Standing>>,
     complaints: Complaints,
     /// Whether the log says that the server has stopped answering.
     has_complained: AtomicBool,
@@ -149,7 +164,8 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Creates a pool for calls from `member` to server `to`. A call fails if that server is silent for `timeout`.
+    /// Creates a pool for calls from `member` to server `to`. A call fails after `timeout`, which includes connecting
+    /// but starts over while the request or the reply is being transferred.
     /// If the server still completes handshakes, each retry waits twice as long.
     pub fn new(member: Member, to: usize, address: impl Into<Address>, timeout: Duration) -> Peer {
         let (last_waits, idle, back_off, complaints) = Default::default();
@@ -158,12 +174,13 @@ impl Peer {
             member,
             to,
             address,
-            identity: None,
+            data: None,
             timeout,
             last_waits,
             idle,
             back_off,
             is_client: false,
+            standing: Mutex::default(),
             complaints,
             has_complained: AtomicBool::new(false),
             replies: AtomicU64::new(0),
@@ -171,35 +188,45 @@ impl Peer {
         }
     }
 
-    pub(crate) fn with_identity(self, identity: Arc<Identity>) -> Peer {
-        Peer { identity: Some(identity), ..self }
+    pub(crate) fn with_data(self, data: Arc<Data>) -> Peer {
+        Peer { data: Some(data), ..self }
     }
 
     pub(crate) fn address(&self) -> &Address {
         &self.address
     }
 
-    pub(crate) fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Connection> {
+    /// Opens a connection. This takes up to `timeout`, plus the round trips that it needs.
+    pub(crate) fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Pooled> {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
-        let connect = || self.address.connect_unless(tls, self.timeout, give_up);
-        if self.is_client {
-            return hello::greet_as_client(&self.member, self.to, connect()?);
-        }
-        hello::greet(&self.member, self.identity.as_deref(), self.to, connect)
+        let deadline = Instant::now() + self.timeout;
+        let connect = || self.address.connect_by(deadline, tls, self.timeout, give_up);
+        let greeted = if self.is_client {
+            let greeted =
+                connect().and_then(|to| hello::greet_as_client(&self.member, self.to, to));
+            greeted.map(|connection| (connection, Link::default()))
+        } else {
+            hello::greet(&self.member, self.data.as_ref(), self.to, connect)
+        };
+        let greeted = greeted.map_err(tls::explain);
+        *self.standing.lock() = Some(Standing::after(greeted.as_ref().err()));
+        let (connection, link) = greeted?;
+        Ok(Pooled { connection, link, calls: 0, last_used: Instant::now() })
     }
 
-    /// Takes an idle connection from the pool, or opens a new one. Also returns the frame number of the connection's
-    /// last call, or 0 for a new connection.
-    fn take(&self, give_up: Option<&GiveUp>) -> io::Result<(Connection, u64)> {
+    /// Takes an idle connection from the pool, or opens a new one.
+    fn take(&self, give_up: Option<&GiveUp>) -> io::Result<Pooled> {
         let mut idle = self.idle.lock();
-        let expired = idle.iter().take_while(|(_, _, used)| used.elapsed() > IDLE / 2).count();
+        let expired = idle.iter().take_while(|idle| idle.last_used.elapsed() > IDLE / 2).count();
         idle.drain(..expired);
-        while let Some((mut connection, number, used)) = idle.pop() {
+        while let Some(mut pooled) = idle.pop() {
             // Check that the connection is still open, since the server may have restarted. Losing a vote request to a
             // stale connection would cost a whole election timeout.
-            if used.elapsed() < FRESH || connection.get_mut().socket().is_quiet()? {
-                return Ok((connection, number));
+            if pooled.last_used.elapsed() < FRESH
+                || pooled.connection.get_mut().socket().is_quiet()?
+            {
+                return Ok(pooled);
             }
         }
         drop(idle);
@@ -210,7 +237,7 @@ impl Peer {
         let connection = self.connect(give_up);
         let pause = back_off.map_or(BACK_OFF_MIN, |(_, pause)| BACK_OFF_MAX.min(2 * pause));
         *self.back_off.lock() = connection.is_err().then(|| (Instant::now(), pause));
-        Ok((connection?, 0))
+        connection
     }
 
     fn exchange(
@@ -224,7 +251,9 @@ impl Peer {
             let advice = "raise `max_message` on all servers";
             return Err(invalid(format!("{method} exceeds the limit of {limit} bytes: {advice}")));
         }
-        let (mut connection, last) = self.take(give_up)?;
+        let Pooled { mut connection, link, calls, .. } = self.take(give_up)?;
+        let time_left = connection.get_mut().socket().take_deadline();
+        let connecting = time_left.map_or(Duration::ZERO, |left| self.timeout.saturating_sub(left));
         // The line quotes the method, so it is true even of a call that only has a similar name.
         if !self.is_client && (method.contains("Snap") || method.contains("snap")) {
             self.snapshots.log(format!("sends {method} to S{} ({} bytes)", self.to, request.len()));
@@ -235,14 +264,14 @@ impl Peer {
         let is_patient = turn.is_some() || give_up.is_some();
         let usual = self.timeout + Duration::from_secs((size / BYTES_PER_SECOND) as u64);
         let timeout = if is_patient { usual.max(2 * *last_wait.length.lock()) } else { usual };
-        connection.get_mut().socket().set_patience(timeout, give_up)?;
-        let (number, mut reply) = (last + 1, Vec::new());
+        connection.get_mut().socket().set_patience(timeout.saturating_sub(connecting), give_up)?;
+        let (number, mut reply) = (calls + 1, Vec::new());
         let began = Instant::now();
-        let answered =
-            frame::send(connection.get_mut(), number, &[method.as_bytes(), &[0], request])
-                .and_then(|()| frame::read(&mut connection, limit, &mut reply));
+        let answered = link
+            .send(&mut connection, number, &[method.as_bytes(), &[0], request])
+            .and_then(|()| link.read(&mut connection, limit, &mut reply));
         if is_patient {
-            *last_wait.length.lock() = began.elapsed().min(timeout); // this process may have been paused
+            *last_wait.length.lock() = (connecting + began.elapsed()).min(timeout); // this process may have been paused
         }
         if answered.is_err() {
             // The rest of this request would compete with its retry.
@@ -269,7 +298,12 @@ impl Peer {
             log::warn(&format!("calls S{} at {}: it answers again", self.to, self.address));
             self.complaints.allow_repeats();
         }
-        self.idle.lock().push((connection, number, Instant::now()));
+        self.idle.lock().push(Pooled {
+            connection,
+            link,
+            calls: number,
+            last_used: Instant::now(),
+        });
         Ok(reply)
     }
 

@@ -15,6 +15,8 @@ const DRAFT: &str = "state.new";
 /// The name of an empty file that marks the folder as used, so that a lost state file can be detected.
 pub(super) const USED: &str = "used";
 
+const LOCK: &str = "lock";
+
 pub(super) trait Files {
     type File;
 
@@ -30,6 +32,8 @@ pub(super) trait Files {
     /// Renames a draft so that it replaces the current state file.
     fn rename(&self, draft: usize) -> io::Result<()>;
     fn remove(&self, draft: usize) -> io::Result<()>;
+    /// Removes the drafts that a crash has left, since each takes about as much space as the state file.
+    fn remove_drafts(&self) -> io::Result<()>;
     fn sync_folder(&self) -> io::Result<()>;
     /// Closes a file that has been unlinked.
     fn close(&self, file: Self::File);
@@ -41,28 +45,42 @@ pub(super) struct Folder {
     _lock: File,
 }
 
+/// What was missing from a data folder before this process opened it.
+pub(crate) struct Missing {
+    files: Vec<PathBuf>,
+    /// Innermost first.
+    folders: Vec<PathBuf>,
+}
+
+impl Missing {
+    /// Removes these files, and these folders if that leaves them empty.
+    pub(crate) fn remove(&self) {
+        self.files.iter().for_each(|file| _ = fs::remove_file(file));
+        self.folders.iter().for_each(|folder| _ = fs::remove_dir(folder));
+    }
+}
+
 impl Folder {
-    pub(super) fn lock(path: &Path) -> Result<Folder> {
+    pub(super) fn lock(path: &Path) -> Result<(Folder, Missing)> {
         let path = std::path::absolute(path)?;
-        let missing = path.ancestors().take_while(|folder| !folder.exists()).count();
+        let folders = path.ancestors().take_while(|folder| !folder.exists());
+        let folders: Vec<PathBuf> = folders.map(Path::to_owned).collect();
         fs::create_dir_all(&path)?;
-        for parent in path.ancestors().skip(1).take(missing) {
+        for parent in folders.iter().filter_map(|folder| folder.parent()) {
             File::open(parent)?.sync_all()?;
         }
-        let lock = File::create(path.join("lock"))?;
+        let has_lock = path.join(LOCK).exists();
+        let lock = File::options().append(true).create(true).open(path.join(LOCK))?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => bail!("another process is using it"),
             Err(TryLockError::Error(error)) => return Err(error.into()),
         }
-        // Remove any drafts left by a crash, since each takes about as much space as the state file.
-        for entry in fs::read_dir(&path)? {
-            let entry = entry?;
-            if entry.file_name().to_string_lossy().starts_with(DRAFT) {
-                let _ = fs::remove_file(entry.path());
-            }
-        }
-        Ok(Folder { path, _lock: lock })
+        let is_missing =
+            |name: &&str| if *name == LOCK { !has_lock } else { !path.join(name).exists() };
+        let files = [USED, CURRENT, LOCK].into_iter().filter(is_missing);
+        let files = files.map(|name| path.join(name)).collect();
+        Ok((Folder { path, _lock: lock }, Missing { files, folders }))
     }
 
     /// Returns `true` if no server has saved anything here.
@@ -109,6 +127,16 @@ impl Files for Folder {
 
     fn remove(&self, draft: usize) -> io::Result<()> {
         fs::remove_file(self.draft(draft))
+    }
+
+    fn remove_drafts(&self) -> io::Result<()> {
+        for entry in fs::read_dir(&self.path)? {
+            let entry = entry?;
+            if entry.file_name().to_string_lossy().starts_with(DRAFT) {
+                let _ = fs::remove_file(entry.path());
+            }
+        }
+        Ok(())
     }
 
     fn sync_folder(&self) -> io::Result<()> {

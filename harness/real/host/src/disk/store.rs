@@ -1,6 +1,7 @@
 //! Manages a server's state file: recovers its contents at startup, and makes each save durable.
 
 use std::io::{self, ErrorKind};
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Weak};
 
 use anyhow::{Result, bail, ensure};
@@ -42,6 +43,8 @@ pub(super) struct Store<F: Files> {
     pub(super) files: F,
     owner: String,
     current: Mutex<Current<F::File>>,
+    /// A generation that no crash can take back.
+    pub(super) durable: Arc<AtomicU64>,
     /// The state of each draft (a new state file in preparation), indexed by draft number. This lock is never held
     /// while writing a file, so that a save does not have to wait for a snapshot to be written.
     drafts: Mutex<Vec<Slot<F::File>>>,
@@ -60,6 +63,14 @@ struct Current<File> {
     end: usize,
     /// The size of the file, including the preallocated zeros.
     size: usize,
+    /// The frames beyond the mark, until [`Store::recover`] has written them again.
+    unmarked: Vec<u8>,
+}
+
+impl<File> Current<File> {
+    fn is_bloated(&self) -> bool {
+        self.end > 2 * (self.state_size + self.snapshot.len()) + 16 * GROWTH
+    }
 }
 
 /// A new state file that has been written up to the end of its snapshot.
@@ -84,11 +95,12 @@ struct Contents {
     state: Vec<u8>,
     snapshot: Vec<u8>,
     end: usize,
+    unmarked: Vec<u8>,
 }
 
 impl<F: Files> Store<F> {
-    /// Opens the store, and returns it with the recovered Raft state and snapshot. Pass the state and the snapshot to
-    /// [`Store::remember`] before the first write.
+    /// Opens the store, and returns it with its Raft state and snapshot. An existing file is only read. Call
+    /// [`Store::remember`] and [`Store::recover`] before the first write.
     pub(super) fn open(files: F, owner: &str) -> Result<(Store<F>, Vec<u8>, Vec<u8>)> {
         let opened = match files.open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -100,17 +112,10 @@ impl<F: Files> Store<F> {
             opened => opened?,
         };
         let (file, contents) = match opened {
-            Some((file, bytes)) => (Some(file), recover(&bytes, owner)?),
+            Some((file, bytes)) => (Some(file), read(&bytes, owner)?),
             None => (None, Contents::default()),
         };
-        let Contents { generation, state, snapshot, end } = contents;
-        if let Some(file) = &file {
-            // The recovered data may not be durable yet, and may be followed by a torn frame, so truncate and sync.
-            files.truncate(file, end)?;
-            files.sync(file)?;
-            files.sync_folder()?;
-            files.write(file, FORMAT.len(), &frame::encode(end as u64, &[])?)?;
-        }
+        let Contents { generation, state, snapshot, end, unmarked } = contents;
         let is_new = file.is_none();
         let current = Mutex::new(Current {
             file,
@@ -120,13 +125,34 @@ impl<F: Files> Store<F> {
             snapshot: Arc::default(),
             end,
             size: end,
+            unmarked,
         });
-        let store = Store { files, owner: owner.to_owned(), current, drafts: Mutex::default() };
+        let (durable, drafts) = Default::default();
+        let store = Store { files, owner: owner.to_owned(), current, durable, drafts };
         if is_new {
             tracing::info!(target: TOPIC, "starts without data");
             store.rewrite(&mut store.current.lock(), &[])?;
         }
         Ok((store, state, snapshot))
+    }
+
+    /// Makes what [`Store::open`] has read durable, and drops whatever a crash has left after it.
+    pub(super) fn recover(&self) -> io::Result<()> {
+        self.files.remove_drafts()?;
+        let mut current = self.current.lock();
+        let unmarked = std::mem::take(&mut current.unmarked);
+        let file = current.file.as_ref().expect("an open store has a file");
+        self.files.truncate(file, current.end)?;
+        // After a failed sync, these bytes may be only in the page cache, where they count as clean. Another sync would
+        // skip them.
+        self.files.write(file, current.end - unmarked.len(), &unmarked)?;
+        self.files.sync_folder()?;
+        self.sync_and_mark(&current)
+    }
+
+    /// Returns the number of saves so far, the last of which may not be durable.
+    pub(super) fn generation(&self) -> u64 {
+        self.current.lock().generation
     }
 
     /// Stores the Raft state and snapshot that [`Store::open`] returned. They are passed as `Arc`s so that the store
@@ -177,11 +203,21 @@ impl<F: Files> Store<F> {
         if old.as_ref() == Some(state) {
             return Ok(());
         }
-        if current.end > 2 * (state.len() + current.snapshot.len()) + 16 * GROWTH {
+        if current.is_bloated() {
             return self.rewrite(&mut current, state);
         }
         let old = old.unwrap_or_default();
         self.append(&mut current, &change::between(&old, state))
+    }
+
+    /// Saves the same state again, as a new generation.
+    pub(super) fn advance(&self) -> io::Result<()> {
+        let mut current = self.current.lock();
+        if let Some(state) = current.state.clone().filter(|_| current.is_bloated()) {
+            return self.rewrite(&mut current, &state);
+        }
+        let change = change::encode(&[], 0..current.state_size, &[]);
+        self.append(&mut current, &change)
     }
 
     fn append(&self, current: &mut Current<F::File>, change: &[u8]) -> io::Result<()> {
@@ -195,8 +231,15 @@ impl<F: Files> Store<F> {
         }
         let file = current.file.as_ref().expect("an open store has a file");
         self.files.write(file, at, &frame)?;
+        self.sync_and_mark(current)
+    }
+
+    fn sync_and_mark(&self, current: &Current<F::File>) -> io::Result<()> {
+        let file = current.file.as_ref().expect("an open store has a file");
         self.files.sync(file)?;
-        self.files.write(file, FORMAT.len(), &frame::encode(current.end as u64, &[])?)
+        self.files.write(file, FORMAT.len(), &frame::encode(current.end as u64, &[])?)?;
+        self.durable.store(current.generation, SeqCst);
+        Ok(())
     }
 
     /// Replaces the state file with a new file that contains the current snapshot and `state`.
@@ -213,6 +256,7 @@ impl<F: Files> Store<F> {
         self.files.sync(&file)?;
         self.files.rename(number)?;
         self.files.sync_folder()?;
+        self.durable.store(current.generation, SeqCst);
         self.drafts.lock()[number] = Slot::Free;
         if let Some(old) = current.file.replace(file) {
             self.files.close(old);
@@ -288,7 +332,7 @@ pub(super) fn mark(file: &[u8]) -> Option<u64> {
     frame::read(&mut file.get(FORMAT.len()..)?, 0, &mut Vec::new()).ok()
 }
 
-fn recover(file: &[u8], owner: &str) -> Result<Contents> {
+fn read(file: &[u8], owner: &str) -> Result<Contents> {
     if !file.starts_with(FORMAT) {
         let found = file[..file.len().min(FORMAT.len())].escape_ascii();
         bail!(Damaged(format!(
@@ -324,6 +368,8 @@ fn recover(file: &[u8], owner: &str) -> Result<Contents> {
                 if mark(file).is_none() || file[at..].iter().any(|byte| *byte != 0) {
                     tracing::warn!(target: TOPIC, "a save was interrupted; drops all from byte {at}");
                 }
+                let marked = mark(file).and_then(|mark| usize::try_from(mark).ok());
+                contents.unmarked = file[marked.unwrap_or(START)..at].to_vec();
                 return Ok(contents);
             }
         }

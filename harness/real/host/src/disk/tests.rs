@@ -47,7 +47,7 @@ impl ModelFile {
     }
 
     fn after_cut(&self) -> Vec<u8> {
-        self.synced[..self.cut.unwrap_or(self.synced.len())].to_vec()
+        self.synced.iter().copied().take(self.cut.unwrap_or(usize::MAX)).collect()
     }
 
     /// Returns the possible contents after a crash. Each write may be lost, complete, garbled or torn. For the last
@@ -56,7 +56,7 @@ impl ModelFile {
         let mut files = vec![self.synced.clone()];
         files.extend(self.cut.map(|_| self.after_cut()));
         for (n, (at, bytes)) in self.writes.iter().enumerate() {
-            let step = if n + 1 == self.writes.len() { 1 } else { bytes.len().div_ceil(2) };
+            let step = if n + 1 == self.writes.len() { 1 } else { bytes.len().div_ceil(2).max(1) };
             for file in files.clone() {
                 files.push(written(&file, *at, &vec![0xa5; bytes.len()]));
                 for cut in (0..bytes.len()).step_by(step) {
@@ -127,6 +127,10 @@ impl Files for RefCell<Model> {
         self.borrow_mut().step("remove", |model| _ = model.drafts.remove(&draft))
     }
 
+    fn remove_drafts(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     fn sync_folder(&self) -> io::Result<()> {
         self.borrow_mut().step("sync folder", |model| model.durable = model.current)
     }
@@ -139,15 +143,14 @@ type ModelStore = Store<RefCell<Model>>;
 fn start(model: Model) -> Result<ModelStore> {
     let (store, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
     store.remember(state.into(), snapshot.into());
+    store.recover()?;
     Ok(store)
 }
 
 fn recovered(file: Option<Vec<u8>>) -> Result<(Vec<u8>, Vec<u8>)> {
     let current = file.as_ref().map(|_| 0);
     let files = vec![ModelFile { synced: file.unwrap_or_default(), ..ModelFile::default() }];
-    // Make the model ignore writes. Otherwise it would enumerate every way that a crash could tear the writes made
-    // during this recovery.
-    let model = Model { files, current, skipped: "write", ..Model::default() };
+    let model = Model { files, current, ..Model::default() };
     let (_, state, snapshot) = Store::open(RefCell::new(model), "S0")?;
     Ok((state, snapshot))
 }

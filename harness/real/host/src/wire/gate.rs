@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 
 use super::{IDLE, Member, Peer, hello, split};
 use crate::frame::{self, invalid};
-use crate::net::{Connection, MAX_CONNECTIONS};
+use crate::net::{Connection, MAX_CONNECTIONS, Mismatch};
 use crate::resp::MAX_COMMAND;
 use crate::socket::GiveUp;
 
@@ -109,6 +109,37 @@ impl fmt::Display for Refused {
 
 impl std::error::Error for Refused {}
 
+/// How a server has answered a handshake.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    Accepts,
+    /// The caller's settings or certificates do not match the server's.
+    Refuses,
+    Unknown,
+}
+
+impl Standing {
+    pub(super) fn after(error: Option<&io::Error>) -> Standing {
+        match error {
+            None => Standing::Accepts,
+            Some(error) if Mismatch::is_cause_of(error) => Standing::Refuses,
+            Some(_) => Standing::Unknown,
+        }
+    }
+}
+
+/// Returns `true` if more servers refuse a client than accept it. One server with the wrong settings is only a server
+/// that is down.
+fn is_refused_by(servers: &[Peer], give_up: &GiveUp) -> bool {
+    for server in servers.iter().filter(|server| server.standing.lock().is_none()) {
+        let _ = server.connect(Some(give_up));
+    }
+    let count = |standing| {
+        servers.iter().filter(|server| *server.standing.lock() == Some(standing)).count()
+    };
+    count(Standing::Refuses) > count(Standing::Accepts)
+}
+
 #[doc(hidden)]
 impl Peer {
     /// Makes this the pool of a client.
@@ -117,9 +148,11 @@ impl Peer {
         Peer { is_client: true, ..self }
     }
 
-    /// Makes a client's call. The outer error is a refusal that a retry would get again.
+    /// Makes a client's call. The outer error is a refusal that a retry would get again. `servers` are the pools for
+    /// the whole cluster.
     pub fn call_as_client(
         &self,
+        servers: &[Peer],
         method: &str,
         request: &[u8],
         give_up: &GiveUp,
@@ -132,6 +165,9 @@ impl Peer {
         match self.exchange(method, request, Some(give_up)).map_err(io::Error::downcast) {
             Ok(reply) => Ok(Ok(reply)),
             Err(Ok(Refused(reason))) => Err(reason),
+            Err(Err(error)) if Mismatch::is_cause_of(&error) && is_refused_by(servers, give_up) => {
+                Err(format!("S{} at {}: {error}", self.to, self.address))
+            }
             Err(Err(error)) => Ok(Err(self.fail(&error, replies, Some(give_up)))),
         }
     }

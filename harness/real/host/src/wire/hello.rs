@@ -5,25 +5,36 @@
 //! | 1 | [`Hello`] | an empty frame to accept, or the reason for refusing |
 //! | 2 | [`Hello`] and [`Introduction`] | the ID of its data folder, or a [`Refusal`] |
 //! | 3, for clients | [`Hello`], whose `from` is ignored | as in version 1 |
+//! | 4 | as in version 2, and a [`Report`] | likewise |
 //!
-//! A caller falls back to version 1 if the server supports nothing newer, which allows rolling upgrades.
+//! A server falls back to version 2, and then to 1, if its peer supports nothing newer, which allows rolling upgrades.
 
-use std::{fmt, io};
+use std::fmt;
+use std::io::{self, BufRead as _};
+use std::sync::Arc;
 
 use labgob::Decoder;
 use serde::{Deserialize, Serialize};
 
 use super::Member;
+use super::link::Link;
+use crate::data::Data;
 use crate::frame::{self, invalid};
 use crate::identity::Identity;
-use crate::net::Connection;
+use crate::net::{Connection, Mismatch};
+use crate::positions::Report;
+use crate::tls;
 
 pub(super) const PLAIN: u64 = 1;
 const INTRODUCED: u64 = 2;
 pub(super) const CLIENT: u64 = 3;
+const POSITIONED: u64 = 4;
 
 /// The size limit for handshake messages, which are read before the caller is identified.
 pub(super) const MAX_HELLO: usize = 1024;
+
+/// In version 3, a refusal begins with these words if, and only if, the caller's settings are its cause.
+const MISMATCH: &str = "the caller";
 
 #[derive(Serialize, Deserialize)]
 struct Hello {
@@ -40,11 +51,11 @@ impl Hello {
     fn check(&self, member: &Member, may_have_joined: bool) -> Result<(), String> {
         let &Hello { ref cluster, size, to, .. } = self;
         if *cluster != member.cluster {
-            Err(format!("the caller belongs to cluster {cluster:?}, not {:?}", member.cluster))
+            Err(format!("{MISMATCH} belongs to cluster {cluster:?}, not {:?}", member.cluster))
         } else if size != member.size && !(may_have_joined && (size == 0 || member.size == 0)) {
-            Err(format!("the caller knows {size} servers, not {}", member.size))
+            Err(format!("{MISMATCH} knows {size} servers, not {}", member.size))
         } else if to != member.me {
-            Err(format!("the caller wants S{to}, but has reached S{}", member.me))
+            Err(format!("{MISMATCH} wants S{to}, but has reached S{}", member.me))
         } else {
             Ok(())
         }
@@ -84,10 +95,10 @@ impl fmt::Display for Refusal {
 /// Connects to server `to`, and performs the caller's side of the handshake.
 pub(super) fn greet(
     member: &Member,
-    identity: Option<&Identity>,
+    data: Option<&Arc<Data>>,
     to: usize,
     connect: impl Fn() -> io::Result<Connection>,
-) -> io::Result<Connection> {
+) -> io::Result<(Connection, Link)> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: member.me, to };
     let exchange = |version, request: Vec<u8>| -> io::Result<_> {
         let mut connection = connect()?;
@@ -95,25 +106,39 @@ pub(super) fn greet(
         let (version, answer) = read(&mut connection)?;
         Ok((connection, version, answer))
     };
-    if let Some(identity) = identity {
+    if let Some(data) = data {
+        let identity = &data.identity;
         let (is_extended, expected) = (identity.is_extended, identity.of(to));
         let introduction = Introduction { is_extended, id: identity.id, expected };
+        let meet = |verdict: Result<u64, Refusal>| match verdict {
+            Ok(id) if identity.meet(to, id)? => Ok(id),
+            Ok(_) => Err(invalid(Refusal::ServerLostData(member.me).to_string())),
+            Err(Refusal::CallerLostData(_)) => data.stop_as_replaced(to),
+            Err(refusal) => Err(invalid(refusal.to_string())),
+        };
+        let ours = data.positions.report(expected);
+        let (connection, version, answer) =
+            exchange(POSITIONED, labgob::to_bytes(&(&hello, &introduction, ours)))?;
+        if version == POSITIONED {
+            let (verdict, theirs) = labgob::from_bytes(&answer).map_err(invalid)?;
+            return Ok((connection, Link::between(data, &ours, (to, meet(verdict)?), &theirs)?));
+        }
         let (connection, version, answer) =
             exchange(INTRODUCED, labgob::to_bytes(&(&hello, introduction)))?;
         if version == INTRODUCED {
-            return match labgob::from_bytes(&answer).map_err(invalid)? {
-                Ok(id) if identity.meet(to, id)? => Ok(connection),
-                Ok(_) => Err(invalid(Refusal::ServerLostData(member.me).to_string())),
-                Err(Refusal::CallerLostData(_)) => identity.stop_without_data(to),
-                Err(refusal) => Err(invalid(refusal.to_string())),
-            };
+            meet(labgob::from_bytes(&answer).map_err(invalid)?)?;
+            return Ok((connection, Link::default()));
         }
         if is_extended {
             return Err(invalid("it is an older raftd, without the extensions of Lab 6"));
         }
     }
     let (connection, _, refusal) = exchange(PLAIN, labgob::to_bytes(&hello))?;
-    unless_refused(connection, &refusal)
+    if refusal.is_empty() {
+        Ok((connection, Link::default()))
+    } else {
+        Err(invalid(String::from_utf8_lossy(&refusal)))
+    }
 }
 
 /// Performs a client's side of the handshake.
@@ -124,24 +149,21 @@ pub(super) fn greet_as_client(
 ) -> io::Result<Connection> {
     let hello = Hello { cluster: member.cluster.clone(), size: member.size, from: 0, to };
     frame::send(connection.get_mut(), CLIENT, &[&labgob::to_bytes(&hello)])?;
-    let (_, refusal) = read(&mut connection).map_err(|error| {
-        if member.tls.is_some() || error.kind() == io::ErrorKind::WouldBlock {
-            return error;
-        }
-        io::Error::other(format!(
-            "{}; if the server has `certs`, the client needs them too",
-            super::cause(&error)
-        ))
-    })?;
-    unless_refused(connection, &refusal)
-}
-
-fn unless_refused(connection: Connection, refusal: &[u8]) -> io::Result<Connection> {
-    if refusal.is_empty() { Ok(connection) } else { Err(invalid(String::from_utf8_lossy(refusal))) }
+    let (_, refusal) = read(&mut connection)?;
+    match String::from_utf8_lossy(&refusal) {
+        refusal if refusal.is_empty() => Ok(connection),
+        refusal if refusal.starts_with(MISMATCH) => Err(Mismatch::error(refusal)),
+        refusal => Err(invalid(refusal)),
+    }
 }
 
 /// Reads a handshake message, and returns its version and body.
 pub(super) fn read(connection: &mut Connection) -> io::Result<(u64, Vec<u8>)> {
+    if tls::is_record(connection.fill_buf()?) {
+        // Any answer that is not TLS tells the other side what is wrong.
+        let _ = frame::send(connection.get_mut(), PLAIN, &[]);
+        return Err(Mismatch::error("the other side uses TLS, so this one needs `certs` too"));
+    }
     let mut body = Vec::new();
     Ok((frame::read(connection, MAX_HELLO, &mut body).map_err(stranger)?, body))
 }
@@ -163,38 +185,50 @@ pub(super) fn welcome_client<T>(
 /// Performs the server's side of the handshake, and returns the caller's number.
 pub(super) fn welcome(
     member: &Member,
-    identity: Option<&Identity>,
+    data: Option<&Arc<Data>>,
     (version, body): (u64, Vec<u8>),
     connection: &mut Connection,
-) -> io::Result<usize> {
+) -> io::Result<(usize, Link)> {
+    let identity = data.map(|data| &data.identity);
     let verdict = admit(member, identity, version, &body, |from| connection.get_ref().may_be(from));
-    if let (INTRODUCED, Some(identity)) = (version, identity) {
-        let answer = labgob::to_bytes(&verdict.clone().map(|_| identity.id));
-        let sent = frame::send(connection.get_mut(), INTRODUCED, &[&answer]);
-        if let Err(Refusal::ServerLostData(witness)) = verdict {
-            identity.stop_without_data(witness);
-        }
-        sent?;
-    } else {
+    let refused = |refusal: Refusal| invalid(refusal.to_string());
+    let Some(data) = data.filter(|_| matches!(version, INTRODUCED | POSITIONED)) else {
         let refusal = verdict.as_ref().err().map(Refusal::to_string).unwrap_or_default();
         frame::send(connection.get_mut(), PLAIN, &[refusal.as_bytes()])?;
+        return Ok((verdict.map_err(refused)?.0, Link::default()));
+    };
+    let caller = verdict.as_ref().ok().and_then(|(from, _)| data.identity.of(*from));
+    let ours = data.positions.report(caller);
+    let mut answer = labgob::to_bytes(&verdict.as_ref().map(|_| data.identity.id));
+    if version == POSITIONED {
+        answer.extend(labgob::to_bytes(&ours));
     }
-    verdict.map_err(|refusal| invalid(refusal.to_string()))
+    // A server that must stop does so even if its answer is lost.
+    let sent = frame::send(connection.get_mut(), version, &[&answer]);
+    if let Err(Refusal::ServerLostData(witness)) = verdict {
+        data.stop_as_replaced(witness);
+    }
+    let (from, theirs) = verdict.map_err(refused)?;
+    let link = match caller.zip(theirs) {
+        Some((id, theirs)) => Link::between(data, &ours, (from, id), &theirs)?,
+        None => Link::default(),
+    };
+    sent.map(|()| (from, link))
 }
 
-/// Validates a handshake, and returns the caller's number if it is accepted.
+/// Validates a handshake, and returns the caller's number and report if it is accepted.
 pub(super) fn admit(
     member: &Member,
     identity: Option<&Identity>,
     version: u64,
     body: &[u8],
     may_be: impl Fn(usize) -> bool,
-) -> Result<usize, Refusal> {
+) -> Result<(usize, Option<Report>), Refusal> {
     let refuse = |reason: String| Err(Refusal::Other(reason));
-    if version != PLAIN && version != INTRODUCED {
-        return refuse(format!("the caller has protocol version {version}, not 1 or 2"));
+    if !matches!(version, PLAIN | INTRODUCED | POSITIONED) {
+        return refuse(format!("the caller has protocol version {version}, not 1, 2 or 4"));
     }
-    let (hello, introduction) = decode(version, body)
+    let (hello, introduction, report) = decode(version, body)
         .map_err(|error| Refusal::Other(format!("invalid handshake: {error}")))?;
     let is_extended = identity.is_some_and(|identity| identity.is_extended);
     let caller_is_extended = introduction.as_ref().is_some_and(|caller| caller.is_extended);
@@ -213,15 +247,19 @@ pub(super) fn admit(
     if let (Some(identity), Some(caller)) = (identity, introduction) {
         compare_data(identity, from, &caller)?;
     }
-    Ok(from)
+    Ok((from, report))
 }
 
-fn decode(version: u64, body: &[u8]) -> Result<(Hello, Option<Introduction>), labgob::DecodeError> {
+fn decode(
+    version: u64,
+    body: &[u8],
+) -> Result<(Hello, Option<Introduction>, Option<Report>), labgob::DecodeError> {
     let mut decoder = Decoder::new(body);
     let hello = decoder.decode()?;
-    let introduction = if version == INTRODUCED { Some(decoder.decode()?) } else { None };
+    let introduction = (version >= INTRODUCED).then(|| decoder.decode()).transpose()?;
+    let report = (version == POSITIONED).then(|| decoder.decode()).transpose()?;
     decoder.finish()?;
-    Ok((hello, introduction))
+    Ok((hello, introduction, report))
 }
 
 fn compare_data(identity: &Identity, from: usize, caller: &Introduction) -> Result<(), Refusal> {

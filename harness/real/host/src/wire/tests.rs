@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::hello::{self, MAX_HELLO, PLAIN};
 use super::*;
 use crate::fuzz::mutations;
-use crate::net;
+use crate::{frame, net};
 
 #[derive(Serialize, Deserialize)]
 struct Join(Vec<String>);
@@ -52,7 +52,7 @@ fn only_members_of_the_cluster_are_served() {
     );
     assert_eq!(join(member(1), 2, address), "the caller wants S2, but has reached S0");
     let refusal = hello::admit(&member(0), None, 3, &[], |_| true).unwrap_err();
-    assert_eq!(refusal.to_string(), "the caller has protocol version 3, not 1 or 2");
+    assert_eq!(refusal.to_string(), "the caller has protocol version 3, not 1, 2 or 4");
 }
 
 #[test]
@@ -85,6 +85,47 @@ fn a_call_to_a_silent_server_ends() {
     let silent = TcpListener::bind(net::loopback(0)).unwrap();
     let peer = Peer::new(member(1), 0, silent.local_addr().unwrap(), BACK_OFF_MIN);
     assert_eq!(peer.call("Join", &[0]), Err(NoReply));
+}
+
+#[test]
+fn a_stalled_call_waits_only_once_under_tls() {
+    const SIZE: usize = 30 << 20;
+    let scratch = tempfile::tempdir().unwrap();
+    tls::make_certs(scratch.path(), &["127.0.0.1".to_owned()]).unwrap();
+    let tls = Tls::load(scratch.path(), "S0").unwrap();
+    let address = net::listen(net::loopback(0), Some(tls.clone()), net::spawn_thread, |_| {
+        thread::sleep(IDLE);
+        Ok(())
+    });
+    let mut connection =
+        net::connect(address.unwrap(), Some((&tls, tls::ANY_SERVER)), IDLE).unwrap();
+    let checks = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&checks);
+    let give_up: GiveUp = Arc::new(move || counted.fetch_add(1, Relaxed) >= 20);
+    connection.get_mut().socket().set_patience(IDLE, Some(&give_up)).unwrap();
+    assert_eq!(
+        connection.get_mut().send(&vec![0; SIZE]).unwrap_err().kind(),
+        ErrorKind::WouldBlock
+    );
+    assert_eq!(checks.load(Relaxed), 21, "the socket has waited again after its wait had ended");
+}
+
+/// Each step takes less than the timeout, but both together take more.
+#[test]
+fn connecting_counts_towards_the_timeout() {
+    const STEP: Duration = Duration::from_millis(700);
+    let slow = Service::new().on(|Join(_)| (thread::sleep(STEP), String::new()).1);
+    let answer = move |connection: &mut _| {
+        thread::sleep(STEP);
+        member(0).answer(connection, &slow)
+    };
+    let address = net::listen(net::loopback(0), None, net::spawn_thread, answer).unwrap();
+    // A delay of this thread can pass for a long round trip, so one failure is enough.
+    assert!((0..20).any(|_| {
+        Peer::new(member(1), 0, address, Duration::from_secs(1)).call("Join", &[0]).is_err()
+    }));
+    let peer = Peer::new(member(1), 0, address, Duration::from_secs(1));
+    assert!((0..100).any(|_| peer.call("Join", &[0]).is_ok()));
 }
 
 #[test]
@@ -190,11 +231,12 @@ fn no_call_is_lost_on_a_connection_from_before_a_restart() {
     let (closed, _) = pair();
     assert_eq!(closed.peek(&mut [0]).unwrap(), 0);
     let peer = Peer::new(member(1), 0, listen(member(0)), IDLE);
-    peer.idle.lock().push((net::accept(closed, None, IDLE).unwrap(), 9, Instant::now()));
+    let (connection, link) = (net::accept(closed, None, IDLE).unwrap(), Link::default());
+    peer.idle.lock().push(Pooled { connection, link, calls: 9, last_used: Instant::now() });
     for calls in 1..=2 {
         thread::sleep(FRESH);
         assert!(peer.call("Join", &[0]).is_ok());
-        assert_eq!(peer.idle.lock()[0].1, calls, "an open connection is reused");
+        assert_eq!(peer.idle.lock()[0].calls, calls, "an open connection is reused");
     }
 }
 
@@ -217,8 +259,13 @@ fn fuzzed_bodies_cause_no_panic() {
     let (service, server) = (service(), member(0));
     let plain = labgob::to_bytes(&("ours", 3_usize, 1_usize, 0_usize));
     let introduced = [plain.clone(), labgob::to_bytes(&(true, u64::MAX, Some(7_u64)))].concat();
-    for body in mutations(&[request, plain, introduced]) {
-        for version in [1, 2] {
+    let positioned = [&introduced[..], &[7, 9, 8, 6, 5]].concat();
+    assert!(
+        hello::admit(&server, None, 4, &positioned, |_| true)
+            .is_err_and(|refusal| refusal.to_string().contains("Lab 6"))
+    );
+    for body in mutations(&[request, plain, introduced, positioned]) {
+        for version in [1, 2, 4] {
             let _ = hello::admit(&server, None, version, &body, |_| true);
         }
         let _ = split(&body).map(|(method, request)| dispatch(&service, method, request));

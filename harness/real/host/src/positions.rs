@@ -1,0 +1,148 @@
+//! Detects a server whose data folder has gone back to an older copy of itself.
+//!
+//! A disk's *position* is its number of durable saves, so no crash lowers it. Servers add their position to each
+//! message, and remember those of their peers. **A server is behind if it started below a position that a peer saw in
+//! one of its earlier runs.**
+//!
+//! The positions of peers are saved without a sync, as one [`frame`] whose number is the format version. Losing them can
+//! hide a server that is behind, but cannot accuse a healthy one.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::frame;
+
+const FILE: &str = "positions";
+const VERSION: u64 = 1;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Position {
+    /// A random number that identifies one run of a server's process.
+    pub(crate) run: u64,
+    pub(crate) saves: u64,
+}
+
+/// What two servers tell each other when they connect.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Report {
+    pub(crate) now: Position,
+    /// The number of saves that the sender found on its disk when it started.
+    pub(crate) start: u64,
+    /// The furthest that the sender has seen the receiver.
+    pub(crate) seen: Position,
+}
+
+impl Report {
+    /// Returns `true` if the sender of this report has lost saves that the sender of `other` has seen.
+    pub(crate) fn is_behind(&self, other: &Report) -> bool {
+        other.seen.run != self.now.run && other.seen.saves > self.start
+    }
+}
+
+/// The positions of peers, by the IDs of their data folders.
+type Seen = BTreeMap<u64, Position>;
+
+pub(crate) struct Positions {
+    path: PathBuf,
+    run: u64,
+    start: u64,
+    durable: Arc<AtomicU64>,
+    seen: Mutex<Seen>,
+    saved: Mutex<Seen>,
+}
+
+impl Positions {
+    pub(crate) fn open(
+        folder: &Path,
+        run: u64,
+        (start, durable): (u64, Arc<AtomicU64>),
+    ) -> Positions {
+        let path = folder.join(FILE);
+        let seen = fs::read(&path).ok().and_then(|bytes| parse(&bytes)).unwrap_or_default();
+        Positions {
+            path,
+            run,
+            start,
+            durable,
+            saved: Mutex::new(seen.clone()),
+            seen: Mutex::new(seen),
+        }
+    }
+
+    pub(crate) fn saves(&self) -> u64 {
+        self.durable.load(SeqCst)
+    }
+
+    /// Returns the report for the peer whose data folder has this ID.
+    pub(crate) fn report(&self, peer: Option<u64>) -> Report {
+        let seen = peer.and_then(|peer| self.seen.lock().get(&peer).copied()).unwrap_or_default();
+        Report { now: Position { run: self.run, saves: self.saves() }, start: self.start, seen }
+    }
+
+    pub(crate) fn see(&self, peer: u64, position: Position) {
+        let mut seen = self.seen.lock();
+        let furthest = seen.entry(peer).or_default();
+        if position.saves > furthest.saves {
+            *furthest = position;
+        }
+    }
+
+    /// Writes the positions of the peers, if they have changed.
+    pub(crate) fn save(&self) -> io::Result<()> {
+        let (mut saved, seen) = (self.saved.lock(), self.seen.lock().clone());
+        if *saved != seen {
+            let file = File::options().write(true).create(true).truncate(false).open(&self.path)?;
+            file.write_all_at(&frame::encode(VERSION, &[&labgob::to_bytes(&seen)])?, 0)?;
+            *saved = seen;
+        }
+        Ok(())
+    }
+}
+
+fn parse(bytes: &[u8]) -> Option<Seen> {
+    let mut body = Vec::new();
+    frame::read(&mut &*bytes, bytes.len(), &mut body).ok().filter(|version| *version == VERSION)?;
+    labgob::from_bytes(&body).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fuzz::mutations;
+
+    /// The fixture of version 1: the folder with ID 9 had made 300 saves in run 7.
+    const SAVED: &[u8] = b"\x06\0\0\0\x01\0\0\0\0\0\0\0\xda\xdcTX\x01\x09\x07\xfb\x2c\x01";
+
+    #[test]
+    fn a_server_is_behind_only_what_was_seen_in_an_earlier_run() {
+        let [ours, theirs] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let start =
+            |folder: &Path, run, saves| Positions::open(folder, run, (saves, Arc::default()));
+        let witness = start(ours.path(), 1, 0);
+        for saves in [300, 200] {
+            witness.see(9, Position { run: 7, saves });
+        }
+        witness.save().unwrap();
+        assert_eq!(fs::read(ours.path().join(FILE)).unwrap(), SAVED);
+
+        let witness = start(ours.path(), 2, 0).report(Some(9));
+        let is_behind =
+            |run, saves| start(theirs.path(), run, saves).report(None).is_behind(&witness);
+        assert_eq!([is_behind(7, 0), is_behind(8, 300), is_behind(8, 299)], [false, false, true]);
+    }
+
+    #[test]
+    fn a_damaged_file_accuses_nobody() {
+        for bytes in mutations(&[SAVED.into()]) {
+            assert_eq!(parse(&bytes).is_some(), bytes.starts_with(SAVED));
+        }
+    }
+}

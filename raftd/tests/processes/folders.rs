@@ -1,0 +1,117 @@
+//! Data folders that an operator has restored, moved or emptied.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+
+use labreal::Cluster;
+
+use crate::{call, cluster, eventually, raftd};
+
+fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    files.map(|file| (file.clone(), fs::read(file).unwrap())).collect()
+}
+
+/// Starts three servers, and waits until each has recorded S0.
+fn acquainted(name: &str) -> Cluster {
+    let cluster = cluster(name, 3);
+    call(&cluster, 0, &["SET", "k", "old"]);
+    for server in [1, 2] {
+        eventually(|| fs::read_to_string(cluster.path(server, "/identity")).ok()?.find("\"0\":"));
+    }
+    cluster
+}
+
+/// Starts S0, and returns its last words.
+fn refusal(cluster: &Cluster) -> String {
+    cluster.revive(0).unwrap();
+    let words = eventually(|| cluster.ensure_running().err()).to_string();
+    cluster.kill(0);
+    words
+}
+
+#[test]
+fn a_restored_folder_is_refused_until_the_latest_is_back() {
+    let cluster = acquainted("restored");
+    cluster.kill(0);
+    let backup = contents(&cluster.path(0, ""));
+
+    // The majority needs S0 for this write, so S1 hears of its save.
+    cluster.kill(2);
+    cluster.revive(0).unwrap();
+    call(&cluster, 0, &["SET", "k", "new"]);
+    cluster.kill(0);
+    let latest = contents(&cluster.path(0, ""));
+    let restore = |copy: &BTreeMap<PathBuf, Vec<u8>>| {
+        for (file, bytes) in copy {
+            fs::write(file, bytes).unwrap();
+        }
+    };
+    restore(&backup);
+    let words = refusal(&cluster);
+    assert!(
+        words.contains("S1 reports that S0 had made") && words.contains("older copy"),
+        "{words}"
+    );
+
+    restore(&latest);
+    cluster.revive(0).unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "new");
+}
+
+#[test]
+fn a_folder_that_was_moved_can_be_put_back() {
+    let cluster = acquainted("moved");
+    cluster.kill(0);
+    let (folder, elsewhere) = (cluster.path(0, ""), cluster.path(0, ".moved"));
+    let _ = fs::remove_dir_all(&elsewhere);
+    fs::rename(&folder, &elsewhere).unwrap();
+    assert!(refusal(&cluster).contains("previously ran with different data"));
+    assert!(!folder.exists());
+    fs::rename(elsewhere, folder).unwrap();
+    cluster.revive(0).unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
+}
+
+#[test]
+fn a_start_that_fails_changes_nothing() {
+    let cluster = cluster("unchanged", 1);
+    call(&cluster, 0, &["SET", "k", "old"]);
+    cluster.kill(0);
+    let (folder, file) = (cluster.path(0, ""), cluster.path(0, ".other.toml"));
+    fs::write(folder.join("state.new"), "a draft").unwrap();
+    let (before, taken) = (contents(&folder), TcpListener::bind("127.0.0.1:0").unwrap());
+    let clients = taken.local_addr().unwrap();
+    let settings = fs::read_to_string(cluster.path(0, ".toml")).unwrap();
+    let name = settings.lines().find(|line| line.starts_with("cluster")).unwrap();
+    for (name, data, flag, cause) in [
+        (name, "S0", "--extensions", "cannot listen"),
+        ("cluster = 'other'", "S0", "--extensions", "it belongs to"),
+        (name, "S0", "--join", "requires an empty"),
+        (name, "new/S0", "--extensions", "cannot listen"),
+    ] {
+        let rest =
+            format!("servers = ['127.0.0.1:0']\nme = 0\nclients = '{clients}'\ndata = '{data}'");
+        fs::write(&file, format!("{name}\n{rest}")).unwrap();
+        let output = raftd(&["serve", flag, file.to_str().unwrap()]);
+        assert!(output.contains(cause), "{output}");
+        assert!(contents(&folder) == before && !folder.with_file_name("new").exists(), "{cause}");
+    }
+}
+
+#[test]
+fn a_majority_of_new_folders_warns() {
+    let cluster = acquainted("emptied");
+    cluster.kill_all();
+    for server in [0, 1] {
+        fs::remove_dir_all(cluster.path(server, "")).unwrap();
+        cluster.revive(server).unwrap();
+    }
+    for server in [0, 1] {
+        eventually(|| {
+            fs::read_to_string(cluster.path(server, ".log")).ok()?.find("which S2 has not seen")
+        });
+    }
+}
