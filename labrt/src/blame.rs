@@ -9,12 +9,14 @@ use std::mem;
 use std::panic::{Location, PanicHookInfo};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use crate::dying;
 use crate::guard::Section;
 pub use crate::hook::{Panic, set_panic_hook};
 use crate::kernel;
 use crate::mode::{Mode, mode};
+use crate::node::LiveTask;
 use crate::place::file_line;
 pub use crate::stack::{call_stack, frames_of_lab_code};
 
@@ -27,6 +29,16 @@ pub fn keep_fatal_panic(slot: Arc<OnceLock<Panic>>) {
     } else {
         kernel::with(|kernel| kernel.panic_slot = slot);
     }
+}
+
+/// The tasks that are blocked without a timeout, each with the time at which its wait began.
+pub type Waits = Vec<(Duration, LiveTask)>;
+
+/// Makes the current simulation store its blocked tasks in `slot` if it fails.
+#[track_caller]
+pub fn keep_waits(slot: Arc<OnceLock<Waits>>) {
+    crate::harness_only!("blame::keep_waits");
+    kernel::with(|kernel| kernel.waits_slot = Some(slot));
 }
 
 /// The reason why a task is stuck. If the watchdog knows the reason when it fails a run, this value becomes the

@@ -13,7 +13,7 @@ use super::tasks::State;
 use super::waits::Key;
 use crate::node::LiveTask;
 use crate::outcome::seconds;
-use crate::place::file_line;
+use crate::place::{self, file_line};
 use crate::sim::FailureKind;
 
 /// The maximum number of tasks that a failure message describes individually. The rest are only counted.
@@ -52,6 +52,26 @@ impl Kernel {
         }
     }
 
+    pub(super) fn blocked_tasks(&self) -> crate::blame::Waits {
+        let since = |slot| Duration::from_nanos(self.task(slot).wait.since);
+        let tasks =
+            self.live_tasks().into_iter().map(|(_, slot)| (since(slot), self.live_task(slot)));
+        tasks.filter(|(_, task)| !task.will_run).collect()
+    }
+
+    /// Returns `false` for a line of a tester, which a message must not blame.
+    fn is_under_test(&self, at: &Location<'_>) -> bool {
+        match self.solution {
+            [] => !place::is_in(at, "harness/"),
+            crates => place::is_in_crates(at.file(), crates),
+        }
+    }
+
+    /// Returns the locks that a task holds, except those that a tester took before it called the code under test.
+    fn own_locks(&self, slot: u32) -> impl Iterator<Item = &super::Held> {
+        self.held_by(slot).filter(|held| self.is_under_test(held.taken_at))
+    }
+
     /// Fails the run, and attaches a list of the live tasks to the failure. If the running task was about to block,
     /// `wait` says what it would have waited for, and at which line.
     pub(crate) fn fail_with_tasks(
@@ -86,10 +106,12 @@ impl Kernel {
 
     /// Describes the live tasks, one per line: what each is waiting for, where, and since when.
     pub(crate) fn describe_tasks(&self) -> String {
-        // List tasks that hold locks first: the others may be waiting for them.
-        let (others, mut tasks): (Vec<_>, Vec<_>) =
-            self.live_tasks().into_iter().partition(|&(_, slot)| !self.holds_a_lock(slot));
-        tasks.extend(others);
+        // List tasks that hold locks first, because the others may be waiting for them, and the tester's last.
+        let mut tasks = self.live_tasks();
+        tasks.sort_by_key(|&(_, slot)| {
+            let is_own = self.task(slot).wait.location.is_none_or(|at| self.is_under_test(at));
+            (self.own_locks(slot).next().is_none(), !is_own)
+        });
         let mut text = String::new();
         for &(_, slot) in tasks.iter().take(LISTED) {
             let _ = write!(text, "\n  {} ", self.task_info(slot));
@@ -111,7 +133,7 @@ impl Kernel {
         let since = seconds(Duration::from_nanos(wait.since));
         let location = wait.location.map(file_line).unwrap_or_default();
         write!(text, "has waited for {} since {since}, at {location}", wait.what)?;
-        for held in self.held_by(slot) {
+        for held in self.own_locks(slot) {
             write!(text, ", and holds the lock taken at {}", file_line(held.taken_at))?;
         }
         Ok(())
@@ -198,6 +220,9 @@ impl Kernel {
                 Some((_, tasks)) => *tasks += 1,
                 None => places.push((at, 1)),
             }
+        }
+        if places.iter().any(|(at, _)| self.is_under_test(at)) {
+            places.retain(|(at, _)| self.is_under_test(at));
         }
         let mut text = String::new();
         for _ in 0..5 {
@@ -331,8 +356,10 @@ impl Kernel {
         for (_, slot) in self.live_tasks() {
             let task = self.task(slot);
             // A task that the tester has paused, or whose save it has slowed down, is not at fault.
-            let own_wait = task.wait.location.filter(|at| !crate::place::is_in(at, "harness/"));
-            if let Some(at) = own_wait.filter(|_| task.state == State::Parked) {
+            let own_wait = task.wait.location.filter(|at| self.is_under_test(at));
+            // Nor is a task that waits for another lock. That lock's holder is closer to the root of the chain.
+            let is_root = || !task.wait.keys.iter().any(|key| self.is_blocked(slot, *key));
+            if let Some(at) = own_wait.filter(|_| task.state == State::Parked && is_root()) {
                 self.note_blocked_by(slot, task.wait.what, at);
             }
         }
@@ -342,9 +369,7 @@ impl Kernel {
     /// itself waiting for `what` at line `at`.
     fn note_blocked_by(&mut self, holder: u32, what: &str, at: &Location<'_>) {
         let holder_since = self.task(holder).wait.since;
-        // The tester may hold a lock of its own while it calls a solution that waits.
-        let is_own = |held: &&super::Held| !crate::place::is_in(held.taken_at, "harness/");
-        let blocked = self.held_by(holder).filter(is_own).find_map(|held| {
+        let blocked = self.own_locks(holder).find_map(|held| {
             let wait = &self.task(self.first_waiter(held.lock)?).wait;
             let waited = Duration::from_nanos(self.now - wait.since.max(holder_since));
             (waited >= LONG_WAIT).then_some((held.taken_at, wait.location?, waited))
@@ -365,7 +390,7 @@ impl Kernel {
             let [taken_at, at] = [held.taken_at, at].map(file_line);
             format!("the lock taken at {taken_at} is held across a call at {at}")
         };
-        let calls: Vec<_> = self.held_by(slot).map(describe).collect();
+        let calls: Vec<_> = self.own_locks(slot).map(describe).collect();
         self.locked_calls.extend(calls);
     }
 }

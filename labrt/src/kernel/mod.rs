@@ -220,6 +220,7 @@ pub(crate) struct Kernel {
     pub(crate) abandoned: Option<TaskInfo>,
     /// Where the harness wants a copy of the fatal panic.
     pub(crate) panic_slot: Arc<OnceLock<Panic>>,
+    pub(crate) waits_slot: Option<Arc<OnceLock<crate::blame::Waits>>>,
     /// The nodes and scopes that the running task or event has asked to kill.
     pub(crate) kill_requests: Vec<Kill>,
     pub(crate) warnings: BTreeSet<String>,
@@ -271,6 +272,7 @@ impl Kernel {
             fatal_panic: None,
             abandoned: None,
             panic_slot: Arc::default(),
+            waits_slot: None,
             kill_requests: Vec::new(),
             warnings: BTreeSet::new(),
             locked_calls: BTreeSet::new(),
@@ -503,6 +505,7 @@ impl Kernel {
         }
         if self.failure.is_none() {
             self.note_blocked_by_waiting_tasks();
+            self.waits_slot.as_ref().inspect(|slot| drop(slot.set(self.blocked_tasks())));
         }
         let task = self.current.map(|slot| self.task_info(slot));
         let at = Duration::from_nanos(self.now);

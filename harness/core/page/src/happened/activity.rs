@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use labrecord::Verdict;
-use labrecord::model::{EventKind, Micros, Waiting, seconds};
+use labrecord::finding::{Finding, Source};
+use labrecord::model::{EventKind, Micros, Run, Waiting, seconds};
 use labrecord::words::list;
 
 use super::exchange::Exchange;
-use super::{EXITED, Group, NO_TIMEOUT, Step, Subject, Weight};
+use super::{BLOCKED, EXITED, Group, NO_TIMEOUT, Step, Subject, Weight};
 
 /// Maximum number of lines of each kind for a group.
 const LINES: usize = 3;
@@ -57,6 +58,23 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
         }
     }
     lines.into_iter().map(|text| Step::new(subject.end, Weight::Decisive, text)).collect()
+}
+
+/// Lists the waits of the servers that were blocked when the run stalled, starting with the one that blocked first.
+pub(super) fn blocked(run: &Run) -> Option<Finding> {
+    const HINT: &str = "what ends the first of these waits: can the task that it needs run, or is that one waiting too?";
+    let subject = Subject::of(run, &()).filter(Subject::is_gradual)?;
+    let mut waits = Vec::new();
+    for group in &subject.groups {
+        for (event, text) in group.logged(BLOCKED) {
+            waits.push((event.at, group.peer(event.server?), text));
+        }
+    }
+    waits.sort_by_key(|(at, ..)| *at);
+    let (at, node, _) = waits.first()?.clone();
+    waits.sort_by_key(|(_, other, _)| *other != node);
+    let lines = waits.iter().take(PLACES + 1).map(|(_, node, text)| format!("on {node}, {text}"));
+    Some(Finding::shown(Source::Lock, HINT, lines.collect::<Vec<_>>().join("\n")).on(node, at))
 }
 
 /// Returns one line for each background task that has exited.
@@ -158,12 +176,14 @@ pub(super) fn waits(group: &Group<'_>, server: usize) -> String {
         let mut text = format!("for {what}");
         // Omit the location if it is an absolute path. A blocking call made by an iterator has a location inside `std`.
         text.extend((!Path::new(at).has_root()).then(|| format!(" at {at}")));
-        text.extend(is_handler(tasks[0]).then(|| format!(" in the handler of {task}")));
+        let is_one_method = is_handler(tasks[0]) && tasks.iter().all(|other| other.task == *task);
+        text.extend(is_one_method.then(|| format!(" in the handler of {task}")));
         text.extend(holds.first().map(|lock| format!(", holding the lock taken at {lock}")));
         text.extend((tasks.len() > 1).then(|| format!(" (with {} more)", tasks.len() - 1)));
         text
     };
-    let is_alike = |a: &&Waiting, b: &&Waiting| place(&[a]) == place(&[b]);
+    let is_alike =
+        |a: &&Waiting, b: &&Waiting| (&a.at, &a.what, &a.holds) == (&b.at, &b.what, &b.holds);
     let places: Vec<String> = own.chunk_by(is_alike).take(PLACES).map(place).collect();
     places.join("; another ")
 }

@@ -6,10 +6,13 @@ use labrecord::model::{Event, EventKind, Operation, Run, Track, seconds};
 use labrecord::words::{STALLS, SUBJECT, clip};
 
 use super::subject::whole_tracks;
-use super::{EXITED, FULL, Group, Step, Subject, UNAPPLIED, Weight};
+use super::{BLOCKED, EXITED, FULL, Group, Step, Subject, UNAPPLIED, Weight};
 
 /// The last `RECENT` steps of a timeline track count as recent. Older steps may get the lowest priority in the report.
 const RECENT: usize = 11;
+
+/// This many of the recent steps get the highest priority.
+const LAST: usize = 4;
 
 /// If a failure names no timeline track, the report quotes from all tracks. It does so only if the run has at most this
 /// many tracks.
@@ -87,6 +90,12 @@ fn tracks(subject: &Subject<'_>) -> Vec<Step> {
         for step in own.get_mut(older).unwrap_or_default() {
             step.weight = Weight::Context;
         }
+        // The last changes to what the failure is about come before any fault.
+        let last = own
+            .iter_mut()
+            .rev()
+            .filter(|step| step.at <= subject.end && step.weight == Weight::History);
+        last.take(LAST).for_each(|step| step.weight = Weight::Decisive);
         steps.extend(own);
     }
     if subject.tracks.is_empty() && whole_tracks(subject.run).count() <= FEW_TRACKS {
@@ -144,9 +153,6 @@ pub(super) fn entries(track: &Track, weight: Weight, is_subject: bool) -> Vec<St
 fn logged(group: &Group<'_>, event: &Event) -> Option<Step> {
     let EventKind::Log { topic, text } = &event.what else { return None };
     let text = format!("logged on {}: [{topic}] {}", group.peer(event.server?), clip(text, 90));
-    (![SUBJECT, EXITED, FULL, UNAPPLIED, "process"].contains(&&**topic)).then_some(Step::new(
-        event.at,
-        Weight::Context,
-        text,
-    ))
+    (![SUBJECT, BLOCKED, EXITED, FULL, UNAPPLIED, "process"].contains(&&**topic))
+        .then_some(Step::new(event.at, Weight::Context, text))
 }

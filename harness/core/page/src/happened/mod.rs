@@ -58,6 +58,9 @@ pub const PARTIAL: &str = "This run is long, so only its faults and its end were
 /// The log topic for events that report the exit of a background task.
 pub const EXITED: &str = "task exit";
 
+/// The log topic for the waits of a server that is blocked when the run fails.
+pub const BLOCKED: &str = "blocked";
+
 /// The log topic for a write that the service acknowledged before any server had applied it.
 pub const UNAPPLIED: &str = "not applied";
 
@@ -236,7 +239,7 @@ pub fn progress(run: &Run, protocol: &dyn Protocol) -> Option<Progress> {
 
 /// Returns the findings that apply to any lab. They assume that clients behave as the labs require.
 pub fn findings(run: &Run) -> Vec<Finding> {
-    [blocking_lock(run), contradictions::first(run), exits::first(run)]
+    [blocking_lock(run), activity::blocked(run), contradictions::first(run), exits::first(run)]
         .into_iter()
         .flatten()
         .collect()

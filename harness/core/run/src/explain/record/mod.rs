@@ -1,10 +1,11 @@
 //! Reruns a seed with a [`Recording`] attached. Ordinary runs record nothing, and recording does not change the trace.
 
+mod blocked;
 mod exits;
 mod lines;
 
 use std::panic::Location;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use lablog::lines::Lines;
 use labpage::happened::{NO_TIMEOUT, PARTIAL};
@@ -48,7 +49,10 @@ impl TestCase {
         let recording = Arc::new(Recording::after(options.unrecorded_steps));
         let (recorded, solution) = (Arc::clone(&recording), self.test.solution);
         let scribe = Scribe { recording: Arc::clone(&recording), muted: options.muted };
+        let waits = Arc::new(OnceLock::new());
+        let slot = Arc::clone(&waits);
         let outcome = sim::run(config, move || {
+            labrt::blame::keep_waits(slot);
             let lines = tracing::subscriber::set_default(Lines(scribe));
             let _stop = Stop { recording: Arc::clone(&recorded), solution, _lines: lines };
             body(Some(recorded));
@@ -79,6 +83,7 @@ impl TestCase {
                 run.waiting = tasks.filter_map(|task| waiting(solution, group, task)).collect();
             }
             exits.add_to(group, run);
+            waits.get().inspect(|waits| blocked::add_to(solution, waits, group, run));
             // When a check fails, it normally logs a `SUBJECT` event that names the client involved. A panic logs no
             // such event, so add one if a client panicked.
             if let Err(sim::Failure { task: Some(task), .. }) = &outcome.result
