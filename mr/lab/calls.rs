@@ -28,15 +28,42 @@ pub(crate) struct Call {
     pub(crate) phase: Phase,
     /// The file name passed to `map`, or the key passed to `reduce`.
     pub(crate) argument: String,
-    /// Identifies the task: the input file of a map task, or the output file of a reduce task.
+    /// The input file of a map, or the output file in which a reduce's key belongs. That identifies the worker's task only
+    /// if the arguments are right, so a report must not present it as a fact.
     pub(crate) task: String,
-    /// `true` if `reduce` was given only some of its key's values.
-    pub(crate) is_partial: bool,
+    pub(crate) misfit: Option<Misfit>,
     pub(crate) began: Duration,
     pub(crate) length: Duration,
 }
 
+/// How a call's arguments differ from those in a sequential run.
+#[derive(Debug, Clone)]
+pub(crate) enum Misfit {
+    /// An argument that a sequential run never passes, described in words.
+    Foreign(String),
+    Count {
+        given: usize,
+        all: usize,
+    },
+}
+
 impl Call {
+    /// Describes the call, and what is wrong with its arguments.
+    pub(crate) fn sentence(&self) -> String {
+        let remark = match &self.misfit {
+            Some(Misfit::Foreign(text)) => &format!("; {text}"),
+            Some(Misfit::Count { given, all }) => {
+                &format!("; values given: {given}, values in the inputs: {all}")
+            }
+            None => "",
+        };
+        format!("{} calls {self}{remark}", self.worker)
+    }
+
+    pub(crate) fn is_foreign(&self) -> bool {
+        matches!(self.misfit, Some(Misfit::Foreign(_)))
+    }
+
     pub(crate) fn repeats(&self, other: &Call) -> bool {
         (self.phase, &self.argument) == (other.phase, &other.argument)
     }
@@ -52,35 +79,25 @@ impl fmt::Display for Call {
 /// Returns the failure to report when healthy workers make the same `map` or `reduce` call twice. A worker is healthy
 /// if no fault was injected into it.
 pub(crate) fn repeated(first: &Call, second: &Call) -> Failure {
-    if first.is_partial && second.is_partial {
-        return split(first, second);
-    }
-    Failure::safety("work is done twice by healthy workers")
-        .expected(
+    let is_partial =
+        |call: &Call| matches!(call.misfit, Some(Misfit::Count { given, all }) if given < all);
+    let failure = if first.is_foreign() || second.is_foreign() {
+        Failure::safety("map or reduce gets wrong arguments")
+            .expected("map gets an input's name and contents, and reduce gets exactly the pairs that maps returned")
+    } else if is_partial(first) && is_partial(second) {
+        Failure::safety("a key's values are split between calls of reduce")
+            .expected("reduce is called once for each key, with all of its values")
+            .hint("that a map task partitions its pairs by key, and that a reduce task groups the pairs of all map tasks")
+    } else {
+        Failure::safety("work is done twice by healthy workers").expected(
             "a task is reassigned only if it is unfinished after 10 s; otherwise each file is \
              mapped once and each key reduced once",
         )
-        .observed(format!(
-            "for {}, {} called {first} {}, and {} did so {}",
-            first.task,
-            first.worker,
-            at(first.began),
-            second.worker,
-            at(second.began)
-        ))
-        .about(&first.task)
-        .servers([first.worker, second.worker])
-}
-
-/// Returns the failure to report when two calls to `reduce` each received only some of the same key's values.
-fn split(first: &Call, second: &Call) -> Failure {
-    Failure::safety("a key's values are split between calls of reduce")
-        .expected("reduce is called once for each key, with all of its values")
-        .observed(format!(
-            "{} called {first} {}, and {} did so {}, each with only some of the values",
-            first.worker, at(first.began), second.worker, at(second.began)
-        ))
-        .hint("that a map task partitions its pairs by key, and that a reduce task groups the pairs of all map tasks")
+    };
+    let [one, other] =
+        [first, second].map(|call| format!("{}, {}", at(call.began), call.sentence()));
+    failure
+        .observed(format!("{one}\n{other}"))
         .about(&first.task)
         .servers([first.worker, second.worker])
 }

@@ -4,6 +4,7 @@
 mod rules;
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -21,7 +22,7 @@ use mrapi::{App, output_name, partition};
 use parking_lot::Mutex;
 use rand::RngExt as _;
 
-use crate::calls::{self, Call, Phase};
+use crate::calls::{self, Call, Misfit, Phase};
 use crate::faults::{Faults, LONGEST, Moment, TASK_IS_TAKEN_OVER, Until};
 use crate::files::Files;
 use crate::journal::Journal;
@@ -128,6 +129,17 @@ impl Job {
             let Some((job, server)) = here(&before) else { return };
             job.files.lock().begins(server, operation);
             job.offer(server, Moment::File(operation.action));
+            // A worker may rightly check whether an output exists already.
+            let is_output = || operation.path.to_string_lossy().contains("mr-out-");
+            if operation.action == Action::Open
+                && job
+                    .volume
+                    .peek(operation.path)
+                    .is_err_and(|error| error.kind() == ErrorKind::NotFound)
+                && !is_output()
+            {
+                job.files.lock().misses(server, operation.path);
+            }
         });
         self.volume.after_operations(move |operation| {
             here(&after).inspect(|(job, server)| job.after_operation(*server, operation));
@@ -136,6 +148,7 @@ impl Job {
         self.world.network().intercept(move |message| {
             let sender = here(&sending).filter(|_| message.kind == MessageKind::Request);
             let Some((job, worker)) = sender else { return Decision::Default };
+            job.files.lock().sends_request(worker);
             job.journal
                 .iter()
                 .for_each(|journal| journal.end(worker, &format!("sends {}", message.method)));
@@ -210,15 +223,13 @@ impl Job {
 
     /// Records and checks a call to `map` or `reduce`, then sleeps to simulate the time that the call takes.
     ///
-    /// `values` is the number of values passed to `reduce`. `remark` describes anything wrong with the arguments, and
-    /// is otherwise empty.
+    /// `misfit` describes what is wrong with the arguments, if anything.
     fn call(
         self: &Arc<Job>,
         worker: ServerId,
         phase: Phase,
         argument: &str,
-        values: usize,
-        remark: &str,
+        misfit: Option<Misfit>,
     ) {
         let (task, millis, shares) = if phase == Phase::Map {
             (argument.to_owned(), &self.plan.map_ms, 1)
@@ -233,11 +244,11 @@ impl Job {
             phase,
             argument: argument.to_owned(),
             task,
-            is_partial: phase == Phase::Reduce && values < self.expected.count(argument),
+            misfit,
             began: sim::elapsed(),
             length,
         };
-        self.journal.iter().for_each(|journal| journal.call(&call, remark));
+        self.journal.iter().for_each(|journal| journal.call(&call));
 
         let is_first =
             self.last_call(worker).is_none_or(|last| last.task != call.task || last.repeats(&call));
@@ -289,7 +300,7 @@ impl Job {
         if matches!(operation.action, Action::Open | Action::Read | Action::Sync) {
             return;
         }
-        self.files.lock().has_changed(operation);
+        self.files.lock().has_changed(server, operation);
         if self.is_done() {
             let event = format!("{server} {operation}");
             self.expect_output(&event, server);
@@ -304,22 +315,14 @@ impl App for Watched {
     fn map(&self, file: &str, contents: &str) -> Vec<(String, String)> {
         let Some((job, worker)) = here(&self.0) else { return Vec::new() };
         let is_input = job.plan.inputs.iter().any(|input| input.0 == file && input.1 == contents);
-        job.call(
-            worker,
-            Phase::Map,
-            file,
-            0,
-            if is_input { "" } else { ", but no input has this name and these contents" },
-        );
+        let misfit = || Misfit::Foreign("no input has this name and these contents".to_owned());
+        job.call(worker, Phase::Map, file, (!is_input).then(misfit));
         job.plan.app.map(file, contents)
     }
 
     fn reduce(&self, key: &str, values: &[String]) -> String {
         let Some((job, worker)) = here(&self.0) else { return String::new() };
-        let (given, all) = (values.len(), job.expected.count(key));
-        let remark =
-            (given != all).then(|| format!("; values given: {given}, values in the inputs: {all}"));
-        job.call(worker, Phase::Reduce, key, given, &remark.unwrap_or_default());
+        job.call(worker, Phase::Reduce, key, job.expected.misfit(key, values));
         job.plan.app.reduce(key, values)
     }
 }

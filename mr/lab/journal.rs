@@ -1,4 +1,4 @@
-//! Builds the MapReduce rows of the timeline. Each worker has a row that shows its current task, and each task has a
+//! Builds the MapReduce rows of the timeline. Each worker has a row that shows its current calls, and each task has a
 //! row that shows its events. Failure reports quote these rows.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,22 +54,26 @@ impl Journal {
         })
     }
 
-    /// Records a call to `map` or `reduce`. `remark` describes anything wrong with the call's arguments.
+    /// Records a call to `map` or `reduce`.
     ///
     /// The first call of an attempt always gets a marker in its task's row. A later call gets a marker only if it has a
     /// remark, and the row does not already end with a remark.
-    pub(crate) fn call(&self, call: &Call, remark: &str) {
-        let Call { worker, task, .. } = call;
+    pub(crate) fn call(&self, call: &Call) {
+        let Call { worker, task, misfit, .. } = call;
         let before = self.tasks.lock().insert(*worker, (call.phase, task.clone()));
-        let phase = if call.phase == Phase::Map { "map" } else { "reduce" };
+        let label = match call.phase {
+            Phase::Map => format!("map {task}"),
+            Phase::Reduce if call.is_foreign() => "reduce with wrong arguments".to_owned(),
+            Phase::Reduce => format!("reduce of keys that belong in {task}"),
+        };
         let (mut rows, now) = (self.rows.lock(), micros(call.began));
-        rows.server_track(worker.0, "task").begin(now, format!("{phase} {task}"));
+        rows.server_track(worker.0, "calls").begin(now, label);
         let row = rows.track(task);
         let mut remarked = self.remarked.lock();
         let has_remark = remarked.get(task) == Some(&row.markers.len());
-        if before.is_none_or(|(_, before)| before != *task) || (!remark.is_empty() && !has_remark) {
-            row.mark(now, format!("{worker} calls {call}{remark}"));
-            if !remark.is_empty() {
+        if before.is_none_or(|(_, before)| before != *task) || (misfit.is_some() && !has_remark) {
+            row.mark(now, call.sentence());
+            if misfit.is_some() {
                 remarked.insert(task.clone(), row.markers.len());
             }
         }
@@ -117,7 +121,7 @@ impl Journal {
     pub(crate) fn end(&self, worker: ServerId, what: &str) {
         let Some((phase, task)) = self.tasks.lock().remove(&worker) else { return };
         let (mut rows, now) = (self.rows.lock(), micros(sim::elapsed()));
-        rows.server_track(worker.0, "task").end(now);
+        rows.server_track(worker.0, "calls").end(now);
         let files = self.made.lock().get(&(worker, task.clone())).cloned().unwrap_or_default();
         let made = match files.len() {
             0 => "no file".to_owned(),

@@ -6,6 +6,7 @@ use labfs::Volume;
 use labrecord::words::clip;
 use mrapi::{output_name, partition};
 
+use crate::calls::Misfit;
 use crate::plan::Plan;
 
 pub(crate) struct Expected {
@@ -135,8 +136,18 @@ impl Expected {
         })
     }
 
-    /// Returns the number of values that `reduce` should receive for `key`.
-    pub(crate) fn count(&self, key: &str) -> usize {
-        self.values.get(key).map_or(0, Vec::len)
+    /// Compares the arguments of a call to `reduce` with what `map` produces.
+    pub(crate) fn misfit(&self, key: &str, values: &[String]) -> Option<Misfit> {
+        let Some(all) = self.values.get(key) else {
+            return Some(Misfit::Foreign("no map produces this key".to_owned()));
+        };
+        let foreign = values.iter().find(|value| all.iter().all(|(own, _)| own != *value));
+        if let Some(value) = foreign {
+            let [value, own] = [value, &all[0].0].map(|value| clip(value, 40));
+            return Some(Misfit::Foreign(format!(
+                "it gets the value {value:?}, but maps produce only others for this key, such as {own:?}"
+            )));
+        }
+        (values.len() != all.len()).then_some(Misfit::Count { given: values.len(), all: all.len() })
     }
 }

@@ -45,12 +45,14 @@ impl Job {
         if let Flaw::Doubled(input) | Flaw::Omitted(input) = &flaw {
             failure = failure.about(input);
         }
+        let (origin, hint) = self.origin(&file);
         let failure = failure
+            .hint(hint)
             .expected(
                 "the output matches a sequential run from the moment `done` returns true or a \
                  worker exits",
             )
-            .observed(format!("{event} {}; then {text}", at(sim::elapsed())))
+            .observed(format!("{event} {}; then {text}.\n{origin}", at(sim::elapsed())))
             .servers(self.hit_and(server));
         // If a worker exits while an output file is missing, the other workers may still finish the job. Such an exit
         // therefore violates only the `WORKERS_EXIT` requirement. Any other flaw fails the run immediately.
@@ -62,6 +64,20 @@ impl Job {
         self.world
             .report_violation(WORKERS_EXIT, failure)
             .unwrap_or_else(|failure| failure.raise());
+    }
+
+    /// Says where the contents of a wrong output file came from. Returns a hint too if a file was missing.
+    fn origin(&self, file: &str) -> (String, &'static str) {
+        const MISSED: &str = "whether that missing file was needed. If so: was it removed too early, not written yet, or \
+            written under another name? And why did the worker go on without it?";
+        let (files, calls) = (self.files.lock(), self.calls.lock());
+        let (change, missed) = files.last_change(file);
+        let wrong = calls.iter().find(|call| call.is_foreign());
+        let wrong =
+            wrong.map(|call| format!("Wrong arguments: {}, {}", at(call.began), call.sentence()));
+        let hint = if missed.is_some() && wrong.is_none() { MISSED } else { "" };
+        let lines = [Some(change), missed.map(str::to_owned), wrong];
+        (lines.into_iter().flatten().collect::<Vec<_>>().join(".\n"), hint)
     }
 
     pub(super) fn before_exit(self: &Arc<Job>, worker: ServerId, result: io::Result<()>) {
@@ -159,7 +175,9 @@ impl Job {
             let problem = if self.idle() > patience {
                 format!("no worker has called map or reduce for {}", span(patience))
             } else if begun > most {
-                format!("workers have begun {begun} tasks")
+                format!(
+                    "workers have turned to another input, or to keys of another output, {begun} times"
+                )
             } else {
                 time::sleep(5 * POLL);
                 continue;
@@ -168,14 +186,16 @@ impl Job {
                 Some(Difference { file, text, .. }) => (file, text),
                 None => (String::new(), "the output is complete".to_owned()),
             };
-            let last_task = self.calls.lock().last().map(|call| call.task.clone());
-            let last = last_task.as_ref().map(|task| format!("; the last call was for {task}"));
+            let call = self.calls.lock().last().cloned();
+            let last = call
+                .as_ref()
+                .map(|call| format!(".\nThe last call: {}, {}", at(call.began), call.sentence()));
             // An error that recurs long after the last fault is why the job makes no progress.
             let error =
                 self.files.lock().excused.take_if(|error| error.at + patience / 2 > sim::elapsed());
             let (row, last) = match error.map(|error| self.describe_error(error)) {
                 Some((row, text)) => (row.to_owned(), format!(".\n{text}")),
-                None => (last_task.unwrap_or_default(), last.unwrap_or_default()),
+                None => (call.map(|call| call.task).unwrap_or_default(), last.unwrap_or_default()),
             };
             Failure::liveness("the job does not end")
                 .expected("workers get tasks until all are finished, and then `done` returns true")
