@@ -5,12 +5,13 @@
 //! RPCs are named. However, the track shows a shard as frozen only if the RPC names contain the usual words, such as
 //! `freeze` and `install`. Solutions that use other names get a less detailed timeline.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use kvapi::Version;
 use labpage::happened::short;
 use labrecord::model::{Call, Fate, Group, Leg, Micros, Run, micros, seconds};
+use labrecord::words::list;
 use shardapi::{GroupId, Shard};
 
 use crate::journal::{Journal, Journey, Sighting, Turn};
@@ -29,6 +30,9 @@ struct Step {
     /// The shard that the request names. If the request names no shard, this lists all shards that are moving to or
     /// from `group` in the configuration change.
     shards: Vec<Shard>,
+    method: String,
+    /// When the controller sent the request, or the original of a replayed one.
+    sent: Micros,
     /// The keys that appear in the request, with one example per shard.
     keys: BTreeMap<Shard, String>,
     /// The RPC method's name, in lowercase. It is set only if the request names a shard and the group replied without
@@ -49,6 +53,7 @@ pub(crate) fn draw(journal: &Journal, resender: &str, run: &mut Run) {
     steps.sort_by_key(|step| step.at);
     for shard in Shard::all() {
         draw_shard(journal, shard, &steps, run);
+        sum_up_move(journal, shard, &steps, run);
     }
     mark_controllers(journal, run);
     for track in &mut run.tracks {
@@ -94,6 +99,37 @@ fn mark_controllers(journal: &Journal, run: &mut Run) {
             run.track(&shard.to_string()).mark(micros(note.at), format!("{}{doubt}", note.text));
         }
     }
+}
+
+/// Ends a shard's track with a summary of its last move. Only that can show a step that never came.
+fn sum_up_move(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
+    let Some(Journey { step, num, proposed, .. }) = journal.journeys(shard).pop() else { return };
+    let sent =
+        || run.groups.iter().flat_map(|group| &group.run.calls).map(|call| call.request.sent);
+    // Of a long run, only the end is recorded.
+    let Some(end) = sent().max().filter(|_| sent().any(|at| at < micros(proposed))) else { return };
+    let [from, to] = [step.from, step.to].map(|group| {
+        let is_own = |own: &&Step| {
+            own.group == group.to_string()
+                && own.shards.contains(&shard)
+                && own.sent >= micros(proposed)
+        };
+        let methods: BTreeSet<_> = steps.iter().filter(is_own).map(|own| &own.method).collect();
+        if methods.is_empty() { "none".to_owned() } else { format!("only {}", list(methods)) }
+    });
+    let doubt = journal.store_calls.iter().rfind(|call| {
+        call.text.contains("→ Maybe")
+            && journal.turn_of(&call.controller, call.at).is_some_and(|turn| turn.num == num)
+    });
+    let doubt = doubt.map(|call| format!(". At {}, {}", seconds(micros(call.at)), call.text));
+    let text = format!(
+        "of the controllers' requests for {shard} since {num} was proposed, the leader of its old owner {} has got \
+         {from}, and that of {} {to}{}",
+        step.from,
+        step.to,
+        doubt.unwrap_or_default()
+    );
+    run.track(&shard.to_string()).mark(end, text);
 }
 
 fn draw_shard(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
@@ -241,6 +277,8 @@ fn read_step(
         at,
         group: name.clone(),
         shards,
+        method: method.clone(),
+        sent: original.request.sent,
         keys,
         acknowledged: is_acknowledged.then(|| method.to_lowercase()),
         text: format!("{name} gets {what}: {shown}{answer}{lost}{lacking}{doubt}"),

@@ -187,6 +187,10 @@ impl Elections {
         self.began.get(&term).copied()
     }
 
+    pub(crate) fn terms_since(&self, since: Duration) -> usize {
+        self.began.values().filter(|began| **began > since).count()
+    }
+
     /// Returns every leader so far, with its term, and when it was first seen to lead.
     pub fn leaders(&self) -> Vec<(Term, ServerId, Duration)> {
         self.leaders.all().map(|(term, leader)| (term, leader.server, leader.since)).collect()

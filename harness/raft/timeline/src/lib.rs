@@ -42,6 +42,7 @@ mod dialect;
 mod explanation;
 pub mod fields;
 mod finding;
+mod losses;
 mod messages;
 mod operation;
 mod outcomes;

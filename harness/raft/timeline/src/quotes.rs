@@ -26,7 +26,7 @@ impl Protocol for Raft {
     }
 
     fn follow(&self, subject: &Subject<'_>) -> Option<Progress> {
-        crate::operation::follow(subject)
+        crate::operation::follow(subject).or_else(|| crate::losses::follow(subject))
     }
 
     fn brief(&self, request: &str) -> Option<String> {
@@ -324,7 +324,10 @@ impl Tagger<'_, '_> {
         let goes_back = new.base.0 < old.base.0 || new.last().0 < old.last().0;
         if holds && new.base != old.base && goes_back {
             let what = format!("had {}, and now has {}", contents(old), contents(new));
-            self.add_caused(event, Weight::History, &what, Weight::History);
+            // A log that had not reached the failure's index cannot have lost that entry.
+            let is_near = self.index.is_none_or(|index| index <= old.last().0.saturating_add(1));
+            let weight = if is_near { Weight::History } else { Weight::Holder };
+            self.add_caused(event, weight, &what, weight);
         }
 
         let Some(index) = self.index else { return };

@@ -47,7 +47,7 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
             .iter()
             .filter(|sent| sent.call.from < sent.group.run.servers || !subject.is_about_clients());
         steps.extend(refusals(of_servers));
-    } else if let Some(group) = subject.groups.iter().find(|group| group.run.verdict.is_some())
+    } else if let Some(group) = subject.blamed()
         && let Some(&server) = subject.verdict.subject.servers.last()
     {
         // A safety check fails right after a server violates a rule, so quote the messages that led to the violation.

@@ -77,6 +77,11 @@ impl<'a> Subject<'a> {
         Some(subject)
     }
 
+    /// Returns the group of servers whose check failed, if there is one.
+    pub fn blamed(&self) -> Option<&Group<'a>> {
+        self.groups.iter().find(|group| group.run.verdict.is_some() && group.run.servers > 0)
+    }
+
     /// Returns `true` if the failure is about a client or a client's operation.
     pub fn is_about_clients(&self) -> bool {
         !self.clients.is_empty()
@@ -175,6 +180,8 @@ fn operations<'a>(run: &'a Run, verdict: &FailureReport, names: &[&str]) -> Vec<
     // only if it is the only one.
     let is_suspect = |op: &&Operation| match op.to {
         None => verdict.kind == Verdict::Liveness && run.extensions.is_empty(),
+        // A check of sizes may use an operation just to make the servers save.
+        Some(_) if verdict.kind == Verdict::Budget && !names.is_empty() => false,
         Some(to) => to + NOTICED > verdict.at,
     };
     let suspects: Vec<&Operation> = run.operations.iter().filter(is_suspect).collect();

@@ -131,7 +131,7 @@ fn try_majority(
         _ => "gone on without that entry".to_owned(),
     };
     Failure::safety(titles::ENTRY_NOT_ON_DISKS)
-        .servers([server])
+        .servers([server, leader])
         .index(id.index)
         .expected(
             "an applied entry is committed, so it survives when any majority restarts from disk \

@@ -164,6 +164,7 @@ impl Cluster {
     /// Calls `attempt` up to five times, and returns its first `Some` result. `attempt` should return `None` if the
     /// leader changed while it ran. The retries are needed because occasional elections under load are allowed.
     pub fn in_one_term<T>(&self, what: &str, attempt: fn(&Cluster) -> Option<T>) -> T {
+        let began = sim::elapsed();
         for n in 0..5 {
             if n > 0 {
                 self.sleep(Duration::from_secs(3));
@@ -172,11 +173,22 @@ impl Cluster {
                 return found;
             }
         }
-        Failure::liveness(titles::TERM_KEEPS_CHANGING)
+        let terms =
+            sim::observe(|| self.checker().ask(|history| history.elections.terms_since(began)));
+        let title = if terms.is_some_and(|terms| terms >= 5) {
+            titles::TERM_KEEPS_CHANGING
+        } else {
+            titles::NO_AGREEMENT
+        };
+        let terms =
+            terms.map(|terms| format!("; new terms in that time: {terms}")).unwrap_or_default();
+        Failure::liveness(title)
             .expected(format!(
                 "the leader does not change while {what}, in at least one of five attempts"
             ))
-            .observed("in each attempt, the term changed or the leader did not commit its commands")
+            .observed(format!(
+                "in each attempt, the term changed or the leader did not commit its commands{terms}"
+            ))
             .raise()
     }
 

@@ -185,10 +185,14 @@ impl<'a> Trail<'a> {
     pub(super) fn say_received(&mut self, attempts: &[Attempt]) -> Option<Micros> {
         let (server, first, last) =
             (attempts.first()?.server, attempts[0].arrived?, attempts.last()?);
-        let reign = self.reign(server, first);
+        // What the line says must hold for all of the attempts.
+        let is_kept =
+            |won: &Elected| last.arrived.and_then(|at| self.reign(server, at)) == Some(*won);
+        let reign = self.reign(server, first).filter(is_kept);
         let role = reign.map(|won| format!(", leader of T{},", won.term)).unwrap_or_default();
         let appended = attempts.iter().rev().take(3).find_map(|attempt| self.append(attempt));
         let entry = match appended {
+            Some(_) if attempts.len() > 1 => ", and appends an entry for at least one of them",
             Some(_) => ", and appends an entry",
             None if self.group.run.extensions.is_empty() && self.appends_nothing(attempts) => {
                 ", and saves no new entry"
@@ -269,7 +273,11 @@ impl<'a> Trail<'a> {
     }
 
     pub(super) fn say_answer(&mut self, attempt: &Attempt) {
-        let (name, peer) = (&self.name, self.group.peer(attempt.server));
+        let (mut name, peer) = (self.name.clone(), self.group.peer(attempt.server));
+        // The server may have treated the other attempts differently.
+        if self.attempts.iter().filter(|other| other.server == attempt.server).count() > 1 {
+            name = format!("{name} (sent at {})", seconds(attempt.sent));
+        }
         match &attempt.answer {
             Some(answer) => self
                 .say(answer.at, format!("{peer} answers {name} with {}", clip(&answer.text, 60))),
