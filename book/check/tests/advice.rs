@@ -1,12 +1,17 @@
-//! The advice in failure reports agrees with the book and with the graded tests.
+//! The advice in failure reports agrees with the book and with the testers.
 
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use regex::Regex;
 use walkdir::WalkDir;
+
+const TABLE: &str = "harness/core harness/raft harness/real/cluster/src/state.rs \
+        tests/lab mr/lab kvsrv/lab kvsrv/check rsm/lab shardkv/check shardkv/lab raftext/check \
+        raftext/lab";
 
 fn path(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
@@ -39,7 +44,6 @@ fn entry(line: &str) -> Option<(Vec<&str>, String)> {
 
 #[test]
 fn general_advice_is_that_of_the_book() {
-    const TABLE: &str = "harness/core/record/src/advice/symptoms.tsv";
     let page = read("book/en/src/debugging/symptoms.md").replace("\n  ", " ");
     let page = Regex::new(r"\[([^\]]*)\]\([^)]*\)").unwrap().replace_all(&page, "$1");
 
@@ -60,18 +64,43 @@ fn general_advice_is_that_of_the_book() {
     assert!(read(TABLE) == lines.concat(), "{TABLE} is outdated: rerun with SNAPSHOTS=overwrite");
 }
 
+/// Returns the testers' source code, without comments, unit tests and the list of former titles.
+fn testers() -> String {
+    let folders = "harness/core harness/raft tests/lab mr/lab kvsrv/lab kvsrv/check shardkv/check shardkv/lab raftext/check \
+        raftext/lab";
+    let files =
+        folders.split(' ').flat_map(|folder| WalkDir::new(path(folder))).map(Result::unwrap);
+    let sources = files.filter(|file| {
+        file.path().extension().is_some_and(|end| end == "rs") && file.file_name() != "compat.rs"
+    });
+    let code: String =
+        sources.map(|file| fs::read_to_string(file.path()).unwrap() + "\0").collect();
+    let unused = Regex::new(r"(?m)^\s*//.*|\\\s*\n\s*|^#\[cfg\(test\)\]\s*mod \w+ \{[^\x00]*");
+    unused.unwrap().replace_all(&code, "").into_owned()
+}
+
 #[test]
-fn advice_names_existing_tests_and_sections() {
-    let files = WalkDir::new(path("tests/lab")).into_iter().flatten();
-    let tests: String = files.filter_map(|file| fs::read_to_string(file.path()).ok()).collect();
-    for line in read("harness/core/record/src/advice/tests.tsv").lines().skip(1) {
-        let cells: Vec<&str> = line.split('\t').collect();
-        let [test, _, link, _] = cells[..] else { panic!("expected four cells: {line}") };
-        assert!(tests.contains(&format!("fn {test}()")), "no test is called {test}");
-        let (page, section) = link.split_once('#').unwrap();
-        assert!(
-            read(page).lines().filter_map(anchor).any(|found| found == section),
-            "broken link {link}"
-        );
-    }
+fn advice_and_testers_use_the_same_titles() {
+    let (code, table) = (testers(), read(TABLE));
+    let keys = table.lines().skip(1).filter_map(|line| line.split('\t').next());
+    let titles: BTreeSet<&str> = keys.flat_map(|key| key.split('|')).collect();
+
+    // A number may be a placeholder in the code, and two kinds of title are put together from a name.
+    let number = Regex::new(r"\d+|(\\\.){3}").unwrap();
+    let is_raised = |title: &str| {
+        let name = title.strip_prefix("too many ").or(title.strip_suffix(" decreased"));
+        [title].into_iter().chain(name).any(|text| {
+            let pattern = number.replace_all(&regex::escape(text), r"(\d+|\{\w+\})").into_owned();
+            Regex::new(&format!("\"{pattern}[\":]")).unwrap().is_match(&code)
+        })
+    };
+    let unused: Vec<_> = titles.iter().filter(|title| !is_raised(title)).collect();
+    assert!(unused.is_empty(), "the book has advice for titles that no tester raises: {unused:?}");
+
+    let raised =
+        Regex::new(r#"Failure::(?:safety|liveness|budget)\(\s*"([^"]*)"\)([^;]*)"#).unwrap();
+    let bare = raised.captures_iter(&code).map(|found| found.extract().1);
+    let bare: Vec<_> =
+        bare.filter(|[title, rest]| !titles.contains(title) && !rest.contains(".hint(")).collect();
+    assert!(bare.is_empty(), "these failures have neither a hint nor advice: {bare:#?}");
 }

@@ -154,7 +154,7 @@ impl World {
         }
     }
 
-    /// Notes that the test's own scenario has passed, so that a later failure gets no advice about its purpose.
+    /// Notes that the test's own scenario has passed, which the record of a later failure then says.
     #[doc(hidden)]
     pub fn begin_ending(&self) {
         self.measures().exclude(Exclusion::InEnding);

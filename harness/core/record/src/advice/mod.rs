@@ -1,8 +1,8 @@
 //! General advice for reports that have no hint. The advice is not inferred from the run, but whatever the run
 //! rules out is omitted.
 //!
-//! Some tests check a single rule, and `tests.tsv` describes those tests. `symptoms.tsv` lists the usual causes of each
-//! failure. To change `symptoms.tsv`, edit the book's "Bugs by symptom", and then regenerate the file with
+//! `symptoms.tsv` lists the usual causes of each failure. Advice goes by the failure's title and not by the test, since
+//! any bug can fail any test. To change the file, edit the book's "Bugs by symptom", and then regenerate it with
 //! `SNAPSHOTS=overwrite cargo test -p labbook advice`.
 //!
 //! Each piece of advice lists its conditions, which the book has in a comment such as `<!-- if 4B snapshot -->`:
@@ -11,14 +11,11 @@
 //! | --- | --- |
 //! | `3`, `4B`, ... | the test belongs to one of the listed labs or parts |
 //! | `snapshot`, `restart` | the run had one |
-//! | `no-wrong-result` | the failure is not about safety |
 
 use self::Exclusion::{InEnding, NoRestart, NoSnapshot};
 use crate::record::Record;
-use crate::report::Verdict;
 use crate::run_record::RunRecord;
 
-const TESTS: &str = include_str!("tests.tsv");
 const SYMPTOMS: &str = include_str!("symptoms.tsv");
 
 const SYMPTOMS_PAGE: &str = "book/en/src/debugging/symptoms.md";
@@ -36,7 +33,7 @@ pub enum Exclusion {
     NoSnapshot,
     /// No server has restarted.
     NoRestart,
-    /// The test's own scenario had passed, and the checks that many tests share had begun.
+    /// The test's own scenario had passed, and the checks that many tests share had begun. It is only recorded.
     InEnding,
 }
 
@@ -67,22 +64,21 @@ pub(crate) fn of(record: &RunRecord) -> Option<String> {
         record.report.as_ref().filter(|report| report.hint.is_empty() && record.points > 0)?;
     let mut excluded = Exclusion::ALL.to_vec();
     excluded.retain(|exclusion| record.coverage.contains_key(exclusion.counter()));
-    let run = Circumstances { part: &record.part, verdict: record.verdict, excluded: &excluded };
-    let advice = run.purpose(&record.test).or_else(|| run.usual_causes(&report.title));
-    Some(advice.unwrap_or_else(|| METHOD.to_owned()))
+    let run = Circumstances { part: &record.part, excluded: &excluded };
+    Some(run.usual_causes(&report.title).unwrap_or_else(|| METHOD.to_owned()))
 }
 
 /// One piece of advice.
 struct Row {
-    /// A test name in `tests.tsv`, or failure titles in `symptoms.tsv`, separated by `|`.
+    /// Failure titles, separated by `|`.
     key: &'static str,
     conditions: &'static str,
     section: &'static str,
     text: &'static str,
 }
 
-fn rows(table: &'static str) -> impl Iterator<Item = Row> {
-    table.lines().filter_map(|line| {
+fn rows() -> impl Iterator<Item = Row> {
+    SYMPTOMS.lines().filter_map(|line| {
         let [key, conditions, section, text] = line.split('\t').collect::<Vec<_>>()[..] else {
             return None;
         };
@@ -92,7 +88,6 @@ fn rows(table: &'static str) -> impl Iterator<Item = Row> {
 
 struct Circumstances<'a> {
     part: &'a str,
-    verdict: Verdict,
     excluded: &'a [Exclusion],
 }
 
@@ -102,7 +97,6 @@ impl Circumstances<'_> {
         let holds = row.conditions.split_whitespace().all(|condition| match condition {
             "snapshot" => !self.excluded.contains(&NoSnapshot),
             "restart" => !self.excluded.contains(&NoRestart),
-            "no-wrong-result" => self.verdict != Verdict::Safety,
             part => {
                 parts.push(part);
                 true
@@ -111,22 +105,18 @@ impl Circumstances<'_> {
         holds && (parts.is_empty() || parts.iter().any(|part| self.part.starts_with(part)))
     }
 
-    fn purpose(&self, test: &str) -> Option<String> {
-        let name = test.rsplit("::").next().filter(|_| !self.excluded.contains(&InEnding))?;
-        let Row { section, text, .. } =
-            rows(TESTS).find(|row| row.key == name && self.allow(row))?;
-        Some(format!("this test checks that {text}\n{section}"))
-    }
-
     fn usual_causes(&self, title: &str) -> Option<String> {
         const QUESTIONS: usize = 3;
         let applies =
             |row: &Row| row.key.split('|').any(|key| matches(key, title)) && self.allow(row);
         sections(self.part).iter().chain(&["in-every-lab"]).find_map(|section| {
-            let own = rows(SYMPTOMS).filter(|row| row.section == *section).filter(applies);
-            let text = own.map(|row| row.text).take(QUESTIONS).collect::<Vec<_>>().join(" ");
-            (!text.is_empty())
-                .then(|| format!("general, not from this run: {text}\n{SYMPTOMS_PAGE}#{section}"))
+            let mut own = rows().filter(|row| row.section == *section).filter(applies);
+            let text =
+                own.by_ref().take(QUESTIONS).map(|row| row.text).collect::<Vec<_>>().join(" ");
+            let more = own.next().map_or("", |_| " More causes:");
+            (!text.is_empty()).then(|| {
+                format!("general, not from this run: {text}{more}\n{SYMPTOMS_PAGE}#{section}")
+            })
         })
     }
 }
@@ -170,7 +160,7 @@ mod tests {
     use super::*;
 
     fn run<'a>(part: &'a str, excluded: &'a [Exclusion]) -> Circumstances<'a> {
-        Circumstances { part, verdict: Verdict::Budget, excluded }
+        Circumstances { part, excluded }
     }
 
     #[test]
@@ -195,20 +185,13 @@ mod tests {
         assert!(advice("3D", "no agreement").ends_with("#the-log"));
         assert!(!advice("4B", "what clients saw is not linearizable").contains("snapshot"));
         assert!(advice("3D", "a snapshot was not saved").contains("snapshot"));
-        for fact in Exclusion::ALL {
-            let test = "a_vote_survives_beside_a_snapshot";
-            assert_eq!(run("3D", &[fact]).purpose(test), None);
-        }
     }
 
     #[test]
     fn every_piece_can_be_given() {
-        for row in rows(SYMPTOMS).chain(rows(TESTS)) {
-            let is_listed = |part| {
-                sections(part).contains(&row.section)
-                    || row.section == "in-every-lab"
-                    || row.section.contains('#')
-            };
+        for row in rows() {
+            let is_listed =
+                |part| sections(part).contains(&row.section) || row.section == "in-every-lab";
             let parts = ["1A", "3A", "4A", "4B", "4C", "5A", "6A"];
             assert!(
                 parts.iter().any(|part| is_listed(part) && run(part, &[]).allow(&row)),
@@ -216,12 +199,5 @@ mod tests {
                 row.text
             );
         }
-    }
-
-    #[test]
-    fn a_single_purpose_test_says_how_to_pass_it() {
-        let test = "raft_3D::transfer::a_snapshot_replaces_stale_entries";
-        assert!(run("3D", &[]).purpose(test).unwrap().contains("lastIncludedTerm"));
-        assert_eq!(run("4D", &[]).purpose("kvrsm_4D::snapshot_size"), None);
     }
 }
