@@ -335,8 +335,8 @@ impl State {
         });
         let hint = if let Some(release) = repeated {
             lines.push(release.quote("release", history));
-            "what release does after Maybe: its put has freed the lock, and another client may hold \
-             it by now"
+            "why that release writes twice, as after Maybe: its first put may have freed the lock, and \
+             another client may hold it by now"
         } else if first.ended_in_doubt(history) || second.ended_in_doubt(history) {
             "what acquire does after Maybe: another client's put may have won, so it must read \
              the key and compare it with a value that only this handle writes"

@@ -193,7 +193,7 @@ impl ExtCluster {
             .term(term)
             .expected("a candidate needs the votes of a majority in its term (Raft 5.2)")
             .observed(format!(
-                "no request for a vote in {term} has arrived; {} the servers are: {}",
+                "no other server has reached {term}; {} the servers are: {}",
                 at(sim::elapsed()),
                 self.describe_states()
             ))
@@ -229,7 +229,7 @@ impl ExtCluster {
                     ))
                     .observed(format!(
                         "the configuration is {configuration}; after being cut off {since}, \
-                         {leader} had replies from {}, and it accepted a command as {id} \
+                         {leader} could reach only {}, and it accepted a command as {id} \
                          {now}",
                         list(&others)
                     ))

@@ -390,5 +390,5 @@ pub(crate) fn next_change(current: &Configuration, target: &Configuration) -> Op
     first(&current.learners - &target.learners).map(Change::RemoveLearner)
 }
 
-const STAYS_JOINT: &str = "that a leader appends the new configuration once the joint one is committed, even if an \
-    earlier leader began the change. If it got a snapshot meanwhile, check which configuration that carried";
+const STAYS_JOINT: &str = "the leader's log. If it lacks the new configuration, does the leader know that the joint one \
+    is committed, even after an election or a snapshot? If it has it, what should commit it?";

@@ -115,7 +115,7 @@ fn sum_up_move(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
                 && own.sent >= micros(proposed)
         };
         let methods: BTreeSet<_> = steps.iter().filter(is_own).map(|own| &own.method).collect();
-        if methods.is_empty() { "none".to_owned() } else { format!("only {}", list(methods)) }
+        if methods.is_empty() { "none".to_owned() } else { list(methods) }
     });
     let doubt = journal.store_calls.iter().rfind(|call| {
         call.text.contains("→ Maybe")
@@ -123,8 +123,8 @@ fn sum_up_move(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     });
     let doubt = doubt.map(|call| format!(". At {}, {}", seconds(micros(call.at)), call.text));
     let text = format!(
-        "of the controllers' requests for {shard} since {num} was proposed, the leader of its old owner {} has got \
-         {from}, and that of {} {to}{}",
+        "controllers' requests for {shard} that reached a leader since {num} was proposed: at the old owner {}, \
+         {from}; at {}, {to}{}",
         step.from,
         step.to,
         doubt.unwrap_or_default()

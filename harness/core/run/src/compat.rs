@@ -120,6 +120,8 @@ const TITLES: &[(&str, &str)] = &[
     ),
     ("a shard that has moved away is not deleted", "snapshots are too large after a move"),
     ("work is done twice by healthy workers", "a key's values are split between calls of reduce"),
+    ("work is done twice by healthy workers", "map or reduce gets wrong arguments"),
+    ("the term keeps changing", "no agreement"),
     (labrecord::STUCK_TASK, labrecord::TOO_MUCH_MEMORY),
     ("the test took too long", labrecord::LOCKED_WAIT),
     ("too many tasks", labrecord::LOCKED_WAIT),

@@ -240,9 +240,9 @@ impl Cause {
                 "what a server does when it enters a newer term (5.2): it must clear votedFor"
             }
             Cause::UpToDate => {
-                "how a voter compares logs (5.4.1): the log whose last entry has the later term \
-                 wins. Only if the terms are equal does the higher last index win (from 3D on, \
-                 including entries in the snapshot)"
+                "how a voter compares logs (5.4.1): the later last term wins, and only then the higher last index \
+                 (from 3D on, including the snapshot). Or had the voter lost the entry before it voted? Print its \
+                 last entry in RequestVote to tell"
             }
             Cause::TermGoesBack => {
                 "every place that assigns currentTerm (5.1): a term from a request or a reply is adopted only if it \
@@ -398,15 +398,14 @@ impl Cause {
                  on, every log access must subtract that index"
             }
             Cause::Installs => {
-                "what InstallSnapshot does (Figure 13): ignore a snapshot that ends at or before \
-                 commitIndex. Otherwise, discard the log (except what follows an entry matching \
-                 the snapshot's last entry), advance commitIndex and lastApplied, save, and deliver the \
-                 snapshot"
+                "what InstallSnapshot does (Figure 13). Does it ignore a snapshot that ends at or before commitIndex, \
+                 and otherwise keep a matching suffix, advance commitIndex and lastApplied, save and deliver? If so, \
+                 print commitIndex there: did a restart or a late request leave it too low?"
             }
             Cause::SnapshotOrder => hints::SNAPSHOT_ORDER,
             Cause::SnapshotLabel => {
-                "what a leader sends as its snapshot (Figure 13): the saved bytes, with the index and the term of the \
-                 last entry that they include"
+                "what a leader sends as its snapshot (Figure 13): the saved bytes, with the index and the term of their \
+                 last entry. Print both in snapshot() too: are they already wrong there?"
             }
             Cause::Applies => {
                 "the task that applies entries (Figure 2, All Servers): a single task must send \

@@ -93,11 +93,13 @@ fn silence(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
     let (heard, last) =
         arrivals.filter(|(heard, _)| *heard < at).max_by_key(|(heard, _)| *heard)?;
 
-    let [leader, follower] = [leader, campaign.from].map(|server| group.peer(server));
+    let [leader, follower, other] =
+        [leader, campaign.from, campaign.to].map(|server| group.peer(server));
     let sent = requests.last()?.request.sent;
     let silence = format!(
-        "{follower} calls another follower, {} ms after it last got a request from its leader {leader}. {leader} has \
-         sent it no request for {} ms, since {}",
+        "{follower} sends {} to {other}, {} ms after it last got a request from {leader}. {leader} has sent it \
+         no request for {} ms, since {}",
+        run.methods[campaign.method],
         (at - heard) / 1000,
         (at - sent) / 1000,
         seconds(sent)

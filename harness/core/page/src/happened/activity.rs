@@ -62,7 +62,8 @@ pub(super) fn of(subject: &Subject<'_>) -> Vec<Step> {
 
 /// Lists the waits of the servers that were blocked when the run stalled, starting with the one that blocked first.
 pub(super) fn blocked(run: &Run) -> Option<Finding> {
-    const HINT: &str = "what ends the first of these waits: can the task that it needs run, or is that one waiting too?";
+    const HINT: &str =
+        "which task should end each of the waits below, and whether that task is waiting too";
     let subject = Subject::of(run, &()).filter(Subject::is_gradual)?;
     let mut waits = Vec::new();
     for group in &subject.groups {

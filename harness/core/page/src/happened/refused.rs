@@ -19,8 +19,9 @@ const MANY: usize = 8;
 /// How many of the shard's last steps are quoted.
 const STEPS: usize = 7;
 
-const MOVE: &str = "the shard's steps. Its owner needs an install before the move is published, even if the \
-    freeze was repeated, and must ignore any older freeze or delete";
+const MOVE: &str = "the shard's steps. Does its owner lack an install, or did a controller that lost send a step? \
+    Then see the controller. Did a step with an old number take effect? Then see how the group compares numbers, \
+    and whether a snapshot keeps them";
 const RELOAD: &str = "how this server rebuilds its list of shards from its initial state, snapshot and log, and \
     whether it refuses before it has caught up";
 
@@ -76,7 +77,7 @@ pub(super) fn follow(subject: &Subject<'_>) -> Option<Progress> {
     let has_moved = served.is_none() || !steps.is_empty();
     let is_reloaded = reloads.iter().any(|load| steps.first().is_none_or(|step| step.at < load.at));
     let rule = match (has_moved, is_reloaded) {
-        (true, true) => &format!("{MOVE}. If they are right, check {RELOAD}"),
+        (true, true) => &format!("{MOVE}. If neither, check {RELOAD}"),
         (true, false) => MOVE,
         (false, true) => RELOAD,
         (false, false) => {

@@ -12,8 +12,9 @@ pub const FIRST_HEARTBEAT: &str = "what a server does each time it wins an elect
 
 /// The hint for a server that becomes leader without a majority of the votes.
 #[doc(hidden)]
-pub const COUNTED_VOTES: &str = "which votes a candidate counts (5.2): it needs a majority of all servers. Count each \
-    vote once, and only while still a candidate in the term for which it was granted";
+pub const COUNTED_VOTES: &str = "which votes a candidate counts (5.2): a majority of all servers, each once, in the \
+    term that it asked for. If it never campaigned in this term, did it stay leader when its term rose? If a reply's \
+    term differs from its request's, why did that voter grant the vote?";
 
 /// The hint for a snapshot that is delivered to the service out of order.
 #[doc(hidden)]

@@ -70,8 +70,7 @@ pub(crate) fn unforeseen(
         FailureKind::TooManyTasks => {
             let limit = Failure::budget(labrecord::TOO_MANY_TASKS)
                 .expected("tasks end when their work is done, even while the network is down")
-                .observed(format!("{}: {message}", at(when)))
-                .hint("why these tasks never exit");
+                .observed(format!("{}: {message}", at(when)));
             at_limit(limit, end, report)
         }
     }

@@ -61,7 +61,7 @@ impl Cluster {
                     span(PROMPT)
                 ))
                 .observed(format!("start() on {server} took {took}, and returned {now}"))
-                .hint("that no lock is held during a call, a sleep or a send on the apply channel");
+                .hint("what start() waits for, and what the task that holds that lock or serves that channel is doing");
             self.world()
                 .report_violation(PROMPT_START, failure)
                 .unwrap_or_else(|failure| failure.raise());

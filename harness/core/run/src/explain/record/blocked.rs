@@ -16,7 +16,13 @@ use super::{is_under_test, label};
 const LONG: Micros = 100_000;
 
 /// What a task waits for when it merely has no work.
-const IDLE: [&str; 3] = ["a message", LiveTask::CONDVAR, "one of several channel operations"];
+const IDLE: [&str; 5] = [
+    "a message",
+    LiveTask::CONDVAR,
+    "one of several channel operations",
+    "a task to end",
+    "its scoped tasks",
+];
 
 /// Adds an event for each line at which a blocked server's tasks wait. A server is blocked if a call from a peer or
 /// from the test is stuck in it, and one of its own tasks is stuck too, other than for lack of work.
@@ -68,7 +74,7 @@ pub(super) fn add_to(solution: &[&str], waits: &Waits, group: &str, run: &mut Ru
                 None => "a call from the test".to_owned(),
             };
             let (what, at) = (task.waits_for?.trim_end_matches(','), file_line(task.at?));
-            let more = if count > 1 { &format!(" (so do {} more)", count - 1) } else { "" };
+            let more = if count > 1 { &format!(" (with {} more)", count - 1) } else { "" };
             let text = format!("{who} waits for {what} at {at}, since {}{more}", seconds(since));
             let what = EventKind::Log { topic: BLOCKED.to_owned(), text };
             Some(Event { at: since, server: Some(server), task: None, what })

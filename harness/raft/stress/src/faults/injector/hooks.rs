@@ -239,6 +239,6 @@ fn never_returned(server: ServerId, called: Duration) -> Failure {
             at(called),
             at(sim::elapsed())
         ))
-        .hint("which lock is held while something is sent on the apply channel")
+        .hint("whether this call needs a lock or an answer from the task that sends on the apply channel")
         .always()
 }
