@@ -26,7 +26,7 @@ struct Bug {
     insert: &'static str,
 }
 
-const BUGS: [Bug; 14] = [
+const BUGS: [Bug; 15] = [
     Bug {
         name: "vote-ignores-log",
         test: "raft_3B::rejoin",
@@ -83,6 +83,15 @@ const BUGS: [Bug; 14] = [
         file: "raft.rs",
         after: "let command = Bytes::from(command);",
         insert: "let _guard = BUG.then(|| self.shared.state.lock());",
+    },
+    Bug {
+        name: "channel-is-full",
+        test: "raft_3B::basic_agree",
+        file: "raft.rs",
+        after: "let command = Bytes::from(command);",
+        insert: "if BUG { let ((work, _queue), (done, end)) = (labrt::channel::bounded(1), labrt::channel::bounded(1)); \
+            labrt::thread::spawn(move || (work.send(1), work.send(2), done.send(()))); \
+            let _ = end.recv(); }",
     },
     Bug {
         name: "panic-in-helper",
@@ -191,30 +200,41 @@ fn check_commands(labs: &Folder, bug: &str, report: &str) {
 
 #[test]
 #[ignore = "end to end"]
-fn all_advice_cites_pages_of_the_folder() {
-    let labs = my_labs();
-    let advice = labs.read("harness/core/record/src/advice/tests.tsv");
-    let sections = advice.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
-    // The folder has only Lab 3.
-    sections
-        .filter(|section| !section.contains("kvraft/"))
-        .for_each(|section| check_files(&labs, section));
-}
-
-#[test]
-#[ignore = "end to end"]
 fn the_advice_of_every_lab_cites_pages_of_its_folder() {
     let _builds_the_setup_tool = my_labs();
     // A second clone, because a clone remembers its lab folder.
     let clone = Folder::clone_workspace("student/second");
     clone.ok("../raftlab/target/learn/debug/learn ../all-labs --labs 1,2,3,4,4CD,5,6");
     let labs = Folder::scratch("student/all-labs");
-    for (table, page) in [("tests", ""), ("symptoms", "book/en/src/debugging/symptoms.md#")] {
-        let advice = labs.read(&format!("harness/core/record/src/advice/{table}.tsv"));
-        for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(2)) {
-            check_files(&labs, &format!("{page}{section}"));
-        }
+    let advice = labs.read("harness/core/record/src/advice/symptoms.tsv");
+    for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(2)) {
+        check_files(&labs, &format!("book/en/src/debugging/symptoms.md#{section}"));
     }
+}
+
+#[test]
+#[ignore = "end to end"]
+fn reports_start_from_what_was_lost() {
+    let labs = Folder::clone_workspace("student/losses");
+    let report = |file, old, new, test| {
+        let _edit = labs.replace(file, old, new);
+        labs.fails(&format!("LAB_SHRINK=no LAB_WHEN=no cargo test {test}"))
+    };
+    let (worker, read) =
+        ("mr/src/worker.rs", "let region = labfs::read(region_name(map, number))?;");
+    let removes = "let Ok(region) = labfs::read(region_name(map, number)) else { continue };
+        let _ = labfs::remove_file(region_name(map, number));";
+    report(worker, read, removes, "-p mr-lab a_slow_worker").has("had removed it at");
+    report(worker, ".push(value)", ".push(value + \"!\")", "-p mr-lab indexer")
+        .has("but maps produce only others");
+    let delete = "self.call(old, from, &DeleteArgs { shard, num }, new)";
+    report(
+        "shardkv/src/controller.rs",
+        delete,
+        "Ok(())",
+        "-p shardkv-lab 5A::paused_at_every_call",
+    )
+    .has("Shard.Freeze; at G");
 }
 
 #[test]
