@@ -32,6 +32,11 @@ struct Edge {
     blocker: Blocker,
 }
 
+/// Returns `false` for a line of the harness, which a message must not blame.
+fn is_under_test(at: &Location<'_>) -> bool {
+    !place::is_in(at, "harness/")
+}
+
 impl Kernel {
     /// Returns the live tasks that belong to a node, oldest first.
     pub(crate) fn tasks_of(&self, node: NodeId) -> Vec<LiveTask> {
@@ -59,17 +64,9 @@ impl Kernel {
         tasks.filter(|(_, task)| !task.will_run).collect()
     }
 
-    /// Returns `false` for a line of a tester, which a message must not blame.
-    fn is_under_test(&self, at: &Location<'_>) -> bool {
-        match self.solution {
-            [] => !place::is_in(at, "harness/"),
-            crates => place::is_in_crates(at.file(), crates),
-        }
-    }
-
     /// Returns the locks that a task holds, except those that a tester took before it called the code under test.
     fn own_locks(&self, slot: u32) -> impl Iterator<Item = &super::Held> {
-        self.held_by(slot).filter(|held| self.is_under_test(held.taken_at))
+        self.held_by(slot).filter(|held| is_under_test(held.taken_at))
     }
 
     /// Fails the run, and attaches a list of the live tasks to the failure. If the running task was about to block,
@@ -109,7 +106,7 @@ impl Kernel {
         // List tasks that hold locks first, because the others may be waiting for them, and the tester's last.
         let mut tasks = self.live_tasks();
         tasks.sort_by_key(|&(_, slot)| {
-            let is_own = self.task(slot).wait.location.is_none_or(|at| self.is_under_test(at));
+            let is_own = self.task(slot).wait.location.is_none_or(is_under_test);
             (self.own_locks(slot).next().is_none(), !is_own)
         });
         let mut text = String::new();
@@ -221,8 +218,8 @@ impl Kernel {
                 None => places.push((at, 1)),
             }
         }
-        if places.iter().any(|(at, _)| self.is_under_test(at)) {
-            places.retain(|(at, _)| self.is_under_test(at));
+        if places.iter().any(|(at, _)| is_under_test(at)) {
+            places.retain(|(at, _)| is_under_test(at));
         }
         let mut text = String::new();
         for _ in 0..5 {
@@ -356,7 +353,7 @@ impl Kernel {
         for (_, slot) in self.live_tasks() {
             let task = self.task(slot);
             // A task that the tester has paused, or whose save it has slowed down, is not at fault.
-            let own_wait = task.wait.location.filter(|at| self.is_under_test(at));
+            let own_wait = task.wait.location.filter(|at| is_under_test(at));
             // Nor is a task that waits for another lock. That lock's holder is closer to the root of the chain.
             let is_root = || !task.wait.keys.iter().any(|key| self.is_blocked(slot, *key));
             if let Some(at) = own_wait.filter(|_| task.state == State::Parked && is_root()) {
