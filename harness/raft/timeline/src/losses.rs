@@ -21,14 +21,15 @@ pub(crate) fn follow(subject: &Subject<'_>) -> Option<Progress> {
     }
 }
 
-/// Finds the last step in which a server dropped the failure's entry from its log, or saved a log without it.
+/// Finds the last step in which a server dropped the failure's entry from its log, or saved a log without it. A loss
+/// within the entry's own term comes first, because a later leader may rightly replace the other copies.
 fn entry(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
     let index = subject.verdict.subject.index?;
     let applied = subject.events(group.run).find_map(|event| match event.what {
         EventKind::Applied { index: at, term, .. } if at == index => Some(term),
         _ => None,
     });
-    let (mut replay, mut last) = (Replay::new(group.run.servers), None);
+    let (mut replay, mut losses) = (Replay::new(group.run.servers), Vec::new());
     // For each server's log in memory and on disk, the term of its entry at `index`.
     let mut held = vec![[None; 2]; group.run.servers];
     for event in subject.events(group.run) {
@@ -50,11 +51,12 @@ fn entry(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
         if let Some(term) = lost {
             // The same loss usually shows in both logs.
             held[server] = held[server].map(|other| other.filter(|other| *other != term));
-            last = Some((event.at, server, term, is_saved, new.clone()));
+            losses.push((event.at, server, term, is_saved, new.clone()));
         }
     }
 
-    let (at, server, term, is_saved, new) = last?;
+    let (at, server, term, is_saved, new) =
+        losses.into_iter().max_by_key(|(_, _, term, _, new)| new.term == *term)?;
     let (peer, (end, last_term)) = (group.peer(server), new.last());
     let restarts = subject.events(group.run).any(|event| {
         (event.at, event.server) == (at, Some(server)) && event.what == EventKind::Started

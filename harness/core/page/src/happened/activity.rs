@@ -65,6 +65,10 @@ pub(super) fn blocked(run: &Run) -> Option<Finding> {
     const HINT: &str =
         "which task should end each of the waits below, and whether that task is waiting too";
     let subject = Subject::of(run, &()).filter(Subject::is_gradual)?;
+    // A lock that still blocks a task is the root, and the report already names it.
+    if subject.verdict.title == labrecord::LOCKED_WAIT || super::blocking_lock(run).is_some() {
+        return None;
+    }
     let mut waits = Vec::new();
     for group in &subject.groups {
         for (event, text) in group.logged(BLOCKED) {
