@@ -32,9 +32,9 @@ struct Edge {
     blocker: Blocker,
 }
 
-/// Returns `false` for a line of the harness, which a message must not blame.
+/// Returns `false` for a line of the harness or of a lab's tester, which a message must not blame.
 fn is_under_test(at: &Location<'_>) -> bool {
-    !place::is_in(at, "harness/")
+    !["harness/", "shardkv/check/", "raftext/check/"].iter().any(|folder| place::is_in(at, folder))
 }
 
 impl Kernel {
