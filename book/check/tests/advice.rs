@@ -9,9 +9,7 @@ use std::{env, fs};
 use regex::Regex;
 use walkdir::WalkDir;
 
-const TABLE: &str = "harness/core harness/raft harness/real/cluster/src/state.rs \
-        tests/lab mr/lab kvsrv/lab kvsrv/check rsm/lab shardkv/check shardkv/lab raftext/check \
-        raftext/lab";
+const TABLE: &str = "harness/core/record/src/advice/symptoms.tsv";
 
 fn path(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
@@ -66,8 +64,8 @@ fn general_advice_is_that_of_the_book() {
 
 /// Returns the testers' source code, without comments, unit tests and the list of former titles.
 fn testers() -> String {
-    let folders = "harness/core harness/raft tests/lab mr/lab kvsrv/lab kvsrv/check shardkv/check shardkv/lab raftext/check \
-        raftext/lab";
+    let folders = "harness/core harness/raft harness/real/cluster/src/state.rs tests/lab mr/lab kvsrv/lab \
+        kvsrv/check rsm/lab shardkv/check shardkv/lab raftext/check raftext/lab";
     let files =
         folders.split(' ').flat_map(|folder| WalkDir::new(path(folder))).map(Result::unwrap);
     let sources = files.filter(|file| {
