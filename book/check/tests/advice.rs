@@ -95,8 +95,10 @@ fn advice_and_testers_use_the_same_titles() {
     let unused: Vec<_> = titles.iter().filter(|title| !is_raised(title)).collect();
     assert!(unused.is_empty(), "the book has advice for titles that no tester raises: {unused:?}");
 
-    let raised =
-        Regex::new(r#"Failure::(?:safety|liveness|budget)\(\s*"([^"]*)"\)([^;]*)"#).unwrap();
+    let raised = Regex::new(
+        r#"Failure::(?:safety|liveness|budget)\(\s*"([^"]*)"\)(?s)(.*?)(?:;|\n *\})\r?\n"#,
+    )
+    .unwrap();
     let bare = raised.captures_iter(&code).map(|found| found.extract().1);
     let bare: Vec<_> =
         bare.filter(|[title, rest]| !titles.contains(title) && !rest.contains(".hint(")).collect();
