@@ -508,11 +508,11 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             let old_leader = service.expect_settled_leader();
             client.expect_get("k", None);
 
-            // The followers store the put, but their replies to the leader are lost.
+            // The followers store the put, but their answers to the leader are lost, even those that are calls.
             world.disturb();
             let followers = service.all_but(&[old_leader]);
-            let lost: Vec<_> =
-                followers.iter().map(|&from| service.lose_replies(from, old_leader)).collect();
+            let lost = service
+                .lose_messages_on(followers.iter().map(|&from| (from, old_leader)).collect());
             let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
             service.await_requests(
                 "a put reaches a deaf leader",
