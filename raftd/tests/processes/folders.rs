@@ -64,13 +64,24 @@ fn a_restored_folder_is_refused_until_the_latest_is_back() {
 #[test]
 fn a_folder_that_was_moved_can_be_put_back() {
     let cluster = acquainted("moved");
-    cluster.kill(0);
+    // S1 must not take the empty folder for S0's, even if it has never met S0.
+    cluster.kill_all();
+    let file = cluster.path(1, "/identity");
+    let mut identity: serde_json::Value =
+        serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    identity["met"].as_object_mut().unwrap().remove("0");
+    fs::write(file, identity.to_string()).unwrap();
+    for server in [1, 2] {
+        cluster.revive(server).unwrap();
+    }
+    call(&cluster, 1, &["GET", "k"]);
     let (folder, elsewhere) = (cluster.path(0, ""), cluster.path(0, ".moved"));
     let _ = fs::remove_dir_all(&elsewhere);
     fs::rename(&folder, &elsewhere).unwrap();
     assert!(refusal(&cluster).contains("previously ran with different data"));
     assert!(!folder.exists());
     fs::rename(elsewhere, folder).unwrap();
+    cluster.kill(2);
     cluster.revive(0).unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
 }
@@ -111,7 +122,9 @@ fn a_majority_of_new_folders_warns() {
     }
     for server in [0, 1] {
         eventually(|| {
-            fs::read_to_string(cluster.path(server, ".log")).ok()?.find("which S2 has not seen")
+            fs::read_to_string(cluster.path(server, ".log"))
+                .ok()?
+                .find("although S2 has never seen")
         });
     }
 }

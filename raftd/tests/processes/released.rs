@@ -213,11 +213,11 @@ fn servers_exchange_their_positions() {
     let frames = recorded_frames("9ef42a1c");
     let mut server = Lone::start(&unpack("9ef42a1c", "positions", 4).folder, 2, 4, &[]);
     let mut connection = server.connect();
-    Frame { number: 4, body: [&frames[0].body[..], &[7, 5, 5, 0, 0]].concat() }
+    Frame { number: 4, body: [&frames[0].body[..], &[7, 5, 5, 0, 0, 0]].concat() }
         .send(&mut connection);
     let welcome = Frame::read(&mut connection).unwrap();
     let report = welcome.body.strip_prefix(&frames[1].body[..]).unwrap();
-    let [_run, now, start, 0, 0]: [u64; 5] = labgob::from_bytes(report).unwrap() else {
+    let [_run, now, start, 0, 0, 0]: [u64; 6] = labgob::from_bytes(report).unwrap() else {
         panic!("S0 was seen")
     };
     assert!(welcome.number == 4 && now == start && start > 0);

@@ -2,7 +2,7 @@
 //!
 //! A server that has lost saves has forgotten votes and entries that it acknowledged, so it must not rejoin the cluster.
 //! [`identity`](crate::identity) detects a folder that was emptied, and [`positions`](crate::positions) one that was restored. A start that
-//! is refused, for whatever reason, leaves the folder as it found it.
+//! is refused, for whatever reason, leaves the folder as it found it, unless the service has already used it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) struct Data {
     pub(crate) positions: Positions,
     pub(crate) file: StateFile,
     /// Whether this process has found the folder unused.
-    pub(crate) is_new: bool,
+    is_new: bool,
     folder: PathBuf,
     me: usize,
     missing: Missing,
@@ -105,13 +105,14 @@ impl Data {
     }
 
     fn stop(&self, cause: &str) -> ! {
-        let exit = || log::exit_with_line(2, &format!("{cause}. {}", self.advice));
         let is_in_use = self.is_in_use.lock();
-        // A server that has met nobody has promised nothing.
-        if !*is_in_use || self.is_new && self.identity.has_met_nobody() {
-            self.undo(exit)
-        } else {
-            exit()
+        let mut line = format!("{cause}. {}", self.advice);
+        if !*is_in_use {
+            self.undo(|| log::exit_with_line(2, &line));
         }
+        if self.is_new {
+            line += ". This run has created the folder and used it, so move it aside before you put another back";
+        }
+        log::exit_with_line(2, &line)
     }
 }

@@ -1,7 +1,7 @@
 //! The part of a server that is the same for every service: its data folder, and its connections to its peers.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed, Ordering::SeqCst};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -19,8 +19,9 @@ use crate::peers::{POOL, Peers};
 use crate::wire::{self, Gate, Member};
 use crate::{Address, Config, Event};
 
-/// How long a starting server waits for a silent peer's verdict on its data. A later verdict still stops it.
-const VERDICTS: Duration = Duration::from_secs(1);
+/// The longest that a starting server waits for a peer's verdict on its data, even if calls may take longer.
+/// A later verdict still stops it.
+const VERDICTS: Duration = Duration::from_secs(3);
 
 /// How often the positions of the peers are saved.
 const SAVE_POSITIONS: Duration = Duration::from_millis(100);
@@ -32,12 +33,12 @@ pub struct Host {
     /// The server's disk. Nothing may be saved before [`begin_use`](Self::begin_use).
     pub disk: Arc<Persister>,
     address: SocketAddr,
-    is_listening: AtomicBool,
+    is_announced: AtomicBool,
 }
 
 impl Drop for Host {
     fn drop(&mut self) {
-        if !self.is_listening.load(Relaxed) {
+        if !self.is_announced.load(Relaxed) {
             self.data.undo(|| ());
         }
     }
@@ -65,7 +66,7 @@ impl Host {
         let count = servers.len().max(if identity.is_extended && can_grow { POOL } else { 0 });
         let peers = Peers::new(member, Arc::clone(&data), config.call_timeout(), &servers, count);
         watch_deliveries(config.report_applied, crc32fast::hash(&disk.contents().1));
-        Ok(Host { data, peers, disk, address, is_listening: false.into() })
+        Ok(Host { data, peers, disk, address, is_announced: false.into() })
     }
 
     /// Returns a client end for each server, including this one.
@@ -77,35 +78,39 @@ impl Host {
     /// [`answer_with`](Self::answer_with) is called. Exits if a peer that is up does not accept this server's data.
     pub fn listen(&self, gate: Option<Arc<Gate>>) -> Result<SocketAddr> {
         let (data, peers) = (Arc::clone(&self.data), Arc::clone(&self.peers));
+        net::bind(self.address, peers.member.tls.as_ref())?;
+        // An older peer records the folder's ID even if it is only asked for a verdict.
+        self.is_announced.store(true, Relaxed);
+        let _ = self.greet_everyone(0).recv_timeout(VERDICTS);
+        data.positions.is_probing.store(false, SeqCst);
         let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
             let hear = |caller| peers.hear(caller);
             peers.member.answer_as(Some(&data), gate.as_deref(), to, &peers.local, hear)
         })?;
-        self.is_listening.store(true, Relaxed);
-        self.greet_everyone();
+        // A few attempts are enough, since a server that starts later greets this one.
+        self.greet_everyone(10);
         Ok(address)
     }
 
-    /// Greets each peer once. Followers do not call each other, so they could not otherwise tell when one of them has
-    /// lost data. A stranger gets a few more attempts, which is enough, since a server that starts later greets this one.
-    fn greet_everyone(&self) {
+    /// Greets each peer in the background, and returns a channel that closes when that is over. Followers do not call
+    /// each other, so they could not otherwise tell when one of them has lost data. Only strangers get `retries`.
+    fn greet_everyone(&self, retries: u32) -> mpsc::Receiver<()> {
         let Member { size, me, .. } = self.peers.member;
-        let (greeting, all_greeted) = mpsc::channel::<()>();
+        let (greeting, all_greeted) = mpsc::channel();
         for peer in (0..POOL.max(size))
             .filter(|&peer| peer != me && (peer < size || self.peers.has_met(peer)))
         {
             let (peers, greeting) = (Arc::clone(&self.peers), greeting.clone());
             labrt::thread::spawn(move || {
                 let _ = peers.greet_once(peer);
-                drop(greeting);
-                for attempt in (0..10).take_while(|_| !peers.has_met(peer)) {
+                for attempt in (0..retries).take_while(|_| !peers.has_met(peer)) {
                     labrt::time::sleep(Duration::from_millis(50 << attempt));
                     let _ = peers.greet_once(peer);
                 }
+                drop(greeting);
             });
         }
-        drop(greeting);
-        let _ = all_greeted.recv_timeout(VERDICTS);
+        all_greeted
     }
 
     /// Prepares the disk for the service. `other_syncs` counts the syncs of any files that the service keeps beside it.
@@ -132,21 +137,18 @@ impl Host {
         self.peers.local.get_or_init(|| service);
     }
 
-    /// Warns if this server has a new data folder, and is part of a majority before every server has seen that folder.
+    /// Warns if this server is part of a majority before every initial member has seen its data folder.
     pub(crate) fn warn_of_strangers(&self) {
-        let (peers, is_new) = (Arc::clone(&self.peers), self.data.is_new);
+        let peers = Arc::clone(&self.peers);
         labrt::thread::spawn(move || {
-            while is_new && strangers(&peers).next().is_some() {
-                if peers.has_leader() {
-                    let names: Vec<_> =
-                        strangers(&peers).map(|(peer, _)| format!("S{peer}")).collect();
-                    return log::warn(&format!(
-                        "warning: serves from a new data folder, which {} has not seen. This is safe only if the \
-                         cluster is new; if the folder was emptied, acknowledged writes may be missing",
-                        names.join(" or ")
-                    ));
-                }
+            while !peers.has_leader() && strangers(&peers).next().is_some() {
                 labrt::time::sleep(Duration::from_millis(10));
+            }
+            for (peer, _) in strangers(&peers).filter(|(peer, _)| peers.is_member(*peer)) {
+                log::warn(&format!(
+                    "warning: serves although S{peer} has never seen its data folder. If the cluster is not new and \
+                     this folder was emptied, acknowledged writes may be missing"
+                ));
             }
         });
     }

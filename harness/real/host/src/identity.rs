@@ -110,11 +110,6 @@ impl Identity {
         Ok(true)
     }
 
-    /// Returns `true` if no peer's ID is on record.
-    pub(crate) fn has_met_nobody(&self) -> bool {
-        self.record.lock().met.is_empty()
-    }
-
     /// Puts the file back as it was found, and then runs `finish` while nothing can change it. Tells `finish` whether
     /// the folder is still the one that was opened; if an operator has replaced it, nothing is touched.
     pub(crate) fn undo<T>(&self, finish: impl FnOnce(bool) -> T) -> T {

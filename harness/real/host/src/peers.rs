@@ -102,19 +102,31 @@ impl Peers {
         }
         for (server, other) in self.others.iter().enumerate() {
             let address = configuration.addresses.get(&ServerId(server));
-            if let Some(Ok(address)) = address.map(|text| text.parse()) {
-                self.set_address(server, &address);
+            let is_member = configuration.is_member(ServerId(server));
+            if let Some(Ok(address)) = address.map(|text| text.parse())
+                && let Some(peer) = self.set_address(server, &address)
+                && is_member
+                && server != self.member.me
+            {
+                // This peer could not be greeted at the start.
+                labrt::thread::spawn(move || peer.connect(None).map(drop));
             }
-            other.lock().is_member = configuration.is_member(ServerId(server));
+            other.lock().is_member = is_member;
         }
     }
 
-    fn set_address(&self, server: usize, address: &Address) {
-        if self.address(server).as_ref() != Some(address) {
+    /// Returns the pool for this address, if it is new.
+    fn set_address(&self, server: usize, address: &Address) -> Option<Arc<Peer>> {
+        (self.address(server).as_ref() != Some(address)).then(|| {
             let peer = Peer::new(self.member.clone(), server, address.clone(), self.timeout);
-            let peer = peer.with_data(Arc::clone(&self.data));
-            self.others[server].lock().peer = Some(Arc::new(peer));
-        }
+            let peer = Arc::new(peer.with_data(Arc::clone(&self.data)));
+            self.others[server].lock().peer = Some(Arc::clone(&peer));
+            peer
+        })
+    }
+
+    pub(crate) fn is_member(&self, server: usize) -> bool {
+        self.others[server].lock().is_member
     }
 
     pub(crate) fn address(&self, server: usize) -> Option<Address> {

@@ -13,7 +13,7 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -38,6 +38,8 @@ pub(crate) struct Report {
     pub(crate) start: u64,
     /// The furthest that the sender has seen the receiver.
     pub(crate) seen: Position,
+    /// Set while the sender only asks for a verdict. Its folder may yet be removed, so nobody may record its ID.
+    pub(crate) is_probe: bool,
 }
 
 impl Report {
@@ -55,6 +57,7 @@ pub(crate) struct Positions {
     run: u64,
     start: u64,
     durable: Arc<AtomicU64>,
+    pub(crate) is_probing: AtomicBool,
     seen: Mutex<Seen>,
     saved: Mutex<Seen>,
 }
@@ -72,6 +75,7 @@ impl Positions {
             run,
             start,
             durable,
+            is_probing: true.into(),
             saved: Mutex::new(seen.clone()),
             seen: Mutex::new(seen),
         }
@@ -84,7 +88,12 @@ impl Positions {
     /// Returns the report for the peer whose data folder has this ID.
     pub(crate) fn report(&self, peer: Option<u64>) -> Report {
         let seen = peer.and_then(|peer| self.seen.lock().get(&peer).copied()).unwrap_or_default();
-        Report { now: Position { run: self.run, saves: self.saves() }, start: self.start, seen }
+        Report {
+            now: Position { run: self.run, saves: self.saves() },
+            start: self.start,
+            seen,
+            is_probe: self.is_probing.load(SeqCst),
+        }
     }
 
     pub(crate) fn see(&self, peer: u64, position: Position) {

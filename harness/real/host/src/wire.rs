@@ -200,8 +200,8 @@ impl Peer {
     pub(crate) fn connect(&self, give_up: Option<&GiveUp>) -> io::Result<Pooled> {
         let name = tls::name_of(self.to);
         let tls = self.member.tls.as_ref().map(|tls| (tls, &*name));
-        let deadline = Instant::now() + self.timeout;
-        let connect = || self.address.connect_by(deadline, tls, self.timeout, give_up);
+        // A peer that asks for an older version has answered, so the next attempt has its own deadline.
+        let connect = || self.address.connect_unless(tls, self.timeout, give_up);
         let greeted = if self.is_client {
             let greeted =
                 connect().and_then(|to| hello::greet_as_client(&self.member, self.to, to));

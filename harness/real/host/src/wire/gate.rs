@@ -128,8 +128,8 @@ impl Standing {
     }
 }
 
-/// Returns `true` if more servers refuse a client than accept it. One server with the wrong settings is only a server
-/// that is down.
+/// Returns `true` if more servers refuse a client than accept it. So one server with the wrong settings does not end
+/// a client that another server accepts.
 fn is_refused_by(servers: &[Peer], give_up: &GiveUp) -> bool {
     for server in servers.iter().filter(|server| server.standing.lock().is_none()) {
         let _ = server.connect(Some(give_up));

@@ -110,13 +110,13 @@ pub(super) fn greet(
         let identity = &data.identity;
         let (is_extended, expected) = (identity.is_extended, identity.of(to));
         let introduction = Introduction { is_extended, id: identity.id, expected };
+        let ours = data.positions.report(expected);
         let meet = |verdict: Result<u64, Refusal>| match verdict {
-            Ok(id) if identity.meet(to, id)? => Ok(id),
+            Ok(id) if ours.is_probe || identity.meet(to, id)? => Ok(id),
             Ok(_) => Err(invalid(Refusal::ServerLostData(member.me).to_string())),
             Err(Refusal::CallerLostData(_)) => data.stop_as_replaced(to),
             Err(refusal) => Err(invalid(refusal.to_string())),
         };
-        let ours = data.positions.report(expected);
         let (connection, version, answer) =
             exchange(POSITIONED, labgob::to_bytes(&(&hello, &introduction, ours)))?;
         if version == POSITIONED {
@@ -232,8 +232,14 @@ pub(super) fn admit(
         .map_err(|error| Refusal::Other(format!("invalid handshake: {error}")))?;
     let is_extended = identity.is_some_and(|identity| identity.is_extended);
     let caller_is_extended = introduction.as_ref().is_some_and(|caller| caller.is_extended);
-    hello.check(member, is_extended || caller_is_extended).map_err(Refusal::Other)?;
     let from = hello.from;
+    // A server that has lost its data no longer knows that it has joined, so its size says nothing.
+    let known = identity.and_then(|identity| identity.of(from));
+    let is_replaced = known.zip(introduction.as_ref()).is_some_and(|(id, caller)| id != caller.id);
+    let size = if is_replaced { member.size } else { hello.size };
+    Hello { size, ..hello }
+        .check(member, is_extended || caller_is_extended)
+        .map_err(Refusal::Other)?;
     if caller_is_extended != is_extended {
         let [with, without] = if is_extended { [member.me, from] } else { [from, member.me] };
         return refuse(format!(
@@ -245,7 +251,7 @@ pub(super) fn admit(
         return refuse(format!("the caller cannot prove that it is S{from}"));
     }
     if let (Some(identity), Some(caller)) = (identity, introduction) {
-        compare_data(identity, from, &caller)?;
+        compare_data(identity, from, &caller, report.is_some_and(|report| report.is_probe))?;
     }
     Ok((from, report))
 }
@@ -262,10 +268,16 @@ fn decode(
     Ok((hello, introduction, report))
 }
 
-fn compare_data(identity: &Identity, from: usize, caller: &Introduction) -> Result<(), Refusal> {
+fn compare_data(
+    identity: &Identity,
+    from: usize,
+    caller: &Introduction,
+    is_probe: bool,
+) -> Result<(), Refusal> {
     let knows_me = caller.expected.is_none_or(|id| id == identity.id);
     let is_known = identity.of(from).is_none_or(|id| id == caller.id);
     match (knows_me, is_known) {
+        (true, true) if is_probe => Ok(()),
         (true, true) => match identity.meet(from, caller.id) {
             Ok(true) => Ok(()),
             Ok(false) => Err(Refusal::CallerLostData(from)),

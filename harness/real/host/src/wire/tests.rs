@@ -259,7 +259,7 @@ fn fuzzed_bodies_cause_no_panic() {
     let (service, server) = (service(), member(0));
     let plain = labgob::to_bytes(&("ours", 3_usize, 1_usize, 0_usize));
     let introduced = [plain.clone(), labgob::to_bytes(&(true, u64::MAX, Some(7_u64)))].concat();
-    let positioned = [&introduced[..], &[7, 9, 8, 6, 5]].concat();
+    let positioned = [&introduced[..], &[7, 9, 8, 6, 5, 0]].concat();
     assert!(
         hello::admit(&server, None, 4, &positioned, |_| true)
             .is_err_and(|refusal| refusal.to_string().contains("Lab 6"))
