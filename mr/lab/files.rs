@@ -15,8 +15,8 @@ use labworld::text::at;
 pub(crate) struct Files {
     used: BTreeMap<ServerId, PathBuf>,
     changed: BTreeMap<PathBuf, Change>,
-    /// The first file that each worker has failed to open since its last request.
-    missed: BTreeMap<ServerId, String>,
+    /// The files that each worker has failed to open since its last request.
+    missed: BTreeMap<ServerId, Vec<Miss>>,
     /// The last error that the tester took for the result of a fault.
     pub(crate) excused: Option<WorkerError>,
 }
@@ -25,8 +25,11 @@ struct Change {
     by: ServerId,
     at: Duration,
     is_removal: bool,
-    missed: Option<String>,
+    missed: Vec<Miss>,
 }
+
+/// A file that did not exist, and a sentence about it.
+type Miss = (PathBuf, String);
 
 pub(crate) struct WorkerError {
     pub(crate) worker: ServerId,
@@ -54,7 +57,7 @@ impl Files {
             path.display(),
             at(sim::elapsed())
         );
-        self.missed.entry(server).or_insert(text);
+        self.missed.entry(server).or_default().push((path.to_owned(), text));
     }
 
     pub(crate) fn sends_request(&mut self, server: ServerId) {
@@ -66,7 +69,7 @@ impl Files {
         for (path, is_removal) in
             [(operation.path, is_gone)].into_iter().chain(operation.to.map(|to| (to, false)))
         {
-            let missed = self.missed.get(&by).filter(|_| !is_removal).cloned();
+            let missed = self.missed.get(&by).filter(|_| !is_removal).cloned().unwrap_or_default();
             self.changed
                 .insert(path.to_owned(), Change { by, at: sim::elapsed(), is_removal, missed });
         }
@@ -81,7 +84,12 @@ impl Files {
         let verb = if change.is_removal { "removed or renamed" } else { "last wrote" };
         (
             format!("{} {verb} {} {}", change.by, path.display(), at(change.at)),
-            change.missed.as_deref(),
+            // A file that never existed may stand for an empty partition.
+            change
+                .missed
+                .iter()
+                .find(|(path, _)| self.changed.contains_key(path))
+                .map(|(_, text)| &**text),
         )
     }
 

@@ -128,9 +128,10 @@ impl Journal {
             1 => format!("only {}", list(&files)),
             count => format!("{count} files: {}", clip(&list(&files), 24)),
         };
-        rows.track(&task).mark(now, format!("{worker} {what}; it has made {made}"));
+        rows.track(&task).mark(now, format!("{worker} {what}; for this task, it has made {made}"));
         if phase == Phase::Map {
-            rows.track(ATTEMPTS).mark(now, format!("{task}: {worker} {what}; it has made {made}"));
+            rows.track(ATTEMPTS)
+                .mark(now, format!("{task}: {worker} {what}; for this task, it has made {made}"));
         }
     }
 

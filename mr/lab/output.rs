@@ -145,7 +145,7 @@ impl Expected {
         if let Some(value) = foreign {
             let [value, own] = [value, &all[0].0].map(|value| clip(value, 40));
             return Some(Misfit::Foreign(format!(
-                "it gets the value {value:?}, but maps produce only others for this key, such as {own:?}"
+                "it gets {value:?}, which no map produces for this key (one produces {own:?})"
             )));
         }
         (values.len() != all.len()).then_some(Misfit::Count { given: values.len(), all: all.len() })

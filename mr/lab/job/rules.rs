@@ -68,8 +68,8 @@ impl Job {
 
     /// Says where the contents of a wrong output file came from. Returns a hint too if a file was missing.
     fn origin(&self, file: &str) -> (String, &'static str) {
-        const MISSED: &str = "whether that missing file was needed. If so: was it removed too early, not written yet, or \
-            written under another name? And why did the worker go on without it?";
+        const MISSED: &str = "whether that missing file was needed. If so: was it removed too early, or not written yet? \
+            And why did the worker go on without it?";
         let (files, calls) = (self.files.lock(), self.calls.lock());
         let (change, missed) = files.last_change(file);
         let wrong = calls.iter().find(|call| call.is_foreign());

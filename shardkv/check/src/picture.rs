@@ -123,7 +123,7 @@ fn sum_up_move(journal: &Journal, shard: Shard, steps: &[Step], run: &mut Run) {
     });
     let doubt = doubt.map(|call| format!(". At {}, {}", seconds(micros(call.at)), call.text));
     let text = format!(
-        "controllers' requests for {shard} that reached a leader since {num} was proposed: at the old owner {}, \
+        "controllers' requests for {shard} that arrived since {num} was proposed: at the old owner {}, \
          {from}; at {}, {to}{}",
         step.from,
         step.to,

@@ -38,7 +38,7 @@ impl From<StoredViolation> for EarlierViolation {
     }
 }
 
-/// Formats a violation as `at 1.937 s: S2 replies to S0 before it has saved its vote for S0 in T9`.
+/// Formats a violation as `at 1.937 s: S2 replies to S0 while a restart would lose its vote for S0 in T9`.
 impl fmt::Display for EarlierViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = Duration::try_from_secs_f64(self.virtual_seconds).unwrap_or_default();

@@ -12,7 +12,7 @@ mkdirSync(pictures, { recursive: true });
 /// The pictures, each with the keys to press; `step` goes to the step of *why* that begins with this text.
 const SHOTS = [
   { name: "two-leaders", page: "vote-lost-in-a-crash", keys: ["v"] },
-  { name: "vote-lost", page: "vote-lost-in-a-crash", keys: ["w", "v"], step: "S2 replies to S0 before it has saved its vote for S0 in T9" },
+  { name: "vote-lost", page: "vote-lost-in-a-crash", keys: ["w", "v"], step: "S2 replies to S0 while a restart would lose its vote for S0 in T9" },
   { name: "figure-8", page: "figure-8", keys: ["v", "w"] },
   { name: "vote-not-saved", page: "vote-not-saved", keys: ["v", "w"] },
   { name: "stale-read", page: "stale-read", keys: ["v", "w"], step: "S2 answers" },

@@ -32,9 +32,12 @@ fn entry(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
     let (mut replay, mut losses) = (Replay::new(group.run.servers), Vec::new());
     // For each server's log in memory and on disk, the term of its entry at `index`.
     let mut held = vec![[None; 2]; group.run.servers];
+    // Whether each server has started, and not shown its log since.
+    let mut is_starting = vec![false; group.run.servers];
     for event in subject.events(group.run) {
         replay.step(event);
         let Some(server) = event.server else { continue };
+        is_starting[server] |= event.what == EventKind::Started;
         let own = &replay.servers[server];
         let (new, is_saved): (&State, _) = match (&event.what, &own.disk) {
             (EventKind::State(_), _) if group.run.shows(server) => (&own.memory, false),
@@ -43,6 +46,7 @@ fn entry(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
             }
             _ => continue,
         };
+        let restarts = std::mem::take(&mut is_starting[server]);
         let now = new.term_at(index).filter(|_| new.base.0 < index);
         let before = std::mem::replace(&mut held[server][usize::from(is_saved)], now);
         let lost = before.filter(|term| {
@@ -51,29 +55,24 @@ fn entry(subject: &Subject<'_>, group: &Group<'_>) -> Option<Progress> {
         if let Some(term) = lost {
             // The same loss usually shows in both logs.
             held[server] = held[server].map(|other| other.filter(|other| *other != term));
-            losses.push((event.at, server, term, is_saved, new.clone()));
+            losses.push((event.at, server, term, (is_saved, restarts), new.clone()));
         }
     }
 
-    let (at, server, term, is_saved, new) =
+    let (at, server, term, (is_saved, restarts), new) =
         losses.into_iter().max_by_key(|(_, _, term, _, new)| new.term == *term)?;
     let (peer, (end, last_term)) = (group.peer(server), new.last());
-    let restarts = subject.events(group.run).any(|event| {
-        (event.at, event.server) == (at, Some(server)) && event.what == EventKind::Started
-    });
-    let verb = if is_saved {
-        "saves"
-    } else if restarts {
-        "restarts with"
-    } else {
-        "now has"
+    let verb = match (restarts, is_saved) {
+        (true, _) => "restarts with",
+        (false, true) => "saves",
+        (false, false) => "now has",
     };
     let text = format!(
         "{peer}, in T{}, {verb} a log without T{term}:i{index}, which it had before; the log ends at T{last_term}:i{end}",
         new.term
     );
-    let mut steps = group.causes(server, at, Weight::Decisive);
-    let is_wrong = new.term == term && !restarts && !steps.is_empty();
+    let mut steps = if restarts { Vec::new() } else { group.causes(server, at, Weight::Decisive) };
+    let is_wrong = new.term == term && !steps.is_empty();
     steps.push(Step::new(at, Weight::Decisive, text));
     steps.sort_by_key(|step| step.at);
     let finding = Finding::shown(Source::Progress, OWN_TERM, String::new()).on(peer, at);

@@ -134,7 +134,7 @@ fn refusals<'a>(recent: impl Iterator<Item = &'a Exchange<'a>>) -> Vec<Step> {
     };
 
     let count = streak.len();
-    let remark = format!("the last of {count} replies in a row with {}", gist.text);
+    let remark = format!("the last of at least {count} replies in a row with {}", gist.text);
     vec![
         streak[0].quote(Weight::Decisive),
         streak[count - 2].quote(Weight::Decisive),

@@ -107,7 +107,11 @@ fn result_after_error(operation: &Operation, attempts: &[Exchange<'_>]) -> Optio
     }
     let result = result.as_ref().map(|result| format!(" {result}")).unwrap_or_default();
     let why = replies.next_back().map_or("none of its calls got a reply".to_owned(), |last| {
-        format!("every reply was an error, most recently {} from {}", answer(last), last.callee())
+        format!(
+            "every reply to it was an error, most recently {} from {}",
+            answer(last),
+            last.callee()
+        )
     });
     let text = format!("{client}'s {call} returned{result}, although {why}");
     let hint = "when the clerk returns: after an error or a call without a reply, it must send the request again, \

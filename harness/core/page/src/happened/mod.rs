@@ -59,7 +59,7 @@ pub const PARTIAL: &str = "This run is long, so only its faults and its end were
 pub const EXITED: &str = "task exit";
 
 /// The log topic for the waits of a server that is blocked when the run fails.
-pub const BLOCKED: &str = "blocked";
+pub const BLOCKED: &str = "blocked server";
 
 /// The log topic for a write that the service acknowledged before any server had applied it.
 pub const UNAPPLIED: &str = "not applied";

@@ -59,7 +59,8 @@ pub(super) fn follow(subject: &Subject<'_>) -> Option<Progress> {
     });
     let since: Micros = served.map_or(0, |(call, _)| replied(call));
     let mut steps = subject.markers();
-    steps.retain(|step| (since..=subject.end).contains(&step.at));
+    // A step after the last refusal explains none of them.
+    steps.retain(|step| (since..last.sent()).contains(&step.at));
     steps.drain(..steps.len().saturating_sub(STEPS));
     // Another server's answer does not show that this one was loaded correctly.
     let loaded =

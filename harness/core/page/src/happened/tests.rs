@@ -207,7 +207,7 @@ fn refusals_are_counted() {
     let mut run = stalled(vec![call(8, 1); 20]);
     run.contents[1] = r#"{"term":3,"ok":false}"#.to_owned();
     let text = quoted(&run).unwrap();
-    assert!(text.contains("the last of 20 replies in a row with ok:false"), "{text}");
+    assert!(text.contains("the last of at least 20 replies in a row with ok:false"), "{text}");
 }
 
 #[test]
@@ -358,7 +358,7 @@ fn a_result_after_nothing_but_errors_is_a_contradiction() {
     let unknown = r#"{"Err":"Unknown"}"#;
     assert_eq!(
         contradiction("get", "None", &[r#"{"wrong_leader":true}"#, unknown]).unwrap(),
-        "C1's get returned None, although every reply was an error, most recently Err(Unknown) from S0"
+        "C1's get returned None, although every reply to it was an error, most recently Err(Unknown) from S0"
     );
     assert_eq!(contradiction("get", "None", &[r#"{"Ok":null}"#, unknown]), None);
     assert_eq!(contradiction("get", "Timeout", &[unknown]), None);

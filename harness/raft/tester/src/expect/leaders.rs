@@ -175,7 +175,7 @@ impl Cluster {
         }
         let terms =
             sim::observe(|| self.checker().ask(|history| history.elections.terms_since(began)));
-        let title = if terms.is_some_and(|terms| terms >= 5) {
+        let title = if terms.is_none_or(|terms| terms >= 5) {
             titles::TERM_KEEPS_CHANGING
         } else {
             titles::NO_AGREEMENT
@@ -184,7 +184,7 @@ impl Cluster {
             terms.map(|terms| format!("; new terms in that time: {terms}")).unwrap_or_default();
         Failure::liveness(title)
             .expected(format!(
-                "the leader does not change while {what}, in at least one of five attempts"
+                "one leader stays, and commits its commands, while {what}, in at least one of five attempts"
             ))
             .observed(format!(
                 "in each attempt, the term changed or the leader did not commit its commands{terms}"

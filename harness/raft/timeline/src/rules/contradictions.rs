@@ -235,7 +235,12 @@ impl Promises {
         }
         let is_longer = last.index > promise.entry.index && last.term >= promise.entry.term;
         if last != promise.entry && !is_longer {
-            let denial = format!("asked for votes with last entry {last}");
+            // A negative term is read as 0.
+            let denial = if last.term.0 == 0 && last.index.0 > 0 {
+                format!("asked for votes with last index {} and a last term below 1", last.index)
+            } else {
+                format!("asked for votes with last entry {last}")
+            };
             let is_mislabelled = last.index == promise.entry.index && last.index == self.snapshot;
             let cause = if is_mislabelled { Cause::SnapshotBoundary } else { Cause::LastEntry };
             self.report(context, promise, &denial, cause);

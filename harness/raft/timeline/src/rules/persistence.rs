@@ -91,21 +91,23 @@ pub(super) fn check_restored_term(context: &mut Context, before: Term, term: Ter
 }
 
 /// Reports that a server sent `message` before saving some state that the message depends on. `what` describes that
-/// state.
+/// state. A disk is read by the server's own code, so the fault may also be in restoring it.
 pub(super) fn report_unsaved<'a>(
     context: &'a mut Context,
     message: &Message,
     what: &str,
 ) -> &'a mut Finding {
     let does = if message.way == Way::RequestLeaves { "sends a request to" } else { "replies to" };
-    let text = format!("{} {does} {} before it has saved {what}", message.server, message.other);
+    let text =
+        format!("{} {does} {} while a restart would lose {what}", message.server, message.other);
     context.report(Rule::Persistence, Act::Save, text)
 }
 
 /// Reports a leader that needs its own copy of an entry for a majority, but has not saved that copy.
 pub(super) fn report_unsaved_own_copy(context: &mut Context, entry: EntryId) {
     let server = context.server;
-    let text = format!("{server} commits {entry} and counts its own copy, which it has not saved");
+    let text =
+        format!("{server} commits {entry} and counts its own copy, which a restart would lose");
     context.report(Rule::Persistence, Act::Save, text).index(entry.index);
 }
 
@@ -124,16 +126,20 @@ fn check_disk(context: &mut Context, message: &Message) {
     let saved_snapshot = disk.snapshot().index;
     let acknowledges_log = message.method == Method::Append && memory.role == Role::Follower;
     let (unsaved, cause) = if term != disk.term() {
-        (format!("its term, {term} (on disk: {})", disk.term()), Cause::TermSaved)
+        (format!("its term, {term} (it would recover: {})", disk.term()), Cause::TermSaved)
     } else if let Some(vote) = memory.vote().filter(|_| memory.vote != disk.vote) {
         let saved = disk.vote().map_or("none".to_owned(), |vote| format!("for {vote}"));
         let whom = if vote == context.server { "itself".to_owned() } else { vote.to_string() };
-        (format!("its vote for {whom} in {term} (on disk: {saved})"), Cause::VoteSaved)
+        (format!("its vote for {whom} in {term} (it would recover: {saved})"), Cause::VoteSaved)
     } else if message.method == Method::Install && saved_snapshot < snapshot {
-        let what = format!("the snapshot up to {snapshot} (on disk: up to {saved_snapshot})");
+        let what =
+            format!("the snapshot up to {snapshot} (it would recover: up to {saved_snapshot})");
         (what, Cause::SnapshotSaved)
     } else if acknowledges_log && last != disk.last_entry() {
-        (format!("its log up to {last} (on disk: up to {})", disk.last_entry()), Cause::LogSaved)
+        (
+            format!("its log up to {last} (it would recover: up to {})", disk.last_entry()),
+            Cause::LogSaved,
+        )
     } else {
         return;
     };

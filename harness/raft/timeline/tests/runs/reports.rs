@@ -40,7 +40,7 @@ fn a_violation_that_cannot_be_the_cause_is_only_noted() {
     let run = run("unsaved; 9900 fails safety index:1");
     let explanation = Explanation::of(&run, &findings(&run));
     assert_eq!((explanation.cause(), &explanation.earlier), (None, &None));
-    assert!(explanation.unrelated.unwrap().text.contains("before it has saved its term"));
+    assert!(explanation.unrelated.unwrap().text.contains("while a restart would lose its term"));
 }
 
 #[test]
