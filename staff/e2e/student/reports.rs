@@ -226,7 +226,7 @@ fn reports_start_from_what_was_lost() {
         let _ = labfs::remove_file(region_name(map, number));";
     report(worker, read, removes, "-p mr-lab a_slow_worker").has("had removed it at");
     report(worker, ".push(value)", ".push(value + \"!\")", "-p mr-lab indexer")
-        .has("but maps produce only others");
+        .has("which no map produces for this key");
     let delete = "self.call(old, from, &DeleteArgs { shard, num }, new)";
     report(
         "shardkv/src/controller.rs",
