@@ -26,6 +26,27 @@ fn the_log_has_a_column_for_each_server() {
 }
 
 #[test]
+fn a_line_keeps_its_own_colours() {
+    let columns = Columns { servers: 1, width: 60 };
+    let line = |text: &str| {
+        let lines = columns.lay_out(Duration::ZERO, "vote", "S0", &text.replace('^', "\x1b"));
+        lines.lines().map(|line| line[20..].replace('\x1b', "^")).collect::<Vec<_>>()
+    };
+    assert_eq!(line("^[1;32mS0 wins^[0m T1"), ["^[1;32mS0 wins^[0m T1"]);
+    assert_eq!(line("^[38:5:9m never reset"), ["S0^[38:5:9m never reset^[0m"]);
+    assert_eq!(line("^[2J^]0;title ^[31"), [r"S0 \u{1b}[2J\u{1b}]0;title \u{1b}[31"]);
+
+    // Codes take no room, are never cut, and continue on the next line.
+    let [fits, full] = [37, 40].map(|length| "x".repeat(length));
+    assert_eq!(line(&format!("^[31m{fits}^[0m")), [format!("S0 ^[31m{fits}^[0m")]);
+    assert_eq!(
+        line(&format!("{fits}^[31myyyz\nend^[0m")),
+        ["S0", &format!("{fits}^[31myyy^[0m"), "^[31mz^[0m", "^[31mend^[0m"]
+    );
+    assert_eq!(line(&format!("{full}^[0m")), ["S0", &format!("{full}^[0m")]);
+}
+
+#[test]
 fn lines_of_older_guides_are_understood() {
     let read = |text| old_style(text).map(|(topic, server, text)| (topic, server, text.to_owned()));
     let vote = Some(("vote".to_owned(), 1, "asks for votes in 4".to_owned()));

@@ -1,7 +1,11 @@
 //! Lays out log lines with one column per server, so that a reader can follow each server separately.
 
 use std::fmt::Write as _;
+use std::mem;
 use std::time::Duration;
+
+/// The escape sequence that turns all colours off.
+const RESET: &str = "\x1b[0m";
 
 /// A log layout with one column per server. Each line starts in its server's column, and may extend
 /// into the columns to the right.
@@ -21,9 +25,11 @@ impl Columns {
     const TEXT: usize = 68;
 
     /// Formats a message from `node`. If the node is not a server, the message is prefixed with
-    /// `==`.
+    /// `==`. The message keeps its colours, but other control characters are escaped.
     pub fn lay_out(self, at: Duration, topic: &str, node: &str, text: &str) -> String {
-        let [topic, node, text] = [topic, node, text].map(printable);
+        let [topic, node] = [topic, node].map(printable);
+        let escape = |token| if is_colour(token) { token.to_owned() } else { printable(token) };
+        let text: String = tokens(text).map(escape).collect();
         let (topic, node, text) = (&*topic, &*node, &*text);
         let seconds = format!("{}.{:06}", at.as_secs(), at.subsec_micros());
         let label = abbreviated(topic);
@@ -33,18 +39,25 @@ impl Columns {
         let step = (columns / self.servers.saturating_sub(1).max(1)).clamp(2, 24);
         let indent = format!("{:<step$}", "|").repeat(column.unwrap_or(0));
         let sign = if column.is_some() { "" } else { "== " };
-        let is_named = column.is_none() && !node.starts_with('C') || text.starts_with(node);
+        let plain: String = tokens(text).filter(|token| !is_colour(token)).collect();
+        let is_named = column.is_none() && !node.starts_with('C') || plain.starts_with(node);
         let mut text = if is_named { text.to_owned() } else { format!("{node} {text}") };
         // If a custom topic was abbreviated in the margin, append its full name so that users can search for it.
         if label != topic && !topic.contains("::") {
             let _ = write!(text, " [{topic}]");
         }
         let room = self.width.saturating_sub(margin.len() + indent.len() + sign.len());
-        let mut lines = String::new();
+        let (mut lines, mut colours) = (String::new(), String::new());
         for piece in
             text.trim_end().split('\n').flat_map(|line| wrap(line, room.max(Columns::TEXT / 2)))
         {
-            let _ = writeln!(lines, "{margin}{indent}{sign}{piece}");
+            // A colour ends with each line and resumes in the next, so that it never reaches a margin or another message.
+            let _ = write!(lines, "{margin}{indent}{sign}{colours}{piece}");
+            for code in tokens(&piece).filter(|token| is_colour(token)) {
+                if code == RESET { colours.clear() } else { colours.push_str(code) }
+            }
+            lines.push_str(if colours.is_empty() { "" } else { RESET });
+            lines.push('\n');
             margin = " ".repeat(Columns::MARGIN);
         }
         lines
@@ -55,6 +68,25 @@ impl Columns {
         let number: usize = node.rsplit('.').next()?.strip_prefix('S')?.parse().ok()?;
         (number < self.servers).then_some(number)
     }
+}
+
+/// Splits text into colour codes (SGR escape sequences, which also set styles such as bold) and single characters.
+fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let is_parameter = |c| matches!(c, '0'..='9' | ';' | ':');
+        let end = text.strip_prefix("\x1b[").map(|rest| rest.trim_start_matches(is_parameter));
+        let length = match end.and_then(|end| end.strip_prefix('m')) {
+            Some(rest) => text.len() - rest.len(),
+            None => text.chars().next()?.len_utf8(),
+        };
+        let token;
+        (token, text) = text.split_at(length);
+        Some(token)
+    })
+}
+
+fn is_colour(token: &str) -> bool {
+    token.starts_with("\x1b[")
 }
 
 /// Escapes control characters, which a terminal would interpret.
@@ -78,21 +110,29 @@ fn abbreviated(topic: &str) -> String {
     topic.rsplit("::").next().unwrap_or(topic).chars().take(7).collect()
 }
 
-/// Wraps text to `width` characters, breaking between words where possible.
+/// Wraps text to `width` visible characters, breaking between words where possible.
 fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut pieces: Vec<String> = Vec::new();
+    let (mut pieces, mut piece, mut column) = (Vec::new(), String::new(), 0);
     for word in text.split_whitespace() {
-        let letters: Vec<char> = word.chars().collect();
-        match pieces.last_mut() {
-            Some(piece) if piece.chars().count() + 1 + letters.len() <= width => {
+        let length = tokens(word).filter(|token| !is_colour(token)).count();
+        if column > 0 && length > 0 {
+            if column + 1 + length <= width {
                 piece.push(' ');
-                piece.push_str(word);
+                column += 1;
+            } else {
+                pieces.push(mem::take(&mut piece));
+                column = 0;
             }
-            _ => pieces.extend(letters.chunks(width).map(String::from_iter)),
+        }
+        for token in tokens(word) {
+            if column == width && !is_colour(token) {
+                pieces.push(mem::take(&mut piece));
+                column = 0;
+            }
+            piece.push_str(token);
+            column += usize::from(!is_colour(token));
         }
     }
-    if pieces.is_empty() {
-        pieces.push(String::new());
-    }
+    pieces.push(piece);
     pieces
 }

@@ -59,8 +59,12 @@ impl Listener for Printer {
         // Use the time since the Unix epoch as the timestamp, so that `sort` can merge the logs of several servers.
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let topic = Some(lines::topic(event)).filter(|topic| *topic != TOPIC);
-        let lines =
-            self.columns.lay_out(now, topic.unwrap_or(self.program), &self.node, &Line::of(event));
+        let mut text = Line::of(event);
+        if topic.is_none() {
+            // This crate's lines have no colours, but they can quote what a peer has sent.
+            text = text.replace('\x1b', r"\u{1b}");
+        }
+        let lines = self.columns.lay_out(now, topic.unwrap_or(self.program), &self.node, &text);
         let _ = std::io::stderr().write_all(lines.as_bytes());
     }
 }
