@@ -141,13 +141,51 @@ fn the_report_does_not_depend_on_the_cores() {
     assert_eq!(report(on_one_core), usual);
 }
 
+#[test]
+fn a_rerun_repeats_its_report_and_the_long_searches_are_offered() {
+    let report = |variables: &str| {
+        let mut test = command(env::current_exe().unwrap());
+        test.args(["shrinking::failing::takes_long", "--ignored", "LAB_TRACE=never"]);
+        test.args(variables.split_whitespace());
+        words(screen(test).split_once("\n---- ").unwrap().1)
+    };
+    let variables = |report: &str, label| {
+        let (_, command) = report.split_once(&format!(" {label} LAB_")).unwrap();
+        format!(
+            "LAB_{}",
+            command.split_once(" cargo test").unwrap().0.trim_end_matches([' ', '\\'])
+        )
+    };
+    let first = report("");
+    assert!(first.contains("runs, stopped early)"), "{first}");
+    let rerun = variables(&first, "rerun");
+    assert_eq!(variables(&first, "dig deeper"), format!("LAB_SHRINK=10 LAB_WHEN=yes {rerun}"));
+    assert_eq!(report(&rerun), first);
+    assert_eq!(report("LAB_RUNS=3"), first);
+
+    let longer = report("LAB_SHRINK=2");
+    assert_eq!(variables(&longer, "rerun"), format!("LAB_SHRINK=2 {rerun}"));
+    assert_eq!(variables(&longer, "dig deeper"), format!("LAB_SHRINK=12 LAB_WHEN=yes {rerun}"));
+}
+
+#[test]
+fn a_search_is_not_offered_once_it_has_run() {
+    let report = |when| {
+        let mut test = failing(this_program(), "keeps_a_command");
+        test.arg(when);
+        words(&screen(test))
+    };
+    assert!(report("LAB_WHEN=").contains("dig deeper LAB_WHEN=yes LAB_SEED="));
+    assert!(!report("LAB_WHEN=1").contains("dig deeper"));
+}
+
 #[cfg(unix)]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "it waits for another process")]
 fn an_interrupt_keeps_the_best_run() {
     let file = artefact_folder().join("tester.shrinking.failing.takes_long-0x1.replay");
     let mut test = failing(this_program(), "takes_long");
-    test.env("LAB_SEED", "1");
+    test.env("LAB_SEED", "1").env("LAB_SHRINK", "yes");
     let _ = fs::remove_file(&file);
     let (mut child, mut output) = start(test);
     // By the second file, the supervisor has heard of the first.

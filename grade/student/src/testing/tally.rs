@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use anyhow::{Result, ensure};
-use labrecord::{About, Record, Report, Seed, Verdict, effort_line};
+use labrecord::{About, Record, Report, Seed, Verdict, effort_line, shell};
 use serde::{Deserialize, Serialize};
 
 use super::binomial::{self, upper_bound};
@@ -69,6 +69,14 @@ pub struct Group {
     pub seed: Seed,
     pub verdict: Verdict,
     pub report: Report,
+}
+
+impl Group {
+    /// Returns the command that prints this failure's full report. The failure may be rare, so the command asks for both
+    /// long searches.
+    pub(crate) fn command(&self) -> String {
+        format!("LAB_SHRINK=yes LAB_WHEN=yes {}", self.report.rerun)
+    }
 }
 
 impl Plan {
@@ -190,7 +198,8 @@ impl Sweep {
                 let _ = writeln!(
                     text,
                     "{:>6} x  {signature}\n           {}",
-                    group.failures, group.report.rerun
+                    group.failures,
+                    shell::local(&group.command())
                 );
             }
         }
@@ -368,7 +377,7 @@ mod tests {
         let table = sweep.table();
         let again = format!("LAB_SEED={} cargo test raft_3A::one -- --exact", group.seed);
         assert!(table.contains("     8 x  two leaders in one term\n"), "{table}");
-        assert!(table.contains(&again), "{table}");
+        assert!(table.contains(&format!(" LAB_SHRINK=yes LAB_WHEN=yes {again}")), "{table}");
         // For 15 failures in 100 runs, the Clopper-Pearson bound is 0.2217.
         assert!(table.contains(" 100     15    85.0 %      22.2 % "), "{table}");
     }

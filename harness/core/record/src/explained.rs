@@ -102,7 +102,8 @@ impl RunRecord {
             } else {
                 "This report describes the original run"
             };
-            let more = if shrunk.minimal { "" } else { SHRINK_MORE };
+            let needs_advice = !shrunk.minimal && self.details.deeper.is_none();
+            let more = if needs_advice { SHRINK_MORE } else { "" };
             lines.push(labelled_line("shrunk", &format!("{shrunk}. {scope}\n{more}")));
         }
         lines.extend(self.warning_lines());
@@ -111,6 +112,7 @@ impl RunRecord {
             let command = shell::debugging(replay.unwrap_or(&report.rerun), &stop.to_string());
             lines.push(command_line("debug", &command));
         }
+        lines.extend(self.details.deeper.iter().map(|command| command_line("dig deeper", command)));
 
         lines.extend(self.spec.iter().map(|refusal| labelled_line("spec", refusal)));
         lines.extend(self.lost.iter().map(|lost| labelled_line("lost", lost)));

@@ -82,6 +82,9 @@ pub struct Details {
     pub failing_seed: Option<Seed>,
     /// `None` unless the run could not go on.
     pub stall: Option<Stall>,
+    /// The command that runs the long searches, if they could improve the report.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deeper: Option<String>,
 }
 
 /// A reason outside the simulation why a run could not go on.

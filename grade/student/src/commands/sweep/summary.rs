@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use labrecord::{About, Record, RenderOptions, RunRecord, words, wrap};
+use labrecord::{About, Record, RenderOptions, Report, RunRecord, words, wrap};
 use labscan::course::Course;
 
 use crate::testing::binomial::upper_bound;
@@ -40,7 +40,7 @@ fn first_report(sweep: &Sweep) -> Option<String> {
         failures.min_by_key(|(about, group)| (&about.part, Reverse(group.failures)))?;
     let record = Record {
         verdict: group.verdict,
-        report: Some(group.report.clone()),
+        report: Some(Report { rerun: group.command(), ..group.report.clone() }),
         ..Record::new(about, group.seed)
     };
     Some(format!("\n{}", RunRecord::from(record).render(RenderOptions::default()).conclusion))

@@ -2,6 +2,7 @@
 //! recording and draws the timeline.
 
 mod child;
+mod deeper;
 mod describe;
 pub(crate) mod failures;
 mod notes;
@@ -29,9 +30,10 @@ use crate::compat;
 use crate::kit::Analysis;
 use crate::method::Method;
 use crate::output::artefacts;
+use crate::run::repeat::Allowance;
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::Timelines;
 use crate::settings::variables::Values;
+use crate::settings::{Settings, Timelines};
 
 /// The longest run that is recorded in full, in steps. For longer runs only the end is recorded, which bounds the
 /// analysis time and the size of the timeline.
@@ -98,10 +100,11 @@ impl TestCase {
         // Shrink only ordinary seeded runs. Explorations and hunts do their own shrinking, and a replay is already
         // shrunk.
         let is_whole = self.test.method == Method::Seeds && options.settings.replay.is_none();
-        let mut smaller = None;
-        if is_explicable && is_whole {
-            smaller = guarded(record, |record| shrink(self, seed, options, run, record));
-        }
+        let budget = options.settings.shrink.filter(|_| is_explicable && is_whole);
+        let allowance = budget.map(Allowance::of);
+        let mut smaller = allowance.as_ref().and_then(|allowance| {
+            guarded(record, |record| shrink(self, seed, options, run, allowance, record))
+        });
         let mut stack = self.call_stack(options, run);
         // If the failure is a panic, discard a shrunk run that panics with a different call stack. Both runs panic at
         // the same line, but that line may be in a helper function that two different bugs reach.
@@ -117,6 +120,10 @@ impl TestCase {
             page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
         record.conclude(stack);
+        if let Some(allowance) = allowance.filter(|_| record.does_not_repeat.is_none()) {
+            let can_find_trigger = page.is_some() && when::is_feasible(run, Settings::ANALYSIS);
+            deeper::add_commands(record, &options.settings, &allowance, can_find_trigger);
+        }
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));
         smaller.map(|smaller| smaller.options)

@@ -8,7 +8,7 @@
 //! result is the same as if they ran sequentially.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use labrecord::{Cause, Reduction, RunRecord, SHRINK_MORE, Seed, Shrunk};
 use labsupervisor::event::Event;
@@ -20,11 +20,6 @@ use crate::output::artefacts;
 use crate::replay::{Replay, holds_at_any_pace};
 use crate::run::repeat::{Allowance, in_parallel, now, workers};
 use crate::run::{Run, RunOptions, TestCase};
-use crate::settings::{Seeds, Settings, variables};
-
-/// The time budget for shrinking when the user has set neither `LAB_SHRINK` nor a seed. It is short, so that a failing
-/// test does not take much longer than a passing one.
-const HURRIED: Duration = Duration::from_secs(1);
 
 const NEEDS_NO_FAULT: &str = "because the scenario also fails without any fault. Either the bug \
     needs no faults, or the scenario relies on a fault's effect";
@@ -37,17 +32,19 @@ pub(crate) struct Smaller {
     pub(crate) shrunk: Shrunk,
 }
 
-/// Shrinks a failed run. Returns `None` if shrinking is disabled, does not apply to this kind of failure, or finds no
-/// smaller run. In the last case a warning in the record says why, unless there was nothing to remove.
+/// Shrinks a failed run. Returns `None` if shrinking does not apply to this kind of failure, or finds no smaller run. In
+/// the latter case a warning in the record says why, unless there was nothing to remove.
 pub(crate) fn shrink(
     case: &TestCase,
     seed: Seed,
     options: &RunOptions,
     run: &Run,
+    allowance: &Allowance,
     record: &mut RunRecord,
 ) -> Option<Smaller> {
     let failure = run.failure.as_ref().filter(|_| run.is_worth_analysing())?;
-    let allowance = allowance(&options.settings)?;
+    // A stored record has no `dig deeper` line.
+    let advice = options.settings.records.as_ref().map_or("", |_| SHRINK_MORE);
     let options = RunOptions { record: true, ..options.repeating(run) };
     // Rerun the failing seed, this time recording the faults that are injected.
     let best = case.run(seed, &RunOptions { time_limit: None, ..options.clone() });
@@ -84,17 +81,10 @@ pub(crate) fn shrink(
             smaller.as_ref().map_or("the run was not shrunk", |_| "only stalls were removed");
         record.warnings.push(format!("{what}, {NEEDS_NO_FAULT}"));
     } else if smaller.is_none() && !is_minimal {
-        record
-            .warnings
-            .push(format!("shrinking stopped before it found a smaller run. {SHRINK_MORE}"));
+        let warning = format!("shrinking stopped before it found a smaller run. {advice}");
+        record.warnings.push(warning.trim_end().to_owned());
     }
     smaller
-}
-
-fn allowance(settings: &Settings) -> Option<Allowance> {
-    let is_hurried =
-        matches!(settings.seeds, Seeds::Derived(_)) && !variables::is_set("LAB_SHRINK");
-    settings.shrink.map(|chosen| Allowance::of(if is_hurried { HURRIED } else { chosen }))
 }
 
 struct Search<'a> {
@@ -109,7 +99,7 @@ struct Search<'a> {
     /// The options that reproduce `best`, the smallest failing run so far.
     options: RunOptions,
     best: Run,
-    allowance: Allowance,
+    allowance: &'a Allowance,
     runs: u64,
     began: Instant,
 }
@@ -267,7 +257,7 @@ impl Search<'_> {
                 self.allowance.charge(&run);
                 if run.cause == Some(Cause::StuckTask) {
                     // Stop shrinking, because each stuck run leaves a spinning thread behind.
-                    self.allowance = Allowance::of(Duration::ZERO);
+                    self.allowance.use_up();
                 } else if self.fails_alike(&run) {
                     (self.best, self.options) = (run, options);
                     self.save(false);

@@ -30,13 +30,18 @@ pub(crate) fn has_moment(samples: &[Sample]) -> bool {
     later.max().is_some_and(|(_, to, from)| risk::is_narrow(&(from..to + 1)))
 }
 
+/// Returns `true` if the analysis applies to this run, and `budget` is enough for it.
+pub(crate) fn is_feasible(run: &Run, budget: Duration) -> bool {
+    run.is_worth_analysing() && Allowance::of(budget).affords(FEWEST, run)
+}
+
 /// Estimates, for several times in a failed run, how likely the failure is from that time on. Takes as many samples as
 /// the budget of simulation steps permits. Returns no samples if the run passed or `LAB_WHEN` is off.
 pub(crate) fn samples(case: &TestCase, seed: Seed, options: &RunOptions, run: &Run) -> Vec<Sample> {
-    let allowance = Allowance::of(options.settings.when.unwrap_or_default());
-    if !run.is_worth_analysing() || !allowance.affords(FEWEST, run) {
+    let Some(budget) = options.settings.when.filter(|budget| is_feasible(run, *budget)) else {
         return Vec::new();
-    }
+    };
+    let allowance = Allowance::of(budget);
     worker::progress("finding when the failure became likely (LAB_WHEN=no to skip)");
     let fails = |at, branch: u32| {
         let fork = Some(Fork { at: Duration::from_micros(at), branch: branch.into() });

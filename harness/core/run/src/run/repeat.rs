@@ -44,6 +44,15 @@ impl Allowance {
         self.spent.fetch_add(cost(run), Relaxed);
     }
 
+    pub(crate) fn use_up(&self) {
+        self.spent.fetch_max(self.limit, Relaxed);
+    }
+
+    /// Returns `true` if an allowance of `time` would be used up by now.
+    pub(crate) fn has_spent(&self, time: Duration) -> bool {
+        self.spent.load(Relaxed) >= Allowance::of(time).limit
+    }
+
     pub(crate) fn is_used_up(&self) -> bool {
         self.spent.load(Relaxed) >= self.limit
     }

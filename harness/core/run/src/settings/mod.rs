@@ -151,8 +151,13 @@ pub fn runs_alone(settings: &Settings) -> bool {
 }
 
 impl Settings {
-    /// The default time budget for each of [`shrink`](Self::shrink) and [`when`](Self::when).
+    /// The time budget that `yes` selects for [`shrink`](Self::shrink) or [`when`](Self::when). It is the default for
+    /// hunts and explorations.
     pub const ANALYSIS: Duration = Duration::from_secs(10);
+
+    /// The default time budget for shrinking an ordinary test. It is short, so that a failing test does not take much
+    /// longer than a passing one.
+    pub(crate) const QUICK_SHRINK: Duration = Duration::from_secs(1);
 
     /// Reads the settings from the environment. Returns an error for the first `LAB_` variable that is unknown or
     /// invalid.
@@ -237,13 +242,16 @@ impl Settings {
         })
     }
 
-    /// Returns `true` if a failure analysis must be quick. `variable` is the environment variable that controls the
-    /// analysis, such as `LAB_WHEN`.
+    /// Turns off the long searches, unless `LAB_SHRINK` or `LAB_WHEN` asks for them.
     ///
-    /// By default, analyses are quick, so that a failing test does not take much longer than a passing one. Setting
-    /// `variable` or `LAB_SEED` gives the analysis its full time budget. A report's `rerun` command sets `LAB_SEED`.
-    pub(crate) fn is_hurried(&self, variable: &str) -> bool {
-        matches!(self.seeds, Seeds::Derived(_)) && Values::from_env().get(variable).is_none()
+    /// The result does not depend on how the seeds were chosen, so a report's `rerun` command repeats that report.
+    pub(crate) fn keep_analyses_quick(&mut self, values: &Values) -> Result<(), String> {
+        if values.get("LAB_SHRINK").is_none() {
+            let usual = Settings::of(&values.clone().without("LAB_RUNS"))?;
+            self.shrink = usual.shrink.map(|_| Settings::QUICK_SHRINK);
+        }
+        self.when.take_if(|_| values.get("LAB_WHEN").is_none());
+        Ok(())
     }
 
     /// Returns the seeds that `test` runs on, in order.
