@@ -6,7 +6,7 @@ use labscan::work;
 use labworkspace::files::{Files, workspace};
 use labworkspace::labs::{Lab, Labs, sections};
 
-use super::{Reader, leak, manifests, remnants, rubric, supplied, tree};
+use super::{Reader, leak, manifests, pages, remnants, rubric, supplied, tree};
 use crate::print;
 
 pub struct Tree {
@@ -57,6 +57,7 @@ pub(super) fn of(
     );
     // The supplied crates are solutions and would fail the leak check above, so they are added after it.
     supplied::add(&mut handed_out, staff, reader, &included)?;
+    let files = pages::list_of_files(&handed_out, &included);
     if let Some(readme) = handed_out.get_mut("README.md") {
         let mut sections = course.unwrap_or_default().to_owned();
         if rubric.graded == Graded::Mit {
@@ -64,7 +65,8 @@ pub(super) fn of(
         }
         supplied::describe(&mut sections, &included)?;
         let text = sections::of_reader(course.is_some(), "README.md", readme)?;
-        *readme = String::from_utf8_lossy(&text).replace("{{course}}\n\n", &sections).into();
+        let text = String::from_utf8_lossy(&text).replace("{{files}}", &files);
+        *readme = text.replace("{{course}}\n\n", &sections).into();
     }
     if !reference.is_empty() {
         // Include the skeletons (the starter code). As in the staff workspace, the grader substitutes a skeleton for

@@ -47,13 +47,6 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
     let (written, supplied) = (labs.written(), labs.supplied());
     let folders = |crates: &[&str]| format!("`{}/src`", crates.join("/src`, `"));
 
-    let files = |name: &&str| {
-        let folder = format!("{name}/src/");
-        let files = paths.iter().filter_map(|path| path.strip_prefix(&folder));
-        let links: Vec<String> = files.map(|file| format!("[{file}]({folder}{file})")).collect();
-        format!("- `{folder}`: {}", links.join(", "))
-    };
-
     let mut table =
         String::from("| lab | you build | parts | read first |\n| --- | --- | --- | --- |");
     for lab in &used {
@@ -79,11 +72,24 @@ fn filled_in(text: String, labs: &Labs, paths: &BTreeSet<String>) -> String {
         ("{{crates}}", written.join(" ")),
         ("{{libraries}}", Vec::from_iter(libraries).join(" ")),
         ("{{folders}}", folders(&written)),
-        ("{{files}}", written.iter().map(files).collect::<Vec<_>>().join("\n")),
         ("{{labs}}", table),
     ]
     .iter()
     .fold(text, |text, (name, value)| text.replace(name, value))
+}
+
+/// Returns the README's list of the files that students edit. `tree` must have the supplied crates, which a lab may extend.
+pub(super) fn list_of_files(tree: &Files, labs: &Labs) -> String {
+    let is_test =
+        |file: &str| file.split(['/', '.']).any(|name| matches!(name, "tests" | "testing"));
+    let line = |name: &str| {
+        let folder = format!("{name}/src/");
+        let files = tree.keys().filter_map(|path| path.strip_prefix(&folder));
+        let links =
+            files.filter(|file| !is_test(file)).map(|file| format!("[{file}]({folder}{file})"));
+        format!("- `{folder}`: {}", links.collect::<Vec<_>>().join(", "))
+    };
+    labs.written().into_iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 fn for_students(path: &str, page: &str, labs: &Labs, paths: &BTreeSet<String>) -> String {
@@ -138,6 +144,14 @@ fn without_dead_links(text: &str, page: &str, paths: &BTreeSet<String>) -> Strin
 mod tests {
     use super::*;
     use labworkspace::fixtures::files;
+
+    #[test]
+    fn the_list_of_files_omits_unit_tests() {
+        let paths = ["log.rs", "log/tests.rs", "testing.rs"].map(|file| format!("raft/src/{file}"));
+        let tree = paths.map(|path| (path, Vec::new())).into();
+        let list = list_of_files(&tree, &Labs::default());
+        assert_eq!(list.lines().next(), Some("- `raft/src/`: [log.rs](raft/src/log.rs)"));
+    }
 
     #[test]
     fn nothing_refers_to_pages_that_are_left_out() {
