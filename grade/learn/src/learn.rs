@@ -258,8 +258,11 @@ fn ensure_lasting(folder: &Path, root: &Path) -> Result<()> {
 fn commit(git: &Git, handout: &Handout, changes: &Changes, clean: &BTreeSet<String>) -> Result<()> {
     let (committed, tree) = (git.committed_hand_out(), handout.latest());
     let mut paths = BTreeSet::from([PRISTINE.to_owned()]);
+    let added: BTreeSet<&str> = changes.added().collect();
     for path in committed.keys().chain(tree.keys()) {
-        if committed.get(path) != tree.get(path) && handout.is_pristine(path)? {
+        // A folder that is no longer held gains files of a handout that was committed earlier.
+        let is_new = committed.get(path) != tree.get(path) || added.contains(&**path);
+        if is_new && handout.is_pristine(path)? {
             paths.insert(path.clone());
         }
     }

@@ -129,6 +129,25 @@ fn labs_are_added_and_committed_without_the_learners_work() {
 }
 
 #[test]
+fn a_crate_catches_up_once_its_edits_are_undone() {
+    let learner = Learner::new("caught-up");
+    write(&learner.raftlab, "raft/src/old.rs", "");
+    learner.learn(&["--labs=4", "--supplied=all"]);
+    write(&learner.folder, "raft/src/lib.rs", "// Mine.\n");
+    fs::remove_file(learner.raftlab.join("raft/src/old.rs")).unwrap();
+    write(&learner.raftlab, "raft/src/new.rs", "");
+    write(&learner.raftlab, "raft/src/lib.rs", &format!("mod new;\n{WORKS}"));
+    assert!(learner.learn(&[]).contains("held      raft/src"));
+
+    learner.git(&["checkout", "raft/src"]);
+    let said = learner.learn(&[]);
+    assert!(said.contains("added     raft/src/new.rs\n  updated   raft/src/lib.rs\n"), "{said}");
+    assert_eq!(learner.git(&["status", "--porcelain"]), "");
+    let left = learner.git(&["ls-files", "raft/src", "upstream.diff"]);
+    assert_eq!(left, "raft/src/lib.rs\nraft/src/more.rs\nraft/src/new.rs\n");
+}
+
+#[test]
 fn a_merge_with_committed_work_is_committed() {
     let learner = Learner::new("committed");
     learner.learn(&[]);

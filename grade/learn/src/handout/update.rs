@@ -20,6 +20,8 @@ mod cargo;
 mod changes;
 mod folder;
 mod merge;
+mod outdated;
+mod patch;
 mod sources;
 #[cfg(test)]
 mod tests;
@@ -59,6 +61,8 @@ pub struct Handout {
     base: Files,
     /// The handout that an interrupted update was writing, or `None` if no update was interrupted.
     unfinished: Option<Files>,
+    /// Earlier versions of the source folders, which a held folder may still have.
+    earlier: Vec<Files>,
 }
 
 /// What an update does with one file of the new handout.
@@ -84,7 +88,12 @@ impl Handout {
             base.is_some() || unfinished.is_some() || folder.has_only(&NOT_WORK)?,
             "{name} is not empty and is not a handout (no {PRISTINE}); choose another folder"
         );
-        Ok(Handout { folder, base: base.unwrap_or_default(), unfinished })
+        let base = base.unwrap_or_default();
+        let mut handout = Handout { folder, base, unfinished, earlier: Vec::new() };
+        if !handout.base.is_empty() {
+            handout.earlier = handout.read_earlier()?;
+        }
+        Ok(handout)
     }
 
     pub fn is_new(&self) -> bool {
@@ -152,13 +161,16 @@ impl Handout {
     }
 
     fn apply(
-        &self,
+        &mut self,
         tree: &Files,
         staff: &Files,
         deleted: Deleted,
         changes: &mut Changes,
     ) -> Result<()> {
         let mut held = self.edited_folders(tree)?;
+        let mut unedited = self.source_folders(tree)?;
+        unedited.retain(|folder| !held.contains(folder));
+        unedited.iter().try_for_each(|folder| self.release(folder))?;
         held.retain(|folder| self.base.keys().any(|path| is_inside(folder, path)));
         let is_free = |path: &String| !held.iter().any(|folder| is_inside(folder, path));
         self.repair_manifests(&self.base, changes)?;
@@ -184,6 +196,7 @@ impl Handout {
         }
         // Even a manifest with a conflict gets the entries that the new handout needs.
         self.repair_manifests(tree, changes)?;
+        unedited.iter().try_for_each(|folder| patch::forget(&self.folder, folder, changes))?;
         held.iter().try_for_each(|folder| self.hold(folder, tree, staff, changes))
     }
 

@@ -6,7 +6,8 @@ use std::fmt;
 use labscan::work;
 use labworkspace::files::Files;
 
-use super::sources::{PATCH, module_of};
+use super::patch::PATCH;
+use super::sources::module_of;
 
 /// The maximum number of files to list on one line.
 const NAMED: usize = 3;
@@ -37,6 +38,8 @@ pub struct Changes {
     files: BTreeMap<String, Change>,
     /// The manifests in which missing entries were restored.
     pub(super) repaired: BTreeSet<String>,
+    /// `true` if changes that were held back have now been applied, and removed from the patch.
+    pub(super) has_shortened_patch: bool,
     /// Maps each conflicting file to a unified diff between its old and new handout versions, split into lines.
     diffs: BTreeMap<String, Vec<String>>,
     /// The paths of the skeleton files that are not compiled, because no `mod` item declares them.
@@ -85,15 +88,24 @@ impl Changes {
         self.uncompiled.is_empty() && self.files.values().all(|change| routine.contains(change))
     }
 
-    /// Returns the existing files that the update has changed.
+    /// Returns the existing files that the update has changed or removed.
     pub fn rewritten(&self) -> impl Iterator<Item = &str> {
-        let repaired = self.repaired.iter().map(String::as_str);
-        self.of_kind(Change::Updated).chain(self.of_kind(Change::Merged)).chain(repaired)
+        let kinds = [Change::Updated, Change::Merged, Change::Removed].into_iter();
+        kinds.flat_map(|kind| self.of_kind(kind)).chain(self.repaired.iter().map(String::as_str))
     }
 
-    /// Returns the path of the patch, if the update has held back any changes.
+    /// Returns the files that the update has created.
+    pub fn added(&self) -> impl Iterator<Item = &str> {
+        self.of_kind(Change::Added)
+    }
+
+    /// Returns the path of the patch, if the update has changed or removed it.
     pub fn patch(&self) -> Option<&str> {
-        self.of_kind(Change::Held).next().map(|_| PATCH)
+        (self.has_held() || self.has_shortened_patch).then_some(PATCH)
+    }
+
+    fn has_held(&self) -> bool {
+        self.of_kind(Change::Held).next().is_some()
     }
 
     fn of_kind(&self, kind: Change) -> impl Iterator<Item = &str> {
@@ -121,8 +133,11 @@ impl fmt::Display for Changes {
                 writeln!(f, "  {label:<9} {}{remark}", brief(&paths))?;
             }
         }
-        if let Some(patch) = self.patch() {
-            writeln!(f, "            To see the difference, read {patch}, next to README.md.")?;
+        if self.has_held() {
+            writeln!(
+                f,
+                "            You do not need them. They are in {PATCH}, next to README.md."
+            )?;
         }
         for path in &self.repaired {
             writeln!(f, "  repaired  {path}, which lacked entries that the labs need")?;

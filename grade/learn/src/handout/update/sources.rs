@@ -2,44 +2,47 @@
 //!
 //! Any file in `src` may rely on any other, so even a merge without conflicts could break the crate. An update therefore
 //! *holds* the whole folder: it adds only a new lab's files and their `mod` items, and saves its other changes as a
-//! patch. The same goes for the crate's `supplied` folder.
+//! patch. The same goes for the crate's `supplied` folder. The hold ends when the user undoes their edits (`outdated.rs`).
 
 use std::collections::BTreeSet;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use labworkspace::files::workspace::below;
 use labworkspace::files::{Files, has_extension};
 use labworkspace::labs::{BESIDE, Labs, NOT_GRADED, crates_of, sections};
 
 use super::merge::{same, with_line_ends_of};
-use super::{Change, Changes, Found, Handout, Step, is_inside};
+use super::{Change, Changes, Found, Handout, Step, is_inside, patch};
 use crate::handout::supplied::without_summary;
 
-/// The file that collects the changes that updates have held back, oldest first.
-pub(super) const PATCH: &str = "upstream.diff";
-
 impl Handout {
-    /// Returns the source folders, such as `raft/src`, that contain the user's work. A source file counts as work if it
-    /// matches neither the previous handout's version nor the version in `tree`.
-    pub(super) fn edited_folders(&self, tree: &Files) -> Result<Vec<String>> {
+    /// Returns the source folders, such as `raft/src`, of the crates in the previous handout or in `tree`.
+    pub(super) fn source_folders(&self, tree: &Files) -> Result<Vec<String>> {
         let labs = [Labs::of(&self.base)?, Labs::of(tree)?];
+        let crates = crates_of(labs.iter().flat_map(Labs::all)).into_iter();
+        Ok(crates.flat_map(|name| [format!("{name}/src"), format!("{name}/{BESIDE}")]).collect())
+    }
+
+    /// Returns the source folders that contain the user's work. A source file counts as work if it matches neither the
+    /// version in `tree` nor that of any handout that the user has received.
+    pub(super) fn edited_folders(&self, tree: &Files) -> Result<Vec<String>> {
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {
             let mut ours = self.base.get(path).into_iter().chain(tree.get(path));
             let is_source = has_extension(path, "rs") || self.base.contains_key(path);
-            is_source && !ours.any(|ours| self.is_unedited(path, theirs, ours))
+            is_source
+                && !ours.any(|ours| self.is_unedited(path, theirs, ours))
+                && !self.is_outdated(path, theirs)
         };
         let mut edited = Vec::new();
-        for name in crates_of(labs.iter().flat_map(Labs::all)) {
-            for folder in [format!("{name}/src"), format!("{name}/{BESIDE}")] {
-                if self.folder.below(&folder)?.iter().any(is_work) {
-                    edited.push(folder);
-                }
+        for folder in self.source_folders(tree)? {
+            if self.folder.below(&folder)?.iter().any(is_work) {
+                edited.push(folder);
             }
         }
         Ok(edited)
     }
 
-    /// Adds the files of new labs to an edited `folder`, and appends the handout's other changes there to [`PATCH`].
+    /// Adds the files of new labs to an edited `folder`, and appends the handout's other changes there to the [`patch`].
     pub(super) fn hold(
         &self,
         folder: &str,
@@ -80,17 +83,13 @@ impl Handout {
 
         let mut paths: BTreeSet<&String> = old.keys().chain(tree.keys()).collect();
         paths.retain(|path| is_inside(folder, path) && !added.contains_key(*path));
-        let patch: Vec<u8> = paths.into_iter().flat_map(|path| diff(path, &old, tree)).collect();
-        if patch.is_empty() {
+        let diff = |path: &String| patch::diff(path, &old, tree);
+        let diffs: Vec<u8> = paths.into_iter().flat_map(diff).collect();
+        if diffs.is_empty() {
             return Ok(());
         }
-        let earlier = match self.folder.find(PATCH)? {
-            Found::Nothing => Vec::new(),
-            Found::File(earlier) => earlier,
-            Found::Obstacle => bail!("cannot write {PATCH}: move the link or folder of that name"),
-        };
         changes.note(folder, Change::Held);
-        self.folder.write(PATCH, &[earlier, patch].concat())
+        patch::append(&self.folder, &diffs)
     }
 
     /// Returns the skeleton files of the labs that are new in `tree` and extend the crate in `folder`.
@@ -123,7 +122,7 @@ impl Handout {
 }
 
 /// Removes a supplied crate's notice that grading ignores the user's changes. Returns `None` if there is none.
-fn without_notice(root: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn without_notice(root: &[u8]) -> Option<Vec<u8>> {
     let (first, rest) = root.split_at(root.iter().position(|byte| *byte == b'\n')? + 1);
     same(first, NOT_GRADED.as_bytes()).then(|| rest.to_vec())
 }
@@ -159,16 +158,4 @@ fn with_module(source: &[u8], name: &str, item: &str) -> Vec<u8> {
         lines.insert(lines.iter().rposition(is_before).map_or(lines.len(), |at| at + 1), item);
     }
     with_line_ends_of(source, (lines.join("\n") + "\n").as_bytes())
-}
-
-/// Returns the changes to one file, in the format of `git apply`.
-fn diff(path: &str, old: &Files, new: &Files) -> Vec<u8> {
-    let side = |files: &Files, prefix| match files.get(path) {
-        Some(contents) => (format!("{prefix}/{path}"), contents.clone()),
-        None => ("/dev/null".to_owned(), Vec::new()),
-    };
-    let ((old_name, old), (new_name, new)) = (side(old, "a"), side(new, "b"));
-    let mut options = diffy::DiffOptions::new();
-    options.set_original_filename(old_name).set_modified_filename(new_name);
-    if same(&old, &new) { Vec::new() } else { options.create_patch_bytes(&old, &new).to_bytes() }
 }

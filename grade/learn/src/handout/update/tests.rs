@@ -59,6 +59,22 @@ impl Trial {
         fs::remove_file(self.path(path)).unwrap();
     }
 
+    fn git(&self, arguments: &[&str]) {
+        let mut git = std::process::Command::new("git");
+        for setting in
+            ["core.autocrlf=false", "commit.gpgsign=false", "user.name=a", "user.email=a"]
+        {
+            git.args(["-c", setting]);
+        }
+        assert!(git.args(arguments).current_dir(&self.0.0).status().unwrap().success());
+    }
+
+    fn commit(&self) {
+        for command in ["init --quiet", "add .", "commit --quiet --message=work"] {
+            self.git(&Vec::from_iter(command.split(' ')));
+        }
+    }
+
     #[track_caller]
     fn expect<const N: usize>(&self, expected: [(&str, &str); N]) {
         let mut present = workspace::read(&self.0.0).unwrap();
@@ -221,12 +237,65 @@ fn edited_sources_are_held_and_the_changes_can_be_applied_later() {
             );
             assert!(!trial.path(&new).exists());
         }
-        let mut git = std::process::Command::new("git");
-        git.args(["-c", "core.autocrlf=false", "apply", sources::PATCH]);
-        assert!(git.current_dir(&trial.0.0).status().unwrap().success());
-        trial.delete(sources::PATCH);
+        trial.git(&["apply", patch::PATCH]);
+        trial.delete(patch::PATCH);
         trial.expect([(&a, "mine"), (&b, "3\n"), (&new, "3\n"), (other, "3\n")]);
     }
+}
+
+#[test]
+fn a_folder_is_held_only_while_it_has_edits() {
+    let other = "kvraft/src/lib.rs";
+    for (folder, has_git) in [("raft/src", false), ("raft/src", true), ("raft/supplied", true)] {
+        let [a, b, gone, new] = ["a", "b", "gone", "new"].map(|name| format!("{folder}/{name}.rs"));
+        let trial = Trial::new([(&a, "1\n"), (&b, "1\n"), (&gone, "1\n"), (other, "1\n")]);
+        let tree = |ours| [(&*a, ours), (&*b, ours), (&*new, ours), (other, ours)];
+        trial.write(&a, "mine");
+        for ours in ["2\n", "3\n"] {
+            if has_git {
+                trial.commit();
+            }
+            assert!(trial.update(tree(ours)).contains("held "));
+            assert!(trial.read(patch::PATCH).contains("you can ignore or delete this file"));
+            if has_git {
+                trial.delete(patch::PATCH);
+            }
+        }
+        assert_eq!(trial.update(tree("3\n")), "  up to date\n");
+
+        // The user has copied one change by hand, and now undoes their edit.
+        trial.write(&b, "2\r\n");
+        trial.write(&a, "1\n");
+        let said = trial.update(tree("3\n"));
+        assert!(!said.contains("held") && !said.contains("left out"), "{said}");
+        trial.expect([(&a, "3\n"), (&b, "3\r\n"), (&new, "3\n"), (other, "3\n")]);
+    }
+}
+
+#[test]
+fn the_patch_keeps_the_changes_of_folders_that_are_still_held() {
+    let other = "kvraft/src/lib.rs";
+    let trial = Trial::new([(ROOT, "1\n"), (other, "1\n")]);
+    for path in [ROOT, other] {
+        trial.write(path, "mine");
+    }
+    trial.update([(ROOT, "2\n"), (other, "2\n")]);
+    trial.write(ROOT, "1\n");
+    trial.update([(ROOT, "3\n"), (other, "3\n")]);
+    let patch = trial.read(patch::PATCH);
+    assert_eq!([ROOT, other].map(|path| patch.matches(&format!("a/{path}")).count()), [0, 2]);
+    assert_eq!([ROOT, other].map(|path| trial.read(path)), ["3\n", "mine"]);
+}
+
+#[test]
+fn a_solution_that_was_once_supplied_is_work_in_place_of_a_skeleton() {
+    let lab_3 = LAB_3.1.replace("default = true", "");
+    let trial = Trial::new([(LAB_3.0, &lab_3), LAB_6, (ROOT, LIB)]);
+    trial.commit();
+    trial.update([LAB_3, LAB_6, (ROOT, TODO)]);
+    trial.write(ROOT, LIB);
+    trial.update([LAB_3, LAB_6, (ROOT, TODO)]);
+    assert_eq!(trial.read(ROOT), LIB);
 }
 
 #[test]

@@ -1,9 +1,10 @@
 //! Finds the student's changes outside the folders that are submitted.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use labworkspace::files::workspace::is_source_of;
-use labworkspace::files::{Files, has_extension};
+use labworkspace::files::{Files, earlier, has_extension};
 use labworkspace::labs::{BESIDE, Labs};
 
 use crate::commands::switch;
@@ -23,13 +24,10 @@ pub(crate) fn elsewhere(
     let only = format!("only {}/src {verb} handed in", written.join("/src and "));
     let mut changes = BTreeMap::new();
     for path in pristine.keys().chain(present.keys()) {
-        let is_supplied = |name: &&str| {
-            is_source_of(name, path) || path.starts_with(&format!("{name}/{BESIDE}/"))
-        };
         let what = match (pristine.get(path), present.get(path)) {
             _ if written.iter().any(|name| is_source_of(name, path)) => continue,
             (Some(old), Some(new)) if is_unchanged(path, old, new) => continue,
-            (Some(_), Some(_)) if supplied.iter().any(is_supplied) => {
+            (Some(_), Some(_)) if supplied.iter().any(|name| is_supplied(name, path)) => {
                 "you changed it; grading uses this crate as it was supplied"
             }
             (Some(_), Some(_)) => "you changed it; grading uses the original",
@@ -40,6 +38,34 @@ pub(crate) fn elsewhere(
         changes.insert(path.clone(), what.to_owned());
     }
     changes
+}
+
+/// Removes from `changes` the files of supplied crates that are outdated rather than edited. An update leaves them
+/// behind while the student has edits elsewhere in their crate.
+pub(crate) fn forget_outdated(
+    changes: &mut BTreeMap<String, String>,
+    root: &Path,
+    present: &Files,
+    labs: &Labs,
+) {
+    for name in labs.supplied() {
+        // Reading the history takes a moment.
+        if !changes.keys().any(|path| is_supplied(name, path)) {
+            continue;
+        }
+        let has_crate = |handout: &Files| handout.keys().any(|path| is_supplied(name, path));
+        for handout in earlier::handouts(root).filter(has_crate) {
+            changes.retain(|path, _| match (handout.get(path), present.get(path)) {
+                _ if !is_supplied(name, path) => true,
+                (Some(old), Some(new)) => !is_unchanged(path, old, new),
+                (old, new) => old != new,
+            });
+        }
+    }
+}
+
+fn is_supplied(name: &str, path: &str) -> bool {
+    is_source_of(name, path) || path.starts_with(&format!("{name}/{BESIDE}/"))
 }
 
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
