@@ -131,11 +131,11 @@ fn labs_are_added_and_committed_without_the_learners_work() {
 #[test]
 fn a_crate_catches_up_once_its_edits_are_undone() {
     let learner = Learner::new("caught-up");
-    write(&learner.raftlab, "raft/src/old.rs", "");
+    write(&learner.raftlab, "raft/src/old.rs", "// Old.\n");
     learner.learn(&["--labs=4", "--supplied=all"]);
     write(&learner.folder, "raft/src/lib.rs", "// Mine.\n");
     fs::remove_file(learner.raftlab.join("raft/src/old.rs")).unwrap();
-    write(&learner.raftlab, "raft/src/new.rs", "");
+    write(&learner.raftlab, "raft/src/new.rs", "// New.\n");
     write(&learner.raftlab, "raft/src/lib.rs", &format!("mod new;\n{WORKS}"));
     assert!(learner.learn(&[]).contains("held      raft/src"));
 

@@ -31,7 +31,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use labworkspace::files::workspace::PRISTINE;
-use labworkspace::files::{Files, has_extension, tarball};
+use labworkspace::files::{Files, has_extension, held, tarball};
 use labworkspace::labs::{Labs, crates_of};
 
 use self::changes::Change;
@@ -61,8 +61,8 @@ pub struct Handout {
     base: Files,
     /// The handout that an interrupted update was writing, or `None` if no update was interrupted.
     unfinished: Option<Files>,
-    /// Earlier versions of the source folders, which a held folder may still have.
-    earlier: Vec<Files>,
+    /// The outdated versions of files, which a held folder may still have.
+    held: held::Versions,
 }
 
 /// What an update does with one file of the new handout.
@@ -89,11 +89,7 @@ impl Handout {
             "{name} is not empty and is not a handout (no {PRISTINE}); choose another folder"
         );
         let base = base.unwrap_or_default();
-        let mut handout = Handout { folder, base, unfinished, earlier: Vec::new() };
-        if !handout.base.is_empty() {
-            handout.earlier = handout.read_earlier()?;
-        }
-        Ok(handout)
+        Ok(Handout { held: held::versions(path, &base), folder, base, unfinished })
     }
 
     pub fn is_new(&self) -> bool {

@@ -5,8 +5,8 @@ use std::fmt;
 
 use labscan::work;
 use labworkspace::files::Files;
+use labworkspace::files::held::PATCH;
 
-use super::patch::PATCH;
 use super::sources::module_of;
 
 /// The maximum number of files to list on one line.

@@ -24,7 +24,7 @@ impl Handout {
     }
 
     /// Returns the source folders that contain the user's work. A source file counts as work if it matches neither the
-    /// version in `tree` nor that of any handout that the user has received.
+    /// previous handout's version nor the version in `tree`, and is not merely outdated.
     pub(super) fn edited_folders(&self, tree: &Files) -> Result<Vec<String>> {
         let is_work = |(path, theirs): (&String, &Vec<u8>)| {
             let mut ours = self.base.get(path).into_iter().chain(tree.get(path));
@@ -122,7 +122,7 @@ impl Handout {
 }
 
 /// Removes a supplied crate's notice that grading ignores the user's changes. Returns `None` if there is none.
-pub(super) fn without_notice(root: &[u8]) -> Option<Vec<u8>> {
+fn without_notice(root: &[u8]) -> Option<Vec<u8>> {
     let (first, rest) = root.split_at(root.iter().position(|byte| *byte == b'\n')? + 1);
     same(first, NOT_GRADED.as_bytes()).then(|| rest.to_vec())
 }
@@ -140,7 +140,7 @@ fn declaration<'a>(source: &'a [u8], name: &str) -> Option<&'a str> {
 }
 
 /// Returns the name of the module that a line declares.
-fn module(line: &str) -> Option<&str> {
+pub(super) fn module(line: &str) -> Option<&str> {
     let (before, rest) = line.split_once("mod ")?;
     let is_item = !before.contains("//") && !before.ends_with(char::is_alphanumeric);
     rest.split([';', ' ', '{']).next().filter(|_| is_item)

@@ -237,8 +237,8 @@ fn edited_sources_are_held_and_the_changes_can_be_applied_later() {
             );
             assert!(!trial.path(&new).exists());
         }
-        trial.git(&["apply", patch::PATCH]);
-        trial.delete(patch::PATCH);
+        trial.git(&["apply", held::PATCH]);
+        trial.delete(held::PATCH);
         trial.expect([(&a, "mine"), (&b, "3\n"), (&new, "3\n"), (other, "3\n")]);
     }
 }
@@ -252,13 +252,16 @@ fn a_folder_is_held_only_while_it_has_edits() {
         let tree = |ours| [(&*a, ours), (&*b, ours), (&*new, ours), (other, ours)];
         trial.write(&a, "mine");
         for ours in ["2\n", "3\n"] {
+            assert!(trial.update(tree(ours)).contains("held "));
+            assert!(trial.read(held::PATCH).contains("you can ignore or delete this file"));
             if has_git {
                 trial.commit();
-            }
-            assert!(trial.update(tree(ours)).contains("held "));
-            assert!(trial.read(patch::PATCH).contains("you can ignore or delete this file"));
-            if has_git {
-                trial.delete(patch::PATCH);
+                trial.delete(held::PATCH);
+            } else {
+                trial.write(
+                    held::PATCH,
+                    trial.read(held::PATCH).replace("\r\n", "\n").replace('\n', "\r\n"),
+                );
             }
         }
         assert_eq!(trial.update(tree("3\n")), "  up to date\n");
@@ -282,20 +285,35 @@ fn the_patch_keeps_the_changes_of_folders_that_are_still_held() {
     trial.update([(ROOT, "2\n"), (other, "2\n")]);
     trial.write(ROOT, "1\n");
     trial.update([(ROOT, "3\n"), (other, "3\n")]);
-    let patch = trial.read(patch::PATCH);
+    let patch = trial.read(held::PATCH);
     assert_eq!([ROOT, other].map(|path| patch.matches(&format!("a/{path}")).count()), [0, 2]);
     assert_eq!([ROOT, other].map(|path| trial.read(path)), ["3\n", "mine"]);
 }
 
 #[test]
-fn a_solution_that_was_once_supplied_is_work_in_place_of_a_skeleton() {
-    let lab_3 = LAB_3.1.replace("default = true", "");
-    let trial = Trial::new([(LAB_3.0, &lab_3), LAB_6, (ROOT, LIB)]);
+fn going_back_to_an_earlier_version_is_an_edit() {
+    let trial = Trial::new([(ROOT, "1\n")]);
     trial.commit();
-    trial.update([LAB_3, LAB_6, (ROOT, TODO)]);
-    trial.write(ROOT, LIB);
-    trial.update([LAB_3, LAB_6, (ROOT, TODO)]);
-    assert_eq!(trial.read(ROOT), LIB);
+    trial.update([(ROOT, "2\n")]);
+    trial.git(&["checkout", "--quiet", ROOT]);
+    assert_eq!(trial.update([(ROOT, "2\n")]), "  up to date\n");
+    assert_eq!(trial.read(ROOT), "1\n");
+}
+
+#[test]
+fn a_lab_that_is_added_to_a_held_folder_is_no_edit() {
+    let (later, debug) = (LIB.replace("Raft.", "Raft, revised."), "raft/src/debug.rs");
+    let trial = Trial::new([LAB_3, (ROOT, LIB)]);
+    trial.write(debug, "");
+    trial.update([LAB_3, (ROOT, &later)]);
+    trial.commit();
+    trial.delete(held::PATCH);
+    let with_6 = later.replace("mod state", "mod extensions;\nmod state");
+    let tree = [LAB_3, LAB_6, (ROOT, &with_6), (EXTENSIONS, TODO)];
+    trial.update(tree);
+    trial.delete(debug);
+    trial.update(tree);
+    trial.expect(tree);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use labworkspace::files::workspace::is_source_of;
-use labworkspace::files::{Files, earlier, has_extension};
+use labworkspace::files::{Files, has_extension, held};
 use labworkspace::labs::{BESIDE, Labs};
 
 use crate::commands::switch;
@@ -24,10 +24,13 @@ pub(crate) fn elsewhere(
     let only = format!("only {}/src {verb} handed in", written.join("/src and "));
     let mut changes = BTreeMap::new();
     for path in pristine.keys().chain(present.keys()) {
+        let is_supplied = |name: &&str| {
+            is_source_of(name, path) || path.starts_with(&format!("{name}/{BESIDE}/"))
+        };
         let what = match (pristine.get(path), present.get(path)) {
             _ if written.iter().any(|name| is_source_of(name, path)) => continue,
             (Some(old), Some(new)) if is_unchanged(path, old, new) => continue,
-            (Some(_), Some(_)) if supplied.iter().any(|name| is_supplied(name, path)) => {
+            (Some(_), Some(_)) if supplied.iter().any(is_supplied) => {
                 "you changed it; grading uses this crate as it was supplied"
             }
             (Some(_), Some(_)) => "you changed it; grading uses the original",
@@ -40,32 +43,24 @@ pub(crate) fn elsewhere(
     changes
 }
 
-/// Removes from `changes` the files of supplied crates that are outdated rather than edited. An update leaves them
-/// behind while the student has edits elsewhere in their crate.
+/// Removes from `changes` the files that are outdated rather than edited. An update leaves them behind while the
+/// student has edits elsewhere in their crate.
 pub(crate) fn forget_outdated(
     changes: &mut BTreeMap<String, String>,
     root: &Path,
+    pristine: &Files,
     present: &Files,
-    labs: &Labs,
 ) {
-    for name in labs.supplied() {
-        // Reading the history takes a moment.
-        if !changes.keys().any(|path| is_supplied(name, path)) {
-            continue;
-        }
-        let has_crate = |handout: &Files| handout.keys().any(|path| is_supplied(name, path));
-        for handout in earlier::handouts(root).filter(has_crate) {
-            changes.retain(|path, _| match (handout.get(path), present.get(path)) {
-                _ if !is_supplied(name, path) => true,
-                (Some(old), Some(new)) => !is_unchanged(path, old, new),
-                (old, new) => old != new,
-            });
-        }
+    if changes.is_empty() {
+        return;
     }
-}
-
-fn is_supplied(name: &str, path: &str) -> bool {
-    is_source_of(name, path) || path.starts_with(&format!("{name}/{BESIDE}/"))
+    let versions = held::versions(root, pristine);
+    changes.retain(|path, _| {
+        !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
+            (Some(old), Some(new)) => is_unchanged(path, old, new),
+            (old, new) => old.is_none() && new.is_none(),
+        })
+    });
 }
 
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
@@ -117,6 +112,7 @@ pub(super) fn listed(ignored: &BTreeMap<String, String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use labworkspace::files::scratch::Scratch;
     use labworkspace::fixtures::files;
 
     #[test]
@@ -126,6 +122,19 @@ mod tests {
         assert_eq!(changes("fn a() {}\r\n\r\nfn b() {}\r\n"), 0);
         assert_eq!(changes("\u{feff}fn a() {} \n\t\nfn b() {}"), 0);
         assert_eq!(changes("fn a() {}\r\n\r\nfn c() {}\r\n"), 1);
+    }
+
+    #[test]
+    fn an_outdated_file_is_not_an_edit() {
+        let root = Scratch::new(&std::env::temp_dir()).unwrap();
+        let change = |path| format!("--- a/{path}\n+++ b/{path}\n@@ -1 +1 @@\n-1\n+2\n");
+        let patch = change("old.rs") + &change("edited.rs");
+        std::fs::write(root.0.join(held::PATCH), patch).unwrap();
+        let pristine = files([("old.rs", "2\n"), ("edited.rs", "2\n")]);
+        let present = files([("old.rs", "1\n"), ("edited.rs", "mine\n")]);
+        let mut changes = elsewhere(&pristine, &present, &Labs::default());
+        forget_outdated(&mut changes, &root.0, &pristine, &present);
+        assert!(changes.keys().eq(["edited.rs"]), "{changes:?}");
     }
 
     #[test]

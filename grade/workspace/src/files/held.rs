@@ -1,0 +1,73 @@
+//! Reads `upstream.diff`, which collects the changes that updates have held back from edited crates, oldest first.
+//!
+//! An update replaces the pristine copy even if it holds a crate. Only this patch can then tell the crate's outdated
+//! files from edited ones. Users may delete it, so its committed versions count too.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use diffy::Patch;
+
+use super::workspace::PRISTINE;
+use super::{Files, tarball};
+
+pub const PATCH: &str = "upstream.diff";
+
+/// The name of a file that one side of a change lacks.
+pub const NO_FILE: &str = "/dev/null";
+
+/// The versions in which updates have left each held file. `None` means that they did not create it.
+pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
+
+/// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
+pub fn versions(root: &Path, pristine: &Files) -> Versions {
+    let mut versions = Versions::new();
+    undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine.clone(), &mut versions);
+    let commits = git(root, &["rev-list", "HEAD", "--", PATCH]).unwrap_or_default();
+    for commit in String::from_utf8_lossy(&commits).lines() {
+        let read = |path| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
+        if let Some(patch) = read(PATCH)
+            && let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed))
+        {
+            undo(&patch, pristine, &mut versions);
+        }
+    }
+    versions
+}
+
+/// Undoes a patch's changes in `files`, newest first, and adds each result to `versions`.
+fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
+    let text = String::from_utf8_lossy(patch).replace("\r\n", "\n");
+    for (path, changes) in sections(&text).into_iter().rev().filter_map(parse) {
+        let new = String::from_utf8_lossy(files.get(&path).map_or(&[], Vec::as_slice));
+        let Ok(old) = diffy::apply(&new, &changes.reverse()) else { continue };
+        let version = (changes.original() != Some(NO_FILE)).then(|| old.clone().into_bytes());
+        versions.entry(path.clone()).or_default().insert(version);
+        files.insert(path, old.into_bytes());
+    }
+}
+
+/// Splits a patch before each file's header.
+pub fn sections(text: &str) -> Vec<&str> {
+    let headers = text.match_indices("\n--- ").map(|(at, _)| at + 1);
+    let starts: Vec<usize> = [0].into_iter().chain(headers).chain([text.len()]).collect();
+    starts.array_windows().map(|&[start, end]| &text[start..end]).collect()
+}
+
+/// Returns a section's path and changes. Its lines must end in LF.
+pub fn parse(section: &str) -> Option<(String, Patch<'_, str>)> {
+    let patch = Patch::from_str(section).ok()?;
+    let path = patch.original()?.strip_prefix("a/").or(patch.modified()?.strip_prefix("b/"))?;
+    Some((path.to_owned(), patch))
+}
+
+/// Returns `None` if git is missing, or if the folder is not in a repository.
+fn git(root: &Path, arguments: &[&str]) -> Option<Vec<u8>> {
+    let mut git = Command::new("git");
+    git.args(arguments).current_dir(root).stdin(Stdio::null());
+    // In a git hook, these variables may point to another repository.
+    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE");
+    git.output().ok().filter(|output| output.status.success()).map(|output| output.stdout)
+}
