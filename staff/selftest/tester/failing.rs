@@ -95,7 +95,10 @@ fn rerun_has_the_variables_that_matter() {
     let variables = [("LAB_VIEW", "no"), ("LAB_SCHEDULE", "pos"), ("LAB_RUNS", "3")];
     let output = fails(lab("self", "a failure"), &variables, |_| Failure::safety("a rule").raise());
     let report = report(&output);
-    assert!(report.contains("  rerun      LAB_SCHEDULE=pos LAB_VIEW=no LAB_SEED=0x"), "{report}");
+    assert!(
+        report.contains("  rerun      LAB_SHRINK=no LAB_SCHEDULE=pos LAB_VIEW=no LAB_SEED=0x"),
+        "{report}"
+    );
 }
 
 /// The command on a report's last line causes the same failure at the same virtual time, which depends on the seed.
@@ -114,7 +117,7 @@ fn the_last_line_of_a_report_repeats_it() {
     assert_eq!(lines[0], "no agreement");
 
     let again = first.split_once("\n  rerun").unwrap().1.trim();
-    assert!(again.starts_with("LAB_SEED=0x"), "{again}");
+    assert!(again.starts_with("LAB_SHRINK=no LAB_SEED=0x"), "{again}");
     let mut shell = command("sh");
     // All packages: cargo would build the tester again for this one alone, with fewer features of other crates.
     shell.arg("-c").arg(again.replacen("cargo test", "cargo test --workspace --test selftest", 1));

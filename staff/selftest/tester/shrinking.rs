@@ -161,7 +161,10 @@ fn a_rerun_repeats_its_report_and_the_long_searches_are_offered() {
     let rerun = variables(&first, "rerun");
     assert_eq!(variables(&first, "dig deeper"), format!("LAB_SHRINK=10 LAB_WHEN=yes {rerun}"));
     assert_eq!(report(&rerun), first);
-    assert_eq!(report("LAB_RUNS=3"), first);
+
+    let unshrunk = report("LAB_RUNS=3");
+    assert_eq!(variables(&unshrunk, "dig deeper"), variables(&first, "dig deeper"));
+    assert_eq!(report(&variables(&unshrunk, "rerun")), unshrunk);
 
     let longer = report("LAB_SHRINK=2");
     assert_eq!(variables(&longer, "rerun"), format!("LAB_SHRINK=2 {rerun}"));

@@ -1,39 +1,46 @@
-//! Offers the two long searches, `LAB_SHRINK` and `LAB_WHEN`, in a report's `dig deeper` line.
+//! Adds the two searches, `LAB_SHRINK` and `LAB_WHEN`, to a report's commands.
 
 use labrecord::RunRecord;
+use labrt::sim::Engine;
 
 use crate::run::repeat::Allowance;
 use crate::settings::Settings;
 use crate::settings::variables::Values;
 
-/// Adds the `dig deeper` command if a longer search could improve the report. If a long search has already shrunk the
-/// run, makes `rerun` ask for it too, because the quick search would stop at another run.
+/// Makes `rerun` shrink as this run was shrunk, so that it describes the same events. Adds the `dig deeper` command if a
+/// longer search could improve the report.
 ///
-/// `allowance` is the one that shrinking has used.
+/// `allowance` is the one that shrinking has used, or `None` if shrinking was off.
 pub(super) fn add_commands(
     record: &mut RunRecord,
     settings: &Settings,
-    allowance: &Allowance,
+    allowance: Option<&Allowance>,
     can_find_trigger: bool,
 ) {
-    let Some(report) = &mut record.base.report else { return };
-    let values = Values::from_env();
-    let (chosen, when) = (values.get("LAB_SHRINK"), values.get("LAB_WHEN"));
-
     // The `rerun` command in a stored record, such as the grader's, only selects the seed.
-    let is_long = allowance.has_spent(Settings::QUICK_SHRINK) && settings.records.is_none();
-    let same = chosen.filter(|_| is_long).map(|chosen| format!("LAB_SHRINK={chosen} "));
-    let longer = settings
-        .shrink
-        .filter(|_| allowance.is_used_up())
-        .map(|budget| format!("LAB_SHRINK={} ", (6 * budget).max(Settings::ANALYSIS).as_secs()));
+    let is_stored = settings.supervised || settings.records.is_some();
+    let is_offered = !is_stored && settings.engine == Engine::Simulated;
+    let Some(report) = record.base.report.as_mut().filter(|_| is_offered) else { return };
 
+    let seconds = settings.shrink.unwrap_or_default().as_secs();
+    let is_long = |allowance: &Allowance| {
+        settings.shrink > Some(Settings::QUICK_SHRINK)
+            && allowance.has_spent(Settings::QUICK_SHRINK)
+    };
+    let same = match allowance {
+        None => "LAB_SHRINK=no ".to_owned(),
+        Some(allowance) if is_long(allowance) => format!("LAB_SHRINK={seconds} "),
+        Some(_) => String::new(),
+    };
+    let longer = allowance
+        .is_none_or(Allowance::is_used_up)
+        .then(|| format!("LAB_SHRINK={} ", Settings::ANALYSIS.as_secs().max(6 * seconds)));
+
+    let values = Values::from_env();
+    let when = values.get("LAB_WHEN");
     if longer.is_some() || can_find_trigger && when.is_none() {
-        let shrink = longer.as_deref().or(same.as_deref()).unwrap_or_default();
-        let when = when.unwrap_or("yes");
+        let (shrink, when) = (longer.as_ref().unwrap_or(&same), when.unwrap_or("yes"));
         record.details.deeper = Some(format!("{shrink}LAB_WHEN={when} {}", report.rerun));
     }
-    if let Some(same) = same.filter(|_| record.base.shrunk.is_some()) {
-        report.rerun.insert_str(0, &same);
-    }
+    report.rerun.insert_str(0, &same);
 }

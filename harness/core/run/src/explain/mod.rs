@@ -120,9 +120,10 @@ impl TestCase {
             page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
         record.conclude(stack);
-        if let Some(allowance) = allowance.filter(|_| record.does_not_repeat.is_none()) {
+        if is_explicable && is_whole && record.does_not_repeat.is_none() && run.is_worth_analysing()
+        {
             let can_find_trigger = page.is_some() && when::is_feasible(run, Settings::ANALYSIS);
-            deeper::add_commands(record, &options.settings, &allowance, can_find_trigger);
+            deeper::add_commands(record, &options.settings, allowance.as_ref(), can_find_trigger);
         }
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));

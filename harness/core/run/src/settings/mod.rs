@@ -243,15 +243,11 @@ impl Settings {
     }
 
     /// Turns off the long searches, unless `LAB_SHRINK` or `LAB_WHEN` asks for them.
-    ///
-    /// The result does not depend on how the seeds were chosen, so a report's `rerun` command repeats that report.
-    pub(crate) fn keep_analyses_quick(&mut self, values: &Values) -> Result<(), String> {
+    pub(crate) fn keep_analyses_quick(&mut self, values: &Values) {
         if values.get("LAB_SHRINK").is_none() {
-            let usual = Settings::of(&values.clone().without("LAB_RUNS"))?;
-            self.shrink = usual.shrink.map(|_| Settings::QUICK_SHRINK);
+            self.shrink = self.shrink.map(|_| Settings::QUICK_SHRINK);
         }
         self.when.take_if(|_| values.get("LAB_WHEN").is_none());
-        Ok(())
     }
 
     /// Returns the seeds that `test` runs on, in order.

@@ -130,11 +130,6 @@ impl Values {
         self
     }
 
-    pub(crate) fn without(mut self, name: &str) -> Values {
-        self.0.remove(name);
-        self
-    }
-
     /// Parses the value of a variable, if it is set.
     pub(crate) fn parse<T: FromStr>(&self, name: &str) -> Result<Option<T>, String> {
         let (Some(variable), Some(value)) = (Variable::named(name), self.get(name)) else {
