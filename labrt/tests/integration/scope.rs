@@ -113,20 +113,22 @@ fn a_named_task_takes_a_lock_that_is_released_for_a_while() {
 fn the_owner_of_an_abandoned_task_keeps_its_data() {
     on_both_engines(|| {
         let (node, data) = (Node::new("S0"), Arc::new(7));
-        let lent = data.clone();
+        let (lent, (ready, first_is_ready)) = (data.clone(), labrt::oneshot::channel());
         node.spawn(move || {
             let lent = [lent];
             scope(|tasks| {
                 let _waits = OnDrop(|| sleep(LONG));
-                tasks.spawn(|| (OnDrop(|| assert_eq!(*lent[0], 7)), sleep(LONG)));
+                tasks.spawn(|| (OnDrop(|| assert_eq!(*lent[0], 7)), ready.send(()), sleep(LONG)));
                 sleep(LONG);
             });
         });
-        let lent = data.clone();
+        let (lent, (ready, second_is_ready)) = (data.clone(), labrt::oneshot::channel());
         node.spawn(move || {
-            scope(|tasks| drop(tasks.spawn(|| (OnDrop(|| sleep(*lent * MS)), sleep(LONG)))));
+            let task = || (OnDrop(|| sleep(*lent * MS)), ready.send(()), sleep(LONG));
+            scope(|tasks| drop(tasks.spawn(task)));
         });
-        sleep(20 * MS);
+        first_is_ready.wait();
+        second_is_ready.wait();
         node.kill();
         assert_eq!(Arc::strong_count(&data), 3);
     });
