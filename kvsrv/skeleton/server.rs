@@ -18,7 +18,7 @@ pub struct KvServer {
 #[derive(Debug, Default)]
 struct State {
     // Part 2A: add the keys, with their values and versions. Use a `BTreeMap`:
-    // the seed decides the order of a `HashMap` only on Linux.
+    // on some systems, the order of a `HashMap` differs in every run.
 }
 
 impl KvServer {

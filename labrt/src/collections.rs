@@ -2,7 +2,8 @@
 //!
 //! The types in this module use a fixed hasher, so their order is the same in every run. It can still differ between
 //! processor architectures and Rust versions, so prefer `BTreeMap` and `BTreeSet` if you iterate. You can also use
-//! std's own maps in the lab tests. However, the seed [decides their order](crate::sim::seed_std_hashers) only on Linux.
+//! std's own maps in the lab tests. However, the seed [decides their order](crate::sim::seed_std_hashers) only on Linux,
+//! and on x86-64 Windows with MSVC.
 //!
 //! std defines `new` and `with_capacity` only for its own hasher. To use them with these types, import [`HashExt`].
 //! `default()` and `collect()` work without that import. `from([..])` is not available: use `from_iter([..])`.

@@ -69,15 +69,27 @@ fn set(keys: Keys) {
     }
 }
 
-/// Finds where std stores this thread's hash keys. Computes the keys that the next map would get, and searches for them
-/// in the thread-local storage of the executable and its shared libraries. The keys are 128 random bits, so a false
-/// match is practically impossible.
+/// Returns the keys that this thread's next map would get. They are 128 random bits, so a search for them practically
+/// never has a false match.
+#[cfg(any(target_os = "linux", all(target_env = "msvc", target_arch = "x86_64")))]
+#[expect(unsafe_code, reason = "std has no API for its hash keys")]
+fn next_keys() -> Option<Keys> {
+    use std::hash::RandomState;
+
+    if size_of::<RandomState>() != size_of::<Keys>() {
+        return None;
+    }
+    // SAFETY: the sizes are equal, and a `RandomState` consists of integers.
+    let [count, key]: Keys = unsafe { std::mem::transmute_copy(&RandomState::new()) };
+    Some([count.wrapping_add(1), key])
+}
+
+/// Searches for this thread's hash keys in the thread-local storage of the executable and its shared libraries.
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "std has no API for its hash keys")]
 fn find() -> Option<NonNull<Keys>> {
     use std::ffi::{c_int, c_void};
-    use std::hash::RandomState;
-    use std::{mem, slice};
+    use std::slice;
 
     struct Search {
         wanted: Keys,
@@ -104,18 +116,53 @@ fn find() -> Option<NonNull<Keys>> {
         search.found.is_some().into()
     }
 
-    if size_of::<RandomState>() != size_of::<Keys>() {
-        return None;
-    }
-    // SAFETY: the sizes are equal, and a `RandomState` consists of integers.
-    let [count, key]: Keys = unsafe { mem::transmute_copy(&RandomState::new()) };
-    let mut search = Search { wanted: [count.wrapping_add(1), key], found: None };
+    let mut search = Search { wanted: next_keys()?, found: None };
     // SAFETY: the callback is only called before this returns, and does not unwind.
     unsafe { libc::dl_iterate_phdr(Some(visit), (&raw mut search).cast()) };
     search.found
 }
 
-#[cfg(not(target_os = "linux"))]
+/// Searches for this thread's hash keys in the thread-local storage of the executable. With MinGW, std keeps them on the
+/// heap instead.
+#[cfg(all(target_env = "msvc", target_arch = "x86_64"))]
+#[expect(unsafe_code, reason = "std has no API for its hash keys")]
+fn find() -> Option<NonNull<Keys>> {
+    use std::ffi::{c_int, c_void};
+
+    /// The first fields of the PE format's TLS directory: the bounds of the template that each thread gets a copy of.
+    #[repr(C)]
+    struct Template {
+        start: usize,
+        end: usize,
+    }
+
+    // The C runtime defines both statics in every program that has thread-local variables.
+    unsafe extern "C" {
+        #[link_name = "_tls_used"]
+        static TEMPLATE: Template;
+        #[link_name = "_tls_index"]
+        static INDEX: u32;
+        fn memcmp(a: *const c_void, b: *const c_void, size: usize) -> c_int;
+    }
+
+    let wanted = next_keys()?;
+    // SAFETY: this is how compiled code reaches a thread-local variable. `gs:[0x58]` points to the thread's blocks, one
+    // for each module, and the loader has set both statics before any code runs.
+    let (block, size) = unsafe {
+        let blocks: *const *mut u8;
+        std::arch::asm!("mov {}, gs:[0x58]", out(reg) blocks, options(nostack, readonly));
+        (*blocks.add(INDEX as usize), TEMPLATE.end.checked_sub(TEMPLATE.start)?)
+    };
+    let offsets = 0..=size.checked_sub(size_of::<Keys>())?;
+    let places = offsets.filter_map(|offset| NonNull::new(block.wrapping_add(offset)));
+    places.map(NonNull::cast::<Keys>).filter(|place| place.is_aligned()).find(|place| {
+        // SAFETY: the place is within the block. C compares it because the block contains padding, which Rust code must
+        // not read as integers.
+        unsafe { memcmp(place.as_ptr().cast(), wanted.as_ptr().cast(), size_of::<Keys>()) == 0 }
+    })
+}
+
+#[cfg(not(any(target_os = "linux", all(target_env = "msvc", target_arch = "x86_64"))))]
 fn find() -> Option<NonNull<Keys>> {
     None
 }

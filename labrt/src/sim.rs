@@ -189,9 +189,9 @@ pub fn check_determinism<T: Send + 'static>(
 /// The lab tests and [`simulate`](crate::simulate) do this for you. The order still differs from map to map and from
 /// seed to seed. Maps that are created outside the run, and all other uses of the system's randomness, stay random.
 ///
-/// This works only on Linux, and does nothing outside a simulation. A seed gives the same order wherever the Rust
-/// version and the processor architecture are the same. For an order that is also the same on macOS and Windows, use
-/// [`collections`](crate::collections).
+/// This works only on Linux, and on x86-64 Windows with MSVC. It does nothing outside a simulation. A seed gives the
+/// same order wherever the Rust version and the processor architecture are the same. For an order that is also
+/// reproducible on other systems, such as macOS, use [`collections`](crate::collections).
 #[track_caller]
 pub fn seed_std_hashers() {
     crate::harness_only!("sim::seed_std_hashers");

@@ -1,6 +1,6 @@
 //! The seed decides the order of std's hash maps, if the run asks for that.
 
-#![cfg(target_os = "linux")]
+#![cfg(any(target_os = "linux", all(target_env = "msvc", target_arch = "x86_64")))]
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::collections::{BTreeSet, HashSet};

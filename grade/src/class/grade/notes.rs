@@ -13,8 +13,8 @@ pub(crate) struct Notes {
     pub(crate) mit_only: Option<String>,
     /// Says where the code depends on the iteration order of std's hash tables.
     ///
-    /// The seed decides that order only on Linux. The note is added even if the grader runs on Linux, because the
-    /// student may try to reproduce a failure on another operating system.
+    /// The seed does not decide that order on every system. The note is added even if it does on the grader's, because
+    /// the student may try to reproduce a failure on another one, such as macOS.
     pub(crate) hash_order: Option<String>,
     /// The release of the tests that gave this grade, unless they predate release names.
     pub(crate) release: Option<String>,

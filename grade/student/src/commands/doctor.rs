@@ -184,7 +184,7 @@ fn compare(twice: &[RunRecord], threads: &[RunRecord]) -> Finding {
         let what = record.report.as_ref().map_or("", |report| &report.observed);
         return bad(
             &format!("{} behaved differently on the same seed: {what}", record.test),
-            "check your code for statics, std's clock and threads, and std's HashMap except on Linux; if it uses none, please report it",
+            "check your code for statics, std's clock and threads, and std's HashMap on macOS and some Windows systems; if it uses none, please report it",
         );
     }
     let differs = |other: &&RunRecord| {

@@ -151,8 +151,8 @@ impl Test {
     }
 
     /// Lets the seed decide the iteration order of std's `HashMap` and `HashSet` during each run, including in your
-    /// dependencies. This works only on Linux: see [`seed_std_hashers`](labrt::sim::seed_std_hashers). The labs' tests
-    /// always do this.
+    /// dependencies. This does not work on every system: see [`seed_std_hashers`](labrt::sim::seed_std_hashers). The
+    /// labs' tests always do this.
     pub const fn seed_std_hashers(self) -> Test {
         Test { seeds_std_hashers: true, ..self }
     }

@@ -1,5 +1,5 @@
 //! Finds uses of std's randomly keyed hashers. Using them costs no points. However, the seed controls their keys only
-//! on Linux, so a failure may not be reproducible on other systems.
+//! on Linux and on x86-64 Windows with MSVC, so a failure may not be reproducible on other systems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -39,9 +39,10 @@ impl HashOrder {
     /// Returns a note that advises the student to replace std's randomly keyed types, with one line for each type
     /// used. Returns `None` if the code uses none of them.
     pub fn note(&self) -> Option<String> {
-        let mut note = "note: where the seed cannot decide std's hash order, as on macOS and Windows, a failure may \
+        let mut note =
+            "note: where the seed cannot decide std's hash order, as on macOS, a failure may \
                         not be reproducible. This costs no points."
-            .to_owned();
+                .to_owned();
         for (name, lines) in &self.0 {
             let (file, line) = lines.first()?;
             let _ = write!(note, "\n  {file}:{line}");
@@ -59,9 +60,13 @@ impl HashOrder {
         (!self.0.is_empty()).then_some(note)
     }
 
-    /// Returns the note for a tool that does not link labrt, and so assumes that the keys can be seeded on Linux.
+    /// Returns the note for a tool that does not link labrt, and so assumes that labrt finds the keys on every system
+    /// where it searches for them.
     pub fn local_note(&self) -> String {
-        self.note_unless(cfg!(target_os = "linux"))
+        self.note_unless(cfg!(any(
+            target_os = "linux",
+            all(target_env = "msvc", target_arch = "x86_64")
+        )))
     }
 
     /// Returns the note to print on a student's machine. It is empty if the seed controls the hash keys.
