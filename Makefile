@@ -112,7 +112,7 @@ determinism: #: check that a seed gives the same run every time, in debug and re
 	.ci/same-everywhere
 
 other-systems: #: check the builds for macOS and Windows; compare traces under wine and qemu (Debian, root): make other-systems ONLY=wine
-	.ci/other-systems $(or $(ONLY),check wine qemu)
+	.ci/other-systems $(or $(ONLY),check link wine mingw qemu)
 
 mutants: RUNS := 200
 mutants: #: check that buggy and incomplete solutions fail and correct ones pass: make mutants ONLY=R01,H,4B RUNS=200 JOBS=4 SHARD=2/8 FRESH=word

@@ -53,12 +53,19 @@ jobs:
           - install
           - newest-rust
           - macos
+          - macos-link
           - wine-traces
+          - mingw-traces
           - arm-traces
           - fixtures
           - gradescope
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
+      - if: matrix.stage == 'wine-traces'
+        name: micromamba, which downloads Microsoft's runtime
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Run as root, which the full sandbox and the installation of tools need
         run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.stage }}
