@@ -40,8 +40,8 @@ impl HashOrder {
     /// used. Returns `None` if the code uses none of them.
     pub fn note(&self) -> Option<String> {
         let mut note =
-            "note: where the seed cannot decide std's hash order, as on macOS, a failure may \
-                        not be reproducible. This costs no points."
+            "note: where the seed cannot decide std's hash order, as on macOS and some Windows \
+                        systems, a failure may not be reproducible. This costs no points."
                 .to_owned();
         for (name, lines) in &self.0 {
             let (file, line) = lines.first()?;
