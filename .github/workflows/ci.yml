@@ -76,7 +76,7 @@ jobs:
       - run: rustup default 1.95
       - run: cargo test --locked
       - run: cargo test --locked -p labrt -p labrpc -p labgob -p labfs -p kvraft
-      - run: cargo test --locked -p labrt --test integration -- --ignored scope::
+      - run: "cargo test --locked -p labrt --test integration -- --ignored scope::"
       - run: cargo doctor
       - run: cargo learn ../my-labs --labs 3
       - run: cargo submit
