@@ -115,16 +115,17 @@ impl TestCase {
 
         let (options, run) =
             smaller.as_ref().map_or((options, run), |shrunk| (&shrunk.options, &shrunk.run));
+        if is_explicable && is_whole && run.is_worth_analysing() {
+            let can_find_trigger =
+                is_recorded(options, run) && when::is_feasible(run, Settings::ANALYSIS);
+            deeper::add_commands(record, &options.settings, allowance.as_ref(), can_find_trigger);
+        }
         let mut page = None;
         if is_explicable {
             page = guarded(record, |record| self.analyse(seed, options, run, record, &mut stack));
         }
         record.conclude(stack);
-        if is_explicable && is_whole && record.does_not_repeat.is_none() && run.is_worth_analysing()
-        {
-            let can_find_trigger = page.is_some() && when::is_feasible(run, Settings::ANALYSIS);
-            deeper::add_commands(record, &options.settings, allowance.as_ref(), can_find_trigger);
-        }
+        record.details.deeper.take_if(|_| record.does_not_repeat.is_some());
         let attachment = run.failure.as_ref().and_then(|failure| failure.attachment.as_deref());
         record.artefacts = artefacts::write(&self.name, seed, attachment.into_iter().chain(&page));
         smaller.map(|smaller| smaller.options)
