@@ -12,17 +12,20 @@ use super::{Handout, is_inside};
 impl Handout {
     /// Returns `true` if `theirs` is a version of this file that an update has left in place.
     pub(super) fn is_outdated(&self, path: &str, theirs: &[u8]) -> bool {
-        // Even in a held folder, adding a lab declares its modules and removes the notice.
-        let base = String::from_utf8_lossy(self.base.get(path).map_or(&[], Vec::as_slice));
-        let is_of_a_lab = |line: &str| {
-            line == NOT_GRADED.trim_end() || module(line).is_some() && base.contains(line)
-        };
-        let rest = |source: &[u8]| -> String {
-            let text = String::from_utf8_lossy(source);
-            text.lines().filter(|line| !is_of_a_lab(line)).flat_map(|line| [line, "\n"]).collect()
-        };
-        let mut versions = self.held.get(path).into_iter().flatten().flatten();
-        versions.any(|ours| self.is_unedited(path, rest(theirs).as_bytes(), rest(ours).as_bytes()))
+        let text = String::from_utf8_lossy;
+        let (theirs, base) = (text(theirs), text(self.base.get(path).map_or(&[], Vec::as_slice)));
+        let has = |text: &str, line: &str| text.lines().any(|other| other == line);
+        self.held.get(path).into_iter().flatten().flatten().any(|ours| {
+            // Even in a held folder, adding a lab declares its modules and removes the notice.
+            let ours = text(ours);
+            let is_added =
+                |line: &&str| module(line).is_some() && has(&base, line) && !has(&ours, line);
+            let rest = theirs.lines().filter(|line| !is_added(line));
+            let rest: String = rest.flat_map(|line| [line, "\n"]).collect();
+            let graded = ours.strip_prefix(NOT_GRADED).filter(|_| !base.starts_with(NOT_GRADED));
+            let mut versions = [&*ours].into_iter().chain(graded);
+            versions.any(|ours| self.is_unedited(path, rest.as_bytes(), ours.as_bytes()))
+        })
     }
 
     /// Takes the outdated files in `folder`, which has no edits, as their own base. The update then replaces them.

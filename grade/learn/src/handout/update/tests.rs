@@ -312,6 +312,11 @@ fn a_lab_that_is_added_to_a_held_folder_is_no_edit() {
     let tree = [LAB_3, LAB_6, (ROOT, &with_6), (EXTENSIONS, TODO)];
     trial.update(tree);
     trial.delete(debug);
+
+    let outdated = trial.read(ROOT);
+    trial.write(ROOT, outdated.replace("mod election;\n", ""));
+    assert_eq!(trial.update(tree), "  up to date\n");
+    trial.write(ROOT, outdated);
     trial.update(tree);
     trial.expect(tree);
 }
