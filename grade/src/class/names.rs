@@ -145,9 +145,10 @@ pub(super) fn differing_numbers(entries: &[Entry], people: &[Person]) -> BTreeMa
         let runs = text.split(|c: char| !c.is_ascii_digit()).map(|run| run.trim_start_matches('0'));
         runs.filter(|run| run.len() > SHORT).map(str::to_owned).collect::<Vec<_>>()
     };
+    let people: BTreeMap<_, _> = people.iter().map(|person| (&person.name, person)).collect();
     let mut all = BTreeMap::new();
     for own in entries.chunk_by(|a, b| a.student == b.student).filter(|own| own.len() > 1) {
-        let person = people.iter().filter(|person| person.name == own[0].student);
+        let person = people.get(&own[0].student).into_iter();
         let ids: Vec<_> = person
             .flat_map(|it| it.own_ids.iter().chain([&it.given]))
             .flat_map(|id| runs(id))
@@ -157,13 +158,13 @@ pub(super) fn differing_numbers(entries: &[Entry], people: &[Person]) -> BTreeMa
             let closest = runs(&entry.name).into_iter().min_by_key(typos);
             closest.filter(|run| typos(run).is_some_and(|count| count <= TYPOS)).unwrap_or_default()
         };
-        let is_misread = |[a, b]: [&Entry; 2]| {
-            a.attempt.is_none()
-                && a.time == b.time
-                && number(a) != number(b)
-                && without_digits(&a.name) == without_digits(&b.name)
+        let mut first = BTreeMap::new();
+        let is_misread = |entry: &Entry| {
+            let alike = (entry.time, without_digits(&entry.name));
+            entry.attempt.is_none()
+                && *first.entry(alike).or_insert_with(|| number(entry)) != number(entry)
         };
-        if own.iter().any(|a| own.iter().any(|b| is_misread([a, b]))) {
+        if own.iter().any(is_misread) {
             all.extend(own.iter().map(|entry| (entry.name.clone(), number(entry))));
         }
     }
