@@ -318,6 +318,20 @@ fn student_numbers_and_the_history_of_folders_are_read() {
     assert!(graded(&course, &list).contains("Wu~3,Wu,"));
 }
 
+/// The `grading-9` fixture has version 2 of `history.json`. Staff had marked `Wu.tgz` as nobody's before Bo Wu joined.
+#[test]
+fn a_questioned_decision_is_read() {
+    let course = scratch("stored-questioned");
+    let out = format!("--out={}", root().join("grade/tests/grading-9").display());
+    let list = |roster: &str| {
+        fs::write(course.join("roster.csv"), format!("name,sid\nAl,2026001\n{roster}")).unwrap();
+        graded(&course, &["run", "--list", "--roster=roster.csv", &out, "Wu.tgz", "2026001.tgz"])
+    };
+    ["Wu.tgz", "2026001.tgz"].iter().for_each(|file| fs::write(course.join(file), "").unwrap());
+    assert!(list("Bo Wu,2026002").contains("Wu,Wu,"));
+    assert!(!list("").contains("Wu"));
+}
+
 /// In the class `kept`, that release inferred three matches that would wait today, one of them for a report, and gave a
 /// file to the first of two namesakes. In `held`, it left a worse second version unmatched.
 #[test]

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use super::deadlines::Deadlines;
-use super::recipient::Recipient;
+use super::recipient::{OTHERS, Recipient};
 use super::reserved::GRADEBOOK;
 use super::unused::Unused;
 use crate::files::read_json;
@@ -68,6 +68,19 @@ impl Circumstances {
     pub(crate) fn for_scores(&self) -> Circumstances {
         let (deadlines, unused) = (self.deadlines.clone(), self.unused.clone());
         Circumstances { deadlines, unused, groups: self.groups.clone(), ..Circumstances::default() }
+    }
+
+    /// Adds the viewers that an `earlier` run found for the same uploads. Removing a student's file from the download
+    /// does not hide the reply from them.
+    pub(super) fn keep_viewers(&mut self, earlier: Option<&Path>) {
+        let earlier = earlier.and_then(|folder| Circumstances::read(folder).ok());
+        for (upload, users) in earlier.unwrap_or_default().viewers {
+            let Some(viewers) = self.viewers.get_mut(&upload) else { continue };
+            // Matching decides anew whether a file may be a group's.
+            let new =
+                users.into_iter().filter(|it| !it.starts_with(OTHERS) && !viewers.contains(it));
+            viewers.extend(new.collect::<Vec<_>>());
+        }
     }
 
     pub(super) fn version(&self) -> u32 {

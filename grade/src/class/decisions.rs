@@ -164,6 +164,11 @@ impl Decisions {
         all
     }
 
+    /// Returns `true` if a file has a row without a decision.
+    pub(super) fn has_open_row(&self, file: &str) -> bool {
+        self.lines.iter().any(|line| line.about == file && line.cells[2].is_empty())
+    }
+
     /// Ignores every decision about a file, so that it gets a new row.
     pub(super) fn reopen(&mut self, file: &str) {
         let is_decided = |line: &&mut Line| line.about == file && !line.cells[2].is_empty();

@@ -22,6 +22,7 @@ pub(crate) mod deadlines;
 pub(crate) mod decisions;
 mod earlier;
 mod entry;
+pub(crate) mod folders;
 pub mod grade;
 pub mod gradebook;
 pub(crate) mod history;
@@ -32,12 +33,15 @@ mod matching;
 pub(crate) mod metadata;
 mod names;
 pub(crate) mod note;
+mod objection;
 mod options;
 mod owners;
+mod past;
 mod paths;
 pub(crate) mod people;
 mod platforms;
 pub(crate) mod recipient;
+mod register;
 pub(crate) mod reserved;
 mod roster;
 mod routine;
@@ -139,6 +143,7 @@ impl Class {
         let recipients = uploads.iter().filter_map(|upload| platform.adapter().recipient(upload));
         let viewers = grouped(recipients.map(|to| (to.submission().into(), to.user().into())));
         let mut known = Circumstances { viewers, ..Circumstances::default() };
+        known.keep_viewers(tables.earlier.as_deref());
         let mut entries = names::entries(platform, uploads, layout, labs)?;
         ensure!(!entries.is_empty(), "no submissions found in the given paths");
         let inputs = Inputs::new(&paths, tables, checksum(roster.iter().chain(&times), &entries));
@@ -264,9 +269,15 @@ impl Class {
         }
     }
 
-    /// Writes `matches.csv` and then `history.json`, which must not outdate a decision that has no new row yet.
-    pub(crate) fn save_matches(&self, folder: &Path) -> Result<()> {
-        let Some((table, history)) = &self.matches else { return Ok(()) };
+    /// Fails if grading into `out` could give a note from staff to another student, or leave it behind.
+    pub(crate) fn guard_notes(&self, out: &Path) -> Result<()> {
+        let rows = self.gradebook(&[], &Policy::default()).rows;
+        self.matches.iter().try_for_each(|(_, history)| history.guard_notes(out, &rows))
+    }
+
+    /// Writes `matches.csv` and then `history.json`, which must not question a decision that has no new row yet.
+    pub(crate) fn save_matches(&mut self, folder: &Path) -> Result<()> {
+        let Some((table, history)) = &mut self.matches else { return Ok(()) };
         table.save(folder)?;
         history.save(folder)
     }

@@ -8,6 +8,9 @@ use crate::files::text::key;
 pub(crate) const CANVAS: &str = "canvas-feedback.zip";
 pub(crate) const MOODLE: &str = "moodle-feedback.zip";
 
+/// Stands for the unknown members of what may be a group, when followed by the submission's author.
+pub(super) const OTHERS: &str = "others in ";
+
 /// The ids by which a platform delivers an uploaded file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

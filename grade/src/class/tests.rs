@@ -2,6 +2,7 @@ mod deadlines;
 mod platforms;
 mod reruns;
 mod tables;
+mod terms;
 mod unused;
 
 #[cfg(unix)]

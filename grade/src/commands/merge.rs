@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use labstudent::commands::merge;
 pub use labstudent::commands::merge::Options;
 
 use crate::class::circumstances::Circumstances;
+use crate::class::folders;
 use crate::class::gradebook::Gradebook;
 use crate::class::history::History;
 use crate::class::reserved::MATCHES;
@@ -50,6 +51,15 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
             Circumstances::read(shard)?.for_scores() == circumstances.for_scores(),
             "{name} was graded with different deadlines, tables or uploads"
         );
+        // A change to the class can move a submission to another shard.
+        let others = part.rows.iter().filter(|row| row.marks.is_none());
+        let mut notes = others.flat_map(|row| folders::notes(shard, &row.submission));
+        if let Some(note) = notes.find(|note| !out.join(note).exists()) {
+            bail!(
+                "{} is in a shard that does not grade its submission; move it to the one that does",
+                shard.join(note).display()
+            );
+        }
         graded.extend(
             part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
         );
@@ -57,7 +67,7 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     Results::check(out, whole.sheet.as_ref())?;
     // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(out, 0o700)?;
-    History::merge(&shards[0], out)?;
+    History::merge(&shards[0], out, &whole.rows)?;
     let settings = shards[0].join("grading.json");
     replace_text(&out.join("grading.json"), &std::fs::read_to_string(settings)?)?;
     if let Ok(table) = std::fs::read(shards[0].join(MATCHES)) {

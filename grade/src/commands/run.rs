@@ -19,7 +19,7 @@ use crate::class::circumstances::Circumstances;
 use crate::class::gradebook::{Marks, Row};
 use crate::class::metadata::Metadata;
 use crate::class::reserved::GRADEBOOK;
-use crate::class::{Class, Entry, Layout, Tables, decisions, spreadsheet};
+use crate::class::{Class, Entry, Layout, Tables, decisions, folders, spreadsheet};
 pub use crate::compat::labs_3_and_4::selected;
 use crate::files::workspace::{self, resolved};
 use crate::files::{Files, hash, read_json, scratch};
@@ -172,6 +172,13 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
         options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
     check_places(&root, &out, &build, &options.submissions)?;
     Results::check(&out, class.sheet.as_ref())?;
+    class.guard_notes(&out)?;
+    if let Some(earlier) = options.regrade.as_ref().filter(|_| !out.join(GRADEBOOK).exists()) {
+        let notes = folders::list(earlier, class.entries.iter().map(|entry| &entry.name));
+        if !notes.is_empty() {
+            eprintln!("warning: a regrade does not copy the feedback that staff wrote:{notes}");
+        }
+    }
     // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(&out, 0o700)?;
 

@@ -29,14 +29,10 @@ use labrecord::Record;
 use serde_json::Value;
 
 use crate::class::grade::{Assessment, TestGrade};
+pub(crate) use crate::class::reserved::FEEDBACK;
+use crate::class::reserved::REPORT;
 #[doc(hidden)]
 pub use crate::files::{read_json as read, replace_text as write};
-
-/// The subfolder of a submission's results that holds everything the student may see.
-pub(crate) const FEEDBACK: &str = "feedback";
-
-/// The report's name within [`FEEDBACK`].
-const REPORT: &str = "report.txt";
 
 /// Additional output files for the results of a single submission.
 #[derive(Debug, Clone, Default, clap::Args)]

@@ -14,6 +14,7 @@ use super::details::{AllDetails, Details};
 use super::overview::Overview;
 use super::{FEEDBACK, Formats, Output, csv, page, report, upload};
 use crate::class::circumstances::Circumstances;
+use crate::class::folders;
 use crate::class::grade::{Assessment, Problem};
 use crate::class::gradebook::{Gradebook, Marks, StudentScore};
 use crate::class::reserved::{FILES, GRADEBOOK, MATCHES, PAGE, SUMMARY};
@@ -170,14 +171,15 @@ impl Results {
         self.clear_feedback(submission)?;
         let fingerprint =
             self.note_fingerprint(&grade, files.get(GRADE).map_or(&[], Vec::as_slice))?;
+        let (notes, source) = (folders::notes(shard, submission), Ledger::new(shard));
         for (name, contents) in &files {
             let path = Path::new(submission).join(name);
-            let is_edited = Ledger::new(shard).is_edited(&path)?;
-            self.ledger.write_report(
-                &path,
-                contents,
-                if is_edited { &[] } else { &fingerprint },
-            )?;
+            if notes.contains(&path) {
+                self.ledger.copy_theirs(&path, contents, &source)?;
+            } else {
+                let fingerprint = if source.is_edited(&path)? { &[][..] } else { &fingerprint };
+                self.ledger.write_report(&path, contents, fingerprint)?;
+            }
         }
         let details = Details::of(&grade, &shard.join(submission));
         self.state.lock().details.insert(submission.to_owned(), details);

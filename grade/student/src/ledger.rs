@@ -40,6 +40,9 @@ const RESULTS: &str = "v2 results";
 /// results as the file, possibly in other words.
 const EQUIVALENT: &str = "v3 equivalent";
 
+/// The prefix of the stamp line that [`Ledger::copy_theirs`] adds. It holds the checksum of the copy.
+const COPIED: &str = "v4 copied";
+
 /// The maximum number of files to list in an error.
 const NAMED: usize = 10;
 
@@ -182,6 +185,25 @@ impl Ledger {
         };
         self.stamp(name, results_lines(results).chain(old).chain([new]))?;
         create(&self.folder.join(name), contents)
+    }
+
+    /// Copies a file that the user has written or edited in the folder of `source`. It counts as theirs here too, so that
+    /// only another copy replaces it.
+    #[doc(hidden)]
+    pub fn copy_theirs(&self, name: &Path, contents: &[u8], source: &Ledger) -> Result<()> {
+        let (new, copied) = (checksum(contents), |sum: &str| format!("{COPIED} {sum}"));
+        self.kept.lock().remove(name);
+        if let Found::Theirs(old) = self.find(name)?
+            && !old.is_some_and(|old| old == new || self.stamped(name).contains(&copied(&old)))
+        {
+            let is_current = self.stamped(name).contains(&copied(&new));
+            let kept = if is_current { Kept::Current } else { Kept::Outdated };
+            self.kept.lock().insert(name.to_owned(), kept);
+            return Ok(());
+        }
+        let inherited = source.stamped(name).into_iter().filter(|line| *line != new);
+        create(&self.folder.join(name), contents)?;
+        self.stamp(name, [copied(&new)].into_iter().chain(inherited))
     }
 
     /// Leaves a file in place instead of writing `contents`, and notes what [`close`](Self::close) must do about it.

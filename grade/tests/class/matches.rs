@@ -205,6 +205,29 @@ fn a_merge_names_a_step_that_works_and_gives_no_folder_to_another_student() {
 
 #[test]
 #[ignore = "make e2e"]
+fn a_merged_note_is_not_left_behind() {
+    let course = Course::new("class-matches-notes", "seeds = 1", 0);
+    course.hand_in("x", r#""pass""#);
+    course.write("roster.csv", "name,sid,alias\nAl,1001,x");
+    course.run("--out=shard --roster=roster.csv", 0);
+    let edited = course.read("shard/x/feedback/report.txt") + "See me.";
+    course.write("shard/x/feedback/report.txt", &edited);
+    course.write("shard/x/feedback/note.txt", "See me.");
+    ended(command(&course.0, &["merge", "shard", "--out=out"]), 0);
+    course.run("--out=out --roster=roster.csv", 0);
+    assert_eq!(course.read("out/x/feedback/report.txt"), edited);
+
+    course.write("roster.csv", "name,sid,alias\nAl,1010,x");
+    let said = course.run("--out=out --roster=roster.csv", 2);
+    assert!(said.contains("out/x/feedback/note.txt") && said.contains("/report.txt"), "{said}");
+    fs::remove_dir_all(course.0.join("shard/x")).unwrap();
+    course.run("--out=shard --roster=roster.csv", 0);
+    let said = ended(command(&course.0, &["merge", "shard", "--out=out"]), 2);
+    assert!(said.contains("out/x/feedback/note.txt"), "{said}");
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn an_edited_table_is_only_appended_to() {
     let course = Course::with_waiting_files("class-matches-append");
     course.run(OPTIONS, 1);

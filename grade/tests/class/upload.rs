@@ -119,6 +119,27 @@ fn no_reply_on_canvas_is_personal_if_others_can_see_it() {
 
 #[test]
 #[ignore = "make e2e"]
+fn a_reply_stays_impersonal_after_a_partner_is_removed() {
+    let course = Course::new("class-upload-removed", "seeds = 1", 0);
+    for name in ["al_11_901", "bo_12_901", "cy_13_903", "di_14_904"] {
+        course.hand_in(&format!("{name}_lab"), r#""pass""#);
+    }
+    let roster = "Student,ID,SIS Login ID,group\nAl,11,a,\nBo,12,b,\nCy,13,c,T\n";
+    course.write("roster.csv", &format!("{roster}Di,14,d,T"));
+    course.run("--out=out --roster=roster.csv", 0);
+    course.write("roster.csv", roster);
+    for (stays, leaves) in [("al_11", "bo_12_901"), ("cy_13", "di_14_904")] {
+        course.write(&format!("out/{stays}/feedback/note.txt"), "See me.");
+        std::fs::remove_file(course.0.join(format!("class/{leaves}_lab.tar.gz"))).unwrap();
+    }
+    for _ in 0..2 {
+        let said = course.run("--out=out --roster=roster.csv", 0);
+        assert_eq!(said.matches("note.txt is not in the zip").count(), 2, "{said}");
+    }
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn a_reply_that_would_not_open_on_canvas_is_left_out_and_listed() {
     let course = Course::new("class-upload-types", "seeds = 1", 0);
     course.hand_in("al_11_901_lab", r#""pass""#);

@@ -24,7 +24,7 @@ impl Course {
         let (roster, earlier) = (Some(table), Some(out.clone()));
         let accept_suggestions = files.contains(&"Wu_accepted");
         let tables = Tables { roster, accept_suggestions, earlier, ..Tables::default() };
-        let class = Class::find(&paths, &tables, Layout::Class, &Labs::default()).unwrap();
+        let mut class = Class::find(&paths, &tables, Layout::Class, &Labs::default()).unwrap();
         class.save_matches(&out).unwrap();
         class
     }
@@ -84,7 +84,7 @@ fn a_change_to_the_roster_moves_no_file_silently() {
         ("Al", "0101,Al = Al:Al; 101,Al = Al:Al"),
         (
             "x",
-            "101,Al = ?; >101; 101,Al = x:Al; 102,Bo = ?; 102,Bo,,x = x~2:Bo; 102,Bo,,x = x~2:Bo",
+            "101,Al = ?; >101; 101,Al = x:Al; 102,Bo = ?; 102,Bo,,x = ?; >102; 102,Bo,,x = x~2:Bo",
         ),
         ("x", "101,Al = ?; >nobody; 101,Al = ; 102,Bo,,x = ?; 102,Bo,,x = ?"),
         ("T", "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T = T:Al; 101,Al,T|102,Bo,T = T:Al T~2:Bo"),
@@ -92,7 +92,22 @@ fn a_change_to_the_roster_moves_no_file_silently() {
         ("102_x", "101,Al = ?; >nobody; 101,Al = ; 101,Al|103,Cy = ; 101,Al|102,Bo = ?"),
         ("102_Bo", "101,Al = ?; >nobody; 102,Bo = ?; 102,Bo = ?; >nobody; 102,Bo = ; 102,Bo = "),
         ("x", "101,Al = ?; >101; 101,Al = x:Al; 102,Bo = ?; >102; 102,Bo = x~2:Bo"),
-        ("T", "101,Al,T|102,Bo,T = T:Al T~2:Bo; 103,Cy,T|102,Bo,T = T~2:Bo T~3:Cy; 104,Di,T = ?"),
+        (
+            "T",
+            "101,Al,T|102,Bo,T = T:Al T~2:Bo; 103,Cy,T|102,Bo,T = ?; >yes; 103,Cy,T|102,Bo,T = T~2:Bo T~3:Cy; 104,Di,T = ?",
+        ),
+        (
+            "T",
+            "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T|102,Bo,U = ?; 101,Al,T|102,Bo,T = T:Al T~2:Bo",
+        ),
+        ("T", "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T = T:Al; 101,Al,T|102,Bo,U = ?"),
+        (
+            "Wu",
+            "101,Al Wu|102,Bo Wu = ?; >nobody; 101,Al Wu|102,Bo Wu = ; 101,Al Wu|102,Bo Wu|103,Cy Wu = ?",
+        ),
+        ("Wu", "101,Al = ?; >nobody; 101,Al = ; 102,Bo Wu = ?; 101,Al = ; 101,Al|103,Cy = "),
+        ("al", ",al = al:al; ,Al Wu,,,al = al:Al Wu"),
+        ("Al_Wu", "101,Bo Wu = ?; 102,Al Wu = Al_Wu:Al Wu"),
     ] {
         let course = Course::new();
         for step in steps.split("; ") {
@@ -138,11 +153,38 @@ fn an_overwritten_decision_may_be_written_back() {
 }
 
 #[test]
+fn a_decision_that_version_1_suspended_counts_when_its_student_returns() {
+    let (course, al) = (Course::new(), json!({"name": "Al", "ids": {"number": "101"}}));
+    let past = json!({"students": [al], "fits": [], "candidates": [], "answers": [], "outdated": [],
+        "suspended": [" 101"], "before": [[], []], "was_fact": false});
+    let history = json!({"version": 1, "folders": {"x": al}, "files": {"x.zip": past}});
+    let out = course.0.path().join("out");
+    fs::write(out.join("history.json"), history.to_string()).unwrap();
+    fs::write(out.join("matches.csv"), "file,suggestion,decision\nx.zip,,101\nx.zip,,\n").unwrap();
+    let waits = |roster| !course.run(roster, &["x", "102"]).known.guesses.waiting.is_empty();
+    assert!(waits("102,Bo") && !waits("101,Al|102,Bo"));
+}
+
+#[test]
+fn a_first_run_with_the_wrong_roster_leaves_no_trace() {
+    let (course, files) = (Course::new(), ["Wu_lab3", "102", "103"]);
+    let run = |roster| {
+        let class = course.run(roster, &files);
+        let book = class.gradebook(&[], &Policy::default()).json(&class.known).unwrap();
+        fs::write(course.0.path().join("out/gradebook.json"), book).unwrap();
+        class.known.guesses.waiting.len()
+    };
+    assert_eq!([run("901,Kim Wu|902,Lou"), run("101,Al Wu|102,Bo|103,Cy")], [2, 0]);
+    // Later, it must not make the grader forget whose the files were.
+    assert_eq!([run("901,Kim Wu|902,Lou"), run("104,Di Wu|102,Bo|103,Cy")], [3, 1]);
+}
+
+#[test]
 fn a_merge_accepts_a_corrected_id() {
     let (merged, shard) = (Course::new(), Course::new());
     for roster in ["TBD,Al,,,al@old|102,Bo", "101,Al,,,al@new|102,Bo"] {
         shard.run(roster, &["Al", "102"]);
-        History::merge(&shard.0.path().join("out"), &merged.0.path().join("out")).unwrap();
+        History::merge(&shard.0.path().join("out"), &merged.0.path().join("out"), &[]).unwrap();
     }
 }
 
@@ -153,7 +195,7 @@ fn a_merge_keeps_what_is_known_about_the_merged_tables_decisions() {
     merged.decide(|_| "nobody".to_owned());
     merged.run("101,Al", &files);
     shard.run("101,Al|102,Bo", &files);
-    History::merge(&shard.0.path().join("out"), &merged.0.path().join("out")).unwrap();
+    History::merge(&shard.0.path().join("out"), &merged.0.path().join("out"), &[]).unwrap();
     assert!(merged.run("101,Al|102,Bo", &files).known.guesses.waiting.contains("102_Bo.zip"));
 }
 

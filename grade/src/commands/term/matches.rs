@@ -9,8 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::class::circumstances::{Circumstances, Guesses};
 use crate::class::decisions::{Decisions, gist};
+use crate::class::folders::is_folder_of;
 use crate::class::gradebook::{Gradebook, Row};
-use crate::class::history::is_folder_of;
 use crate::class::{Class, Layout};
 use crate::commands::run::settings::Settings;
 use crate::labs::Labs;

@@ -101,6 +101,26 @@ fn a_file_of_an_earlier_release_is_replaced_if_it_has_the_expected_contents() {
 }
 
 #[test]
+fn a_copied_note_is_the_users_and_only_another_copy_replaces_it() {
+    let (shard, merged, name) = (folder(), folder(), Path::new("note.txt"));
+    let copy = |text: &str| {
+        let ledger = Ledger::new(&merged.0);
+        ledger.copy_theirs(name, text.as_bytes(), &Ledger::new(&shard.0)).unwrap();
+        ledger.close().map(|()| read(&merged.0.join(name)))
+    };
+    create(&merged.0.join(".written-by-grade/note.txt.sum"), b"v4 copied 8 crc32 f1ca9466\n")
+        .unwrap();
+    fs::write(merged.0.join(name), "5 points").unwrap();
+    assert_eq!(copy("6 points").unwrap(), "6 points");
+    Ledger::new(&merged.0).remove(name).unwrap();
+    assert_eq!(read(&merged.0.join(name)), "6 points");
+
+    fs::write(merged.0.join(name), "edited here").unwrap();
+    assert_eq!(copy("6 points").unwrap(), "edited here");
+    assert!(copy("7 points").is_err());
+}
+
+#[test]
 fn an_edited_report_is_outdated_by_new_results_but_not_by_new_wording() {
     // The stamp for a file that contains "5 points", in each version of the format.
     for stamp in [

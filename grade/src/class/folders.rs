@@ -1,0 +1,124 @@
+//! Gives out the results folders, and guards the notes that staff have put in them.
+//!
+//! A folder belongs to the first student who gets it, for good.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+use serde::{Deserialize, Serialize};
+use walkdir::WalkDir;
+
+use super::gradebook::Row;
+use super::identity::Identity;
+use super::register::Register;
+use super::reserved::{FEEDBACK, REPORT};
+use crate::files::ledger::Ledger;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Folders {
+    /// The student of each folder, even of one that is no longer in use.
+    #[serde(rename = "folders")]
+    pub(super) owners: BTreeMap<String, Identity>,
+    /// The folders that had a student before this run.
+    #[serde(skip)]
+    pub(super) old: BTreeSet<String>,
+    /// The folders that the previous run used, including those of waiting files.
+    #[serde(skip)]
+    pub(super) used: BTreeSet<String>,
+    /// The folders that this run has given out.
+    #[serde(skip)]
+    taken: BTreeSet<String>,
+}
+
+impl Folders {
+    /// Returns a student's folder for the submission `name`: the one that they had, or else the first of `name`,
+    /// `name~2` and so on that is nobody's. `student` need not be on the roster.
+    pub(super) fn give(&mut self, name: &str, student: &str, register: &Register) -> String {
+        let own = self.of(name).filter(|(_, old)| register.find(old) == Some(student));
+        let numbered = (1..).map(|n| if n == 1 { name.to_owned() } else { format!("{name}~{n}") });
+        let free = numbered.filter(|folder| !self.owners.contains_key(folder));
+        let mut all = own.map(|(folder, _)| folder.clone()).chain(free);
+        let folder = all.find(|folder| !self.taken.contains(folder)).unwrap_or_default();
+        drop(all);
+        self.owners.extend(register.get(student).map(|now| (folder.clone(), now.clone())));
+        self.taken.insert(folder.clone());
+        folder
+    }
+
+    /// Returns the folders of the submission `name`, and their students.
+    pub(super) fn of(&self, name: &str) -> impl Iterator<Item = (&String, &Identity)> {
+        let near = self.owners.range(name.to_owned()..format!("{name}\x7f"));
+        near.filter(move |(folder, _)| is_folder_of(folder, name))
+    }
+
+    /// Fails if grading `rows` into `out` could give a note to another student, or move its student to a folder without
+    /// it. Warns about the notes in other folders that go out of use.
+    pub(super) fn guard_notes(&self, out: &Path, rows: &[Row], register: &Register) -> Result<()> {
+        if self.old.is_empty() && self.used.is_empty() {
+            return Ok(());
+        }
+        let in_use: BTreeSet<&String> = rows.iter().map(|row| &row.submission).collect();
+        let new = || rows.iter().filter(|row| !self.old.contains(&row.submission));
+        let moved = || new().filter(|row| register.get(&row.student).is_some());
+        let students: BTreeSet<&str> = moved().map(|row| &*row.student).collect();
+        let submissions: BTreeSet<&str> =
+            moved().map(|row| without_number(&row.submission)).collect();
+
+        let unknown =
+            new().map(|row| &row.submission).filter(|folder| !self.used.contains(*folder));
+        let left = self.owners.iter().filter(|(folder, old)| {
+            !in_use.contains(folder)
+                && match register.find(old) {
+                    Some(student) => students.contains(student),
+                    // The submission's new student may be this one, with a new name and id.
+                    None => submissions.contains(without_number(folder)),
+                }
+        });
+        let doubtful = list(out, unknown.chain(left.map(|(folder, _)| folder)));
+        ensure!(
+            doubtful.is_empty(),
+            "a student's results folder has changed, so these files could reach the wrong student, or none:\
+             {doubtful}\nmove them elsewhere, rerun the command, and put back those that still apply"
+        );
+        let unused = list(out, self.used.iter().filter(|folder| !in_use.contains(folder)));
+        if !unused.is_empty() {
+            eprintln!("warning: these files are in folders that this run does not use:{unused}");
+        }
+        Ok(())
+    }
+}
+
+/// Returns `true` if `folder` is `name`, or a numbered copy of it.
+pub(crate) fn is_folder_of(folder: &str, name: &str) -> bool {
+    folder == name || without_number(folder) == name
+}
+
+/// Removes the `~2` from the name of a folder.
+pub(super) fn without_number(folder: &str) -> &str {
+    let numbered = folder.rsplit_once('~').filter(|(_, n)| n.parse::<u32>().is_ok());
+    numbered.map_or(folder, |(name, _)| name)
+}
+
+/// Returns the files that staff have added to or edited in a submission's feedback, relative to `out`.
+pub(crate) fn notes(out: &Path, submission: &str) -> Vec<PathBuf> {
+    let is_note = |path: &PathBuf| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        // Judge by the name too, because checksums can be lost, and a merge by 2027.4 or earlier stamped every file.
+        let is_generated = name == REPORT || name.contains("-0x");
+        !name.starts_with('.')
+            && (!is_generated || Ledger::new(out).is_edited(path).unwrap_or(true))
+    };
+    let all = WalkDir::new(out.join(submission).join(FEEDBACK)).sort_by_file_name().into_iter();
+    let files = all.flatten().filter(|entry| !entry.file_type().is_dir());
+    files
+        .filter_map(|file| Some(file.path().strip_prefix(out).ok()?.to_owned()))
+        .filter(is_note)
+        .collect()
+}
+
+/// Lists the notes in these folders for a message, each on a new line.
+pub(crate) fn list<'a>(out: &Path, folders: impl Iterator<Item = &'a String>) -> String {
+    let all = folders.flat_map(|folder| notes(out, folder));
+    all.map(|note| "\n  ".to_owned() + &out.join(note).to_string_lossy()).collect()
+}
