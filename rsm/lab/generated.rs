@@ -44,9 +44,11 @@ pub(crate) fn shape(world: &World) -> Shape {
 }
 
 /// Runs a workload through crashes, partitions or both, while the student's tasks are paused at random.
+///
+/// The size of the logs is not checked. With large values or a small limit, it depends on how many entries Raft keeps.
 pub(crate) fn run(cluster: &KvCluster, workload: &mut impl Workload) {
     let mut rng = cluster.rng("campaign");
-    let campaign = Campaign::of(rng.random_range(2..=4)).rounds(1);
+    let campaign = Campaign::of(rng.random_range(2..=4)).rounds(1).with_long_logs();
     let campaign = match rng.random_range(0..3) {
         0 => campaign.crashes(),
         1 => campaign.partitions(),

@@ -50,6 +50,7 @@ pub struct Campaign {
     pub(super) clients: u64,
     rounds: u64,
     own_keys: bool,
+    checks_logs: bool,
     pub(super) crashes: bool,
     pub(super) partitions: bool,
     pub(super) as_in_go: bool,
@@ -62,6 +63,7 @@ impl Campaign {
             clients,
             rounds: ROUNDS,
             own_keys: false,
+            checks_logs: true,
             crashes: false,
             partitions: false,
             as_in_go: false,
@@ -96,6 +98,13 @@ impl Campaign {
         Campaign { as_in_go: true, ..self }
     }
 
+    /// Skips the check that the logs are short after each round. Raft may keep its latest entries, so that check is
+    /// fair only if those are small compared with `max_raft_state`.
+    #[doc(hidden)]
+    pub const fn with_long_logs(self) -> Campaign {
+        Campaign { checks_logs: false, ..self }
+    }
+
     /// Runs the campaign with the default workload, in which clients call `get`, `put` and `append`.
     pub fn run(self, kv: &KvCluster) {
         let reader = kv.expect_prompt_answers();
@@ -125,7 +134,9 @@ impl Campaign {
 
             stop.store(true, Ordering::Relaxed);
             workload.finish(kv, workers);
-            kv.expect_short_logs_at_rest();
+            if self.checks_logs {
+                kv.expect_short_logs_at_rest();
+            }
         }
     }
 
