@@ -147,8 +147,8 @@ scenes: #: count how often scenes reach their decisive moment with correct solut
 	$(MUTANTS) --runs $(RUNS) $(addprefix --fresh=,$(FRESH)) scenes
 
 services: RUNS := 2
-services: #: check that the reference services pass 4A to 4D on every correct Raft: make services ONLY=C09,C311 RUNS=2 SHARD=2/8
-	$(MUTANTS) --runs $(RUNS) services
+services: #: check that the reference services pass 4A to 4D on every correct Raft, on fresh seeds: make services ONLY=C09,C311 RUNS=2 SHARD=2/8 FRESH=word
+	$(MUTANTS) --runs $(RUNS) --fresh=$(or $(FRESH),$(shell date +%s)) services
 
 full-marks: #: check that the grader gives full marks to the designs and to the variants with destructors: make full-marks ONLY=C374
 	.ci/full-marks $(ONLY)
