@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
+use labrpc::{Conditions, DelayRange};
+use labrt::{sim, time};
 use labstress::generated::{self, Part};
 use labtester::elections::SURELY_SAVED;
 use labtester::expect::ELECTION_TIMEOUT;
 use labtester::premises::{ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
+use labtester::task::poll;
 use labtester::{Cluster, requirements};
+use raftapi::ServerId;
 
 use super::{crash_leaders, expect_recovery, lab_3c, restart_and_connect};
 use crate::endings::OUTAGE_SURVIVED;
@@ -109,7 +113,7 @@ fn a_replaced_entry_survives_a_crash() {
 }
 
 /// A follower that crashes right after it acknowledged entries still has them after its restart (Raft 5.3, Figure 2:
-/// log[]).
+/// log[]). A candidate that restarts in the middle of an election does not win with a minority (Raft 5.2).
 #[test]
 fn acknowledged_entries_survive_a_crash() {
     lab_3c("crashes right after entries")
@@ -131,5 +135,53 @@ fn acknowledged_entries_survive_a_crash() {
             drop(nemesis);
             cluster.expect_progress_of_a_majority("survivors");
             expect_recovery(cluster);
+
+            // Two servers may campaign at once, and then neither gets a vote. So try several times.
+            for _ in 0..3 {
+                restart_a_candidate_in_a_minority(cluster);
+            }
         });
+}
+
+/// Restarts a candidate that has two of five votes. It can reach only the server that has already voted for it, so it
+/// must not become leader.
+fn restart_a_candidate_in_a_minority(cluster: &Cluster) {
+    // Cut the leader off, and catch the first candidate while its requests are in flight. The other four stay connected
+    // until then, because a server with pre-vote campaigns only if it reaches a majority.
+    let leader = cluster.expect_settled_leader();
+    let (old_term, others) = (cluster.newest_term(), cluster.all_but(&[leader]));
+    let delay = DelayRange::millis(20, 20);
+    cluster.set_conditions(Conditions { delay, ..Conditions::reliable() });
+    cluster.disconnect(leader);
+    let campaigns = |server: &_| cluster.look(*server).is_some_and(|(term, _)| term > old_term);
+    poll(5 * ELECTION_TIMEOUT, Duration::from_millis(10), || others.iter().any(campaigns));
+
+    if let Some(candidate) = others.iter().copied().find(campaigns) {
+        // Leave it with one voter, and wait for that vote.
+        cluster.disconnect_each(&cluster.all_but(&[leader, candidate])[1..]);
+        cluster.sleep(ELECTION_TIMEOUT / 10);
+
+        // The voter may grant its vote again after a restart, but that is still the same vote.
+        if cluster.leader_now().is_none() {
+            restart_without_losing_requests(cluster, candidate);
+            for wait in [ELECTION_TIMEOUT / 10, ELECTION_TIMEOUT] {
+                cluster.sleep(wait);
+                cluster.expect_no_leader();
+            }
+        }
+    }
+
+    cluster.set_conditions(Conditions::reliable());
+    expect_recovery(cluster);
+}
+
+/// Restarts and connects a server. Its tasks start a millisecond late, so that they send nothing before it is connected.
+fn restart_without_losing_requests(cluster: &Cluster, server: ServerId) {
+    sim::at_pause_points("raft/src", |point| {
+        if point.opening.is_none() {
+            time::sleep(Duration::from_millis(1));
+        }
+    });
+    restart_and_connect(cluster, server);
+    sim::remove_pause_hook();
 }
