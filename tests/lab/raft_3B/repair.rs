@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use labrpc::DelayRange;
+use labrt::node::Node;
+use labrt::sim;
 use labtester::cluster::LinkConditions;
-use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT};
+use labtester::expect::{AGREEMENT, ELECTION_TIMEOUT, PROGRESS};
 use labtester::premises::{COMMAND_APPLIED, ENTRY_REPLACED, LEADER_REPLACED, TWO_LEADERS_COMMIT};
-use labtester::{Cluster, requirements};
+use labtester::{Cluster, Gaps, requirements};
+use raftapi::ServerId;
+use rand::RngExt as _;
 
 use super::lab_3b;
 use super::{disconnect_a_follower, propose_many};
@@ -42,17 +46,20 @@ fn a_follower_that_rejects_entries_still_follows() {
 }
 
 /// If only one of four connected servers has all committed entries, the others cannot win an election, and must not
-/// keep that server from winning (Raft 5.4.1).
+/// keep that server from winning (Raft 5.4.1). It may be a leader that was deposed while its tasks were paused.
 #[test]
 fn the_only_server_that_can_win_is_elected() {
     let lab =
         lab_3b("only one server can win the election").worth(1, &[TWO_LEADERS_COMMIT]).servers(7);
-    lab.virtual_time_only().time_limit(Duration::from_mins(4)).run(|cluster| {
+    lab.virtual_time_only().time_limit(Duration::from_mins(6)).run(|cluster| {
         cluster.expect_agreement_of(7);
 
         // The outcome depends on whose timer runs out first, so repeat the situation many times.
         for _ in 0..24 {
             only_one_can_win(cluster);
+        }
+        for round in 0..8 {
+            only_a_deposed_leader_can_win(cluster, round);
         }
     });
 }
@@ -75,6 +82,47 @@ fn only_one_can_win(cluster: &Cluster) {
     // Reunite the cluster for the next round.
     cluster.connect_each(&up_to_date);
     cluster.expect_agreement_of(7);
+}
+
+/// Deposes a leader while some of its tasks are paused, and leaves it as the only server that can win. It must campaign
+/// again, whatever those tasks were about to do (Raft 5.2).
+fn only_a_deposed_leader_can_win(cluster: &Cluster, round: u32) {
+    // The leader gets an entry that no other server has, and the others elect a successor.
+    let old_leader = cluster.expect_one_leader();
+    cluster.disconnect(old_leader);
+    cluster.propose(old_leader);
+    let successor = cluster.expect_one_leader();
+
+    // Keep three of the followers. They have a newer term than the old leader, but a shorter log.
+    let followers = cluster.all_but(&[old_leader, successor]);
+    cluster.disconnect(successor);
+    cluster.disconnect_each(&followers[3..]);
+
+    // Their requests depose the old leader. It refuses its vote, so only stepping down can start its election timer.
+    let resumes_at = pause_some_tasks(cluster, old_leader, round);
+    cluster.connect(old_leader);
+    cluster.sleep(resumes_at.saturating_sub(sim::elapsed()));
+    cluster.expect_agreement_on(&cluster.command(), 4, PROGRESS);
+
+    cluster.connect_all();
+    cluster.expect_agreement_of(7);
+}
+
+/// Watches a server for a few heartbeats, and pauses some of its tasks just before they use a lock or a channel. Returns
+/// the time at which they resume.
+fn pause_some_tasks(cluster: &Cluster, server: ServerId, round: u32) -> Duration {
+    let resumes_at = sim::elapsed() + ELECTION_TIMEOUT * 3 / 2;
+    let (name, mut rng) = (server.to_string(), cluster.rng(&format!("pauses {round}")));
+    // Most steps pass, so that a task is not always caught at its first one.
+    let length = move || {
+        let is_caught = *Node::current().name() == name && rng.random_bool(0.3);
+        is_caught.then(|| resumes_at.saturating_sub(sim::elapsed()))
+    };
+    let tasks = format!("for 1.5 s, some tasks of {server}");
+    cluster.world().hold_up(&tasks, Gaps::BeforeSteps("raft/src"), Box::new(length));
+    cluster.sleep(ELECTION_TIMEOUT * 4 / 10);
+    sim::remove_pause_hook();
+    resumes_at
 }
 
 /// An old leader returns with many entries that no other server has, and receives heartbeats from a new leader that
