@@ -21,7 +21,7 @@ use labtester::kv::{Campaign, rewrites};
 use labtester::premises::SNAPSHOT_INSTALLED;
 use labtester::requirements;
 use labworld::text::span;
-use labworld::{Client, Failure, ServerId, World};
+use labworld::{Begun, Client, Failure, ServerId, World};
 use rand::RngExt as _;
 
 use crate::generated;
@@ -482,42 +482,20 @@ fn results_are_those_of_one_server() {
 }
 
 /// A put that one leader could not commit may still be committed by the next leader. The clerk must therefore not
-/// report it as rejected, even though no message to or from the client was lost (Raft 5.4.2, 8).
+/// report it as rejected, even though no message to or from the client was lost (Raft 5.4.2, 7, 8).
 #[test]
 fn the_next_leader_commits_a_put_that_was_given_up() {
     let premises = &[PUT_OUTLIVES_LEADER, TWO_LEADERS_ANSWER];
     lab_4d("a put outlives its leader").worth(2, premises).run(|world| {
-        Service::play(world, Shape::of(3), |service| {
+        Service::play(world, Shape::of(3).snapshots(), |service| {
             let client = service.client();
-            let old_leader = service.expect_settled_leader();
-            client.expect_get("k", None);
-
-            // The followers store the put, but their answers to the leader are lost, even those that are calls.
-            world.disturb();
-            let followers = service.all_but(&[old_leader]);
-            let lost = service
-                .lose_messages_on(followers.iter().map(|&from| (from, old_leader)).collect());
-            let put = client.begin(|client| client.put("k", "given up", Version::ABSENT));
-            service.await_requests(
-                "a put reaches a deaf leader",
-                old_leader,
-                [put.client().name()],
-            );
-            world.sleep(Duration::from_millis(150));
-            if !put.has_ended() {
-                world.witness(PUT_OUTLIVES_LEADER);
-            }
-
-            // Cut the leader off. The followers elect a new one, whose log contains the put.
-            service.disconnect(old_leader);
-            drop(lost);
-            service.expect_one_leader();
+            let (old_leader, put) = strand_a_put(service, &client, "k");
 
             // The old leader steps down without knowing the outcome. The put does take effect, so the clerk may return
             // `Ok` or `Maybe`, but not the `WrongVersion` that a second attempt gets.
             service.connect(old_leader);
             service.settle();
-            let _ = put.wait();
+            put.wait();
             client.expect_get("k", Some(("given up", Version(1))));
 
             // This time the put is lost: a new leader has executed an equal put of another client, at the same index.
@@ -540,8 +518,57 @@ fn the_next_leader_commits_a_put_that_was_given_up() {
             service.heal();
             service.settle();
             let _ = put.wait();
+
+            cover_a_put_with_a_snapshot(service);
         });
     });
+}
+
+/// Lets a leader replicate a put that creates `key`, and replaces that leader before it can commit the put. Returns the
+/// old leader, which is still disconnected, and the put.
+fn strand_a_put(service: &Service, client: &KvClient, key: &'static str) -> (ServerId, Begun<()>) {
+    let old_leader = service.expect_settled_leader();
+    client.expect_get(key, None);
+
+    // The followers store the put, but their answers to the leader are lost, even those that are calls.
+    service.disturb();
+    let followers = service.all_but(&[old_leader]);
+    let lost = service.lose_messages_on(followers.iter().map(|&from| (from, old_leader)).collect());
+    let put = client.begin(move |client| _ = client.put(key, "given up", Version::ABSENT));
+    service.await_requests("a put reaches a deaf leader", old_leader, [put.client().name()]);
+    service.sleep(Duration::from_millis(150));
+    if !put.has_ended() {
+        service.world().witness(PUT_OUTLIVES_LEADER);
+    }
+
+    // Cut the leader off. The followers elect a new one, whose log contains the put.
+    service.disconnect(old_leader);
+    drop(lost);
+    service.expect_one_leader();
+    (old_leader, put)
+}
+
+/// Lets an old leader learn the outcome of a put only from a snapshot. Even a layer that never gives up waiting must then
+/// return `Unknown`, and the clerk must count that attempt.
+fn cover_a_put_with_a_snapshot(service: &Service) {
+    service.set_patience(WITH_ELECTIONS);
+    let client = service.client();
+    let (old_leader, put) = strand_a_put(service, &client, "covered");
+
+    // As in `snapshot_rpc`, the others write far more than fits in the log, and restart to drop the entries in memory.
+    let others = service.all_but(&[old_leader]);
+    let writer = client_of_majority(service, &others);
+    for version in 0..400 {
+        let _ = writer.put("busy", "", Version(version));
+    }
+    for &server in &others {
+        service.start_again(server);
+    }
+
+    service.connect(old_leader);
+    service.settle();
+    put.wait();
+    client.expect_get("covered", Some(("given up", Version(1))));
 }
 
 /// Sends a get to a leader that has just been replaced, and lets it hear from its former followers: by late replies, or
