@@ -283,7 +283,7 @@ function describe(event) {
   if (what.state) return describeChange(what.state);
   if (what.applied) return `applies T${what.applied.term}:i${what.applied.index} ${what.applied.command}`;
   if (what.closed) return `holds its lock until ${seconds(what.closed.until)}`;
-  if (what.installed) return `installs a snapshot up to T${what.installed.term}:i${what.installed.index}`;
+  if (what.installed) return `delivers a snapshot up to T${what.installed.term}:i${what.installed.index} to its service`;
   if (what.snapshot) return `is given a snapshot up to i${what.snapshot.index} by its service`;
   if (what.command) return `accepts ${what.command.command} as T${what.command.term}:i${what.command.index}`;
   if (what.fault) return what.fault;

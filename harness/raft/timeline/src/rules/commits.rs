@@ -41,7 +41,7 @@ impl Commits {
         self.last_installed.insert(server, index);
         if let Some(last) = self.last_applied.insert(server, index).filter(|last| *last > index) {
             let text = format!(
-                "{server} installs a snapshot up to {index}, but has already applied {last}"
+                "{server} delivers a snapshot up to {index} to its service, but has already applied {last}"
             );
             context.report(Rule::InOrder, Act::Install, text).index(index);
         }

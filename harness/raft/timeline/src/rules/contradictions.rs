@@ -268,7 +268,7 @@ impl Promises {
         let promised = match promise.kind {
             Kind::Acknowledged => "acknowledged",
             Kind::Applied => "applied",
-            Kind::Installed => "installed a snapshot up to",
+            Kind::Installed => "delivered a snapshot up to",
         };
         let between = between.map(|(step, at)| format!(" {step} at {},", seconds(at)));
         let text = format!(
