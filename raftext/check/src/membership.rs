@@ -19,6 +19,9 @@ use crate::{ExtCluster, SLOW_TRANSFER, TIMEOUT};
 /// The interval between retries of a membership request while the change is incomplete.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
+/// The number of retries for each command that the tester submits while it waits for a change.
+const RETRIES_PER_COMMAND: u32 = 10;
+
 /// Returns the configuration with these voters and these learners.
 pub fn configuration(voters: &[ServerId], learners: &[ServerId]) -> Configuration {
     let learners = learners.iter().copied().collect();
@@ -143,6 +146,7 @@ impl ExtCluster {
         self.choices().given(step, || format!("the configuration {target}"));
         let deadline = sim::elapsed() + patience;
         let mut last = "no server led".to_owned();
+        let (applied_before, mut helped) = (self.highest_applied(), 0);
         for attempt in 1.. {
             let Some(change) = next_change(&self.configuration(), target) else { return Ok(()) };
             if sim::elapsed() >= deadline {
@@ -159,13 +163,21 @@ impl ExtCluster {
                 }
                 // A leader that does not append a no-op needs a new command before it can commit a change from an
                 // earlier term.
-                if attempt % 10 == 0 {
+                if attempt % RETRIES_PER_COMMAND == 0 {
                     self.help(leader);
+                    helped += 1;
                 }
             }
             let has_changed =
                 || (self.history().configurations.latest().id != before).then_some(());
             self.wait_for(ASK_AGAIN, has_changed);
+        }
+        // This loop's own commands are not load, nor are a few no-ops and configurations.
+        let applied = self.highest_applied().0.saturating_sub(applied_before.0);
+        if applied > 2 * helped.max(10) {
+            last = format!(
+                "the cluster was under load, and applied {applied} entries meanwhile; {last}"
+            );
         }
         Err(last)
     }
