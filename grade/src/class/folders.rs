@@ -52,7 +52,13 @@ impl Folders {
         near.filter(move |(folder, _)| is_folder_of(folder, name))
     }
 
-    /// Fails if grading `rows` into `out` could give a note to another student, or move its student to a folder without
+    /// Returns `true` if the previous run used a folder such as `name~2`, but not `name`.
+    pub(super) fn is_numbered(&self, name: &str) -> bool {
+        let mut near = self.used.range(name.to_owned()..format!("{name}\x7f"));
+        !self.used.contains(name) && near.any(|folder| is_folder_of(folder, name))
+    }
+
+    /// Fails if grading `rows` into `out` could give a note to another student, or give its student a new folder without
     /// it. Warns about the notes in other folders that go out of use.
     pub(super) fn guard_notes(&self, out: &Path, rows: &[Row], register: &Register) -> Result<()> {
         if self.old.is_empty() && self.used.is_empty() {
@@ -67,21 +73,22 @@ impl Folders {
 
         let unknown =
             new().map(|row| &row.submission).filter(|folder| !self.used.contains(*folder));
-        let left = self.owners.iter().filter(|(folder, old)| {
-            !in_use.contains(folder)
-                && match register.find(old) {
-                    Some(student) => students.contains(student),
-                    // The submission's new student may be this one, with a new name and id.
-                    None => submissions.contains(without_number(folder)),
-                }
+        let left = self.owners.iter().filter(|(folder, old)| match register.find(old) {
+            Some(student) => self.old.contains(*folder) && students.contains(student),
+            // The submission's new student may be this one, with a new name and id.
+            None => submissions.contains(without_number(folder)),
         });
-        let doubtful = list(out, unknown.chain(left.map(|(folder, _)| folder)));
+        // Without a checksum, any file here may be a note.
+        let is_suspect = |path: &Path| Ledger::new(out).is_theirs(path).unwrap_or(true);
+        let folders = unknown.chain(left.map(|(folder, _)| folder));
+        let doubtful = list(out, folders.flat_map(|folder| staff_files(out, folder, is_suspect)));
         ensure!(
             doubtful.is_empty(),
             "a student's results folder has changed, so these files could reach the wrong student, or none:\
              {doubtful}\nmove them elsewhere, rerun the command, and put back those that still apply"
         );
-        let unused = list(out, self.used.iter().filter(|folder| !in_use.contains(folder)));
+        let unused = self.used.iter().filter(|folder| !in_use.contains(folder));
+        let unused = list(out, unused.flat_map(|folder| notes(out, folder)));
         if !unused.is_empty() {
             eprintln!("warning: these files are in folders that this run does not use:{unused}");
         }
@@ -102,12 +109,16 @@ pub(super) fn without_number(folder: &str) -> &str {
 
 /// Returns the files that staff have added to or edited in a submission's feedback, relative to `out`.
 pub(crate) fn notes(out: &Path, submission: &str) -> Vec<PathBuf> {
+    staff_files(out, submission, |path| Ledger::new(out).is_edited(path).unwrap_or(true))
+}
+
+/// Like [`notes`], but `is_edited` judges the files whose names the grader uses.
+fn staff_files(out: &Path, submission: &str, is_edited: impl Fn(&Path) -> bool) -> Vec<PathBuf> {
     let is_note = |path: &PathBuf| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        // Judge by the name too, because checksums can be lost, and a merge by 2027.4 or earlier stamped every file.
+        // An added file is known by its name, because a merge by 2027.4 or earlier stamped it as the grader's.
         let is_generated = name == REPORT || name.contains("-0x");
-        !name.starts_with('.')
-            && (!is_generated || Ledger::new(out).is_edited(path).unwrap_or(true))
+        !name.starts_with('.') && (!is_generated || is_edited(path))
     };
     let all = WalkDir::new(out.join(submission).join(FEEDBACK)).sort_by_file_name().into_iter();
     let files = all.flatten().filter(|entry| !entry.file_type().is_dir());
@@ -117,8 +128,7 @@ pub(crate) fn notes(out: &Path, submission: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Lists the notes in these folders for a message, each on a new line.
-pub(crate) fn list<'a>(out: &Path, folders: impl Iterator<Item = &'a String>) -> String {
-    let all = folders.flat_map(|folder| notes(out, folder));
-    all.map(|note| "\n  ".to_owned() + &out.join(note).to_string_lossy()).collect()
+/// Lists files in `out` for a message, each on a new line.
+pub(crate) fn list(out: &Path, files: impl Iterator<Item = PathBuf>) -> String {
+    files.map(|file| "\n  ".to_owned() + &out.join(file).to_string_lossy()).collect()
 }

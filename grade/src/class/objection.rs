@@ -72,8 +72,8 @@ pub(super) fn objection(then: &Then, now: &Now) -> Option<Objection> {
             let people =
                 if now.accepts && now.fits.is_empty() { &now.suggested } else { &now.fits };
             // The uploader's id says nothing about the rest of a group.
-            let breaks_a_group =
-                then.was_a_groups && then.students.iter().any(|it| !it.is_subset(people));
+            let breaks_a_group = then.was_a_groups
+                && then.students.iter().any(|it| it.is_empty() || !it.is_subset(people));
             if people.is_empty() || now.is_fact && !breaks_a_group {
                 None
             } else if then.students.is_some() {

@@ -166,7 +166,13 @@ impl Past {
             let has_namesake = register.find(old).is_none() && register.has_name(&old.name);
             old.name.clone() + if has_namesake { " with another ID" } else { "" }
         };
-        let names = self.students.iter().map(name).collect::<Vec<_>>().join(" and ");
+        let names = self
+            .students
+            .iter()
+            .filter(|old| !old.name.is_empty())
+            .map(name)
+            .collect::<Vec<_>>()
+            .join(" and ");
         if names.is_empty() { names } else { format!("; it was given to {names}") }
     }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use labstudent::commands::merge;
 pub use labstudent::commands::merge::Options;
 
@@ -51,19 +51,11 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
             Circumstances::read(shard)?.for_scores() == circumstances.for_scores(),
             "{name} was graded with different deadlines, tables or uploads"
         );
-        // A change to the class can move a submission to another shard.
-        let others = part.rows.iter().filter(|row| row.marks.is_none());
-        let mut notes = others.flat_map(|row| folders::notes(shard, &row.submission));
-        if let Some(note) = notes.find(|note| !out.join(note).exists()) {
-            bail!(
-                "{} is in a shard that does not grade its submission; move it to the one that does",
-                shard.join(note).display()
-            );
-        }
         graded.extend(
             part.rows.into_iter().filter_map(|row| row.marks.map(|_| (shard, row.submission))),
         );
     }
+    check_notes(shards, &graded)?;
     Results::check(out, whole.sheet.as_ref())?;
     // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(out, 0o700)?;
@@ -83,4 +75,23 @@ fn gradings(shards: &[PathBuf], out: &Path) -> Result<ExitCode> {
     let good = is_settled
         && whole.rows.iter().all(|row| whole.score(row).is_some() && !row.has_findings());
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Fails if merging would miss a note from staff. `graded` pairs each submission with the shard that grades it.
+fn check_notes(shards: &[PathBuf], graded: &[(&PathBuf, String)]) -> Result<()> {
+    for (shard, submission) in graded {
+        // A change to the class can move a submission to another shard.
+        for other in shards.iter().filter(|other| other != shard) {
+            for note in folders::notes(other, submission) {
+                let (from, to) = (other.join(&note), shard.join(&note));
+                ensure!(
+                    std::fs::read(&from).ok() == std::fs::read(&to).ok(),
+                    "{} is in a shard that no longer grades its submission; move it to {}",
+                    from.display(),
+                    to.display()
+                );
+            }
+        }
+    }
+    Ok(())
 }

@@ -174,7 +174,8 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     Results::check(&out, class.sheet.as_ref())?;
     class.guard_notes(&out)?;
     if let Some(earlier) = options.regrade.as_ref().filter(|_| !out.join(GRADEBOOK).exists()) {
-        let notes = folders::list(earlier, class.entries.iter().map(|entry| &entry.name));
+        let notes = class.entries.iter().flat_map(|entry| folders::notes(earlier, &entry.name));
+        let notes = folders::list(earlier, notes);
         if !notes.is_empty() {
             eprintln!("warning: a regrade does not copy the feedback that staff wrote:{notes}");
         }

@@ -167,11 +167,12 @@ impl Results {
         let stored = read_json(&shard.join(submission).join(GRADE))?;
         let grade = Assessment { submission: submission.to_owned(), ..stored };
         let files = workspace::read(&shard.join(submission))?;
+        let (notes, source) = (folders::notes(shard, submission), Ledger::new(shard));
+        self.withdraw_copies(submission, &notes)?;
         // Delete any feedback left by an earlier merge of shards, because the current policy may not allow it.
         self.clear_feedback(submission)?;
         let fingerprint =
             self.note_fingerprint(&grade, files.get(GRADE).map_or(&[], Vec::as_slice))?;
-        let (notes, source) = (folders::notes(shard, submission), Ledger::new(shard));
         for (name, contents) in &files {
             let path = Path::new(submission).join(name);
             if notes.contains(&path) {
@@ -183,6 +184,25 @@ impl Results {
         }
         let details = Details::of(&grade, &shard.join(submission));
         self.state.lock().details.insert(submission.to_owned(), details);
+        Ok(())
+    }
+
+    /// Takes the notes that an earlier merge has copied out of the feedback, unless they are among the shard's `notes`.
+    /// They are not deleted, because the shard may have been replaced by a new one.
+    fn withdraw_copies(&self, submission: &str, notes: &[PathBuf]) -> Result<()> {
+        let out = self.ledger.folder();
+        for note in folders::notes(out, submission).iter().filter(|note| !notes.contains(note)) {
+            if self.ledger.is_copy(note)? {
+                let (from, name) = (out.join(note), note.file_name().unwrap_or_default());
+                let to = out.join(submission).join(name).with_added_extension("old");
+                std::fs::rename(&from, &to)?;
+                eprintln!(
+                    "warning: the shard no longer has {}; moved it to {}",
+                    from.display(),
+                    to.display()
+                );
+            }
+        }
         Ok(())
     }
 

@@ -191,19 +191,26 @@ impl Ledger {
     /// only another copy replaces it.
     #[doc(hidden)]
     pub fn copy_theirs(&self, name: &Path, contents: &[u8], source: &Ledger) -> Result<()> {
-        let (new, copied) = (checksum(contents), |sum: &str| format!("{COPIED} {sum}"));
+        let new = checksum(contents);
+        let copied = format!("{COPIED} {new}");
         self.kept.lock().remove(name);
-        if let Found::Theirs(old) = self.find(name)?
-            && !old.is_some_and(|old| old == new || self.stamped(name).contains(&copied(&old)))
-        {
-            let is_current = self.stamped(name).contains(&copied(&new));
+        let differs = matches!(self.find(name)?, Found::Theirs(old) if old.as_ref() != Some(&new));
+        if differs && !self.is_copy(name)? {
+            let is_current = self.stamped(name).contains(&copied);
             let kept = if is_current { Kept::Current } else { Kept::Outdated };
             self.kept.lock().insert(name.to_owned(), kept);
             return Ok(());
         }
         let inherited = source.stamped(name).into_iter().filter(|line| *line != new);
         create(&self.folder.join(name), contents)?;
-        self.stamp(name, [copied(&new)].into_iter().chain(inherited))
+        self.stamp(name, [copied].into_iter().chain(inherited))
+    }
+
+    /// Returns `true` if the file is as [`copy_theirs`](Self::copy_theirs) wrote it.
+    #[doc(hidden)]
+    pub fn is_copy(&self, name: &Path) -> Result<bool> {
+        let Found::Theirs(Some(sum)) = self.find(name)? else { return Ok(false) };
+        Ok(self.stamped(name).contains(&format!("{COPIED} {sum}")))
     }
 
     /// Leaves a file in place instead of writing `contents`, and notes what [`close`](Self::close) must do about it.

@@ -138,6 +138,7 @@ fn a_merge_removes_its_own_stale_feedback_only() {
     edit(&feedback("merged").join("notes"));
     graded(&folder, &merge);
     assert!(!feedback("merged").join("stale.replay").exists());
+    assert!(feedback("merged").with_file_name("stale.replay.old").exists());
     assert!(feedback("merged").join("notes").exists());
 
     for name in ["grading.json", "students.csv"] {

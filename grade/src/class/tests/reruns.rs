@@ -29,6 +29,14 @@ impl Course {
         class
     }
 
+    /// Like `run`, but also writes a gradebook.
+    fn grade(&self, roster: &str, files: &[&str]) -> Class {
+        let class = self.run(roster, files);
+        let book = class.gradebook(&[], &Policy::default()).json(&class.known).unwrap();
+        fs::write(self.0.path().join("out/gradebook.json"), book).unwrap();
+        class
+    }
+
     /// Fills in the empty decisions, given each row's file.
     fn decide(&self, decision: impl Fn(&str) -> String) {
         let (file, mut table) = (self.0.path().join("out/matches.csv"), String::new());
@@ -168,15 +176,30 @@ fn a_decision_that_version_1_suspended_counts_when_its_student_returns() {
 #[test]
 fn a_first_run_with_the_wrong_roster_leaves_no_trace() {
     let (course, files) = (Course::new(), ["Wu_lab3", "102", "103"]);
-    let run = |roster| {
-        let class = course.run(roster, &files);
-        let book = class.gradebook(&[], &Policy::default()).json(&class.known).unwrap();
-        fs::write(course.0.path().join("out/gradebook.json"), book).unwrap();
-        class.known.guesses.waiting.len()
-    };
+    let run = |roster| course.grade(roster, &files).known.guesses.waiting.len();
     assert_eq!([run("901,Kim Wu|902,Lou"), run("101,Al Wu|102,Bo|103,Cy")], [2, 0]);
     // Later, it must not make the grader forget whose the files were.
     assert_eq!([run("901,Kim Wu|902,Lou"), run("104,Di Wu|102,Bo|103,Cy")], [3, 1]);
+}
+
+#[test]
+fn a_regrouped_file_keeps_waiting_if_the_history_is_lost() {
+    let course = Course::new();
+    let waits = |roster| !course.grade(roster, &["T", "999"]).known.guesses.waiting.is_empty();
+    assert!(!waits("101,Al,T|102,Bo,T|999,Zed") && waits("101,Al,T|102,Bo,U|999,Zed"));
+    fs::remove_file(course.0.path().join("out/history.json")).unwrap();
+    assert!(waits("101,Al,T|102,Bo,U|999,Zed"));
+}
+
+#[test]
+fn a_resubmission_does_not_leave_a_note_behind() {
+    let course = Course::new();
+    let out = course.0.path().join("out");
+    course.grade("101,Al", &["101_v1"]);
+    workspace::write(&[("101_v1/feedback/note.txt".to_owned(), vec![1])].into(), &out).unwrap();
+    course.run("101,Al", &["101_v1"]).guard_notes(&out).unwrap();
+    let error = course.run("101,Al", &["101_v1", "101_v2"]).guard_notes(&out).unwrap_err();
+    assert!(error.to_string().contains("note.txt"), "{error}");
 }
 
 #[test]
