@@ -15,8 +15,13 @@ pub(super) fn progress(
     leader: ServerId,
     before: &RaftView,
     view: &RaftView,
+    members_can_change: bool,
     now: Duration,
 ) -> Result<(), Failure> {
+    // A follower may have been removed and added again between the two views, which resets its progress.
+    if members_can_change {
+        return Ok(());
+    }
     let followers = before.followers.iter().zip(&view.followers);
     for (old, new) in followers.filter(|(old, new)| old.server == new.server) {
         let (follower, matched) = (new.server, old.match_index);

@@ -104,11 +104,10 @@ impl Scope {
             if before.as_ref().map(bounds) != Some(bounds(view)) {
                 (known.log, run.shape) = (Log::of(view), None);
             }
-            // If membership can change, a follower may have been removed and added again between the two views, which
-            // resets its progress.
             if let Some(before) = before.filter(|_| still_leads)
-                && !cluster.allows(Extension::Membership)
-                && let Err(failure) = checks::progress(server, &before, view, sim::elapsed())
+                && let can_change = cluster.allows(Extension::Membership)
+                && let Err(failure) =
+                    checks::progress(server, &before, view, can_change, sim::elapsed())
             {
                 failure.always().raise();
             }

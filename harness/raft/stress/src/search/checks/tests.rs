@@ -9,8 +9,10 @@ fn a_leader_backs_up_no_further_than_what_is_acknowledged() {
         let followers = vec![FollowerView { server: ServerId(1), next_index, match_index }];
         RaftView { followers, ..RaftView::default() }
     };
-    let passes = |after| progress(ServerId(0), &view(9, 5), &after, Duration::ZERO).is_ok();
+    let passes = |after| progress(ServerId(0), &view(9, 5), &after, false, Duration::ZERO).is_ok();
     assert_eq!([view(6, 5), view(5, 5), view(9, 4)].map(passes), [true, false, false]);
+    let readded = progress(ServerId(0), &view(9, 5), &view(10, 0), true, Duration::ZERO);
+    assert!(readded.is_ok());
 }
 
 #[test]
