@@ -98,7 +98,7 @@ fn executed_twice(run: &Run) -> Option<Finding> {
             Some((event, "restarted from a snapshot with", Cause::DuplicatesInSnapshot))
         }
         EventKind::Installed { .. } => {
-            Some((event, "delivered a snapshot with", Cause::DuplicatesInSnapshot))
+            Some((event, "restored a snapshot with", Cause::DuplicatesInSnapshot))
         }
         _ => {
             (index_of(event) == Some(first_index)).then_some((event, "applied", Cause::Duplicates))
