@@ -327,7 +327,9 @@ fn a_questioned_decision_is_read() {
         fs::write(course.join("roster.csv"), format!("name,sid\nAl,2026001\n{roster}")).unwrap();
         graded(&course, &["run", "--list", "--roster=roster.csv", &out, "Wu.tgz", "2026001.tgz"])
     };
-    ["Wu.tgz", "2026001.tgz"].iter().for_each(|file| fs::write(course.join(file), "").unwrap());
+    for file in ["Wu.tgz", "2026001.tgz"] {
+        fs::write(course.join(file), "").unwrap();
+    }
     assert!(list("Bo Wu,2026002").contains("Wu,Wu,"));
     assert!(!list("").contains("Wu"));
 }

@@ -25,8 +25,8 @@ pub(super) struct Now<'a> {
     /// The students whom the rule chooses.
     pub(super) fits: Names<'a>,
     pub(super) suggested: Names<'a>,
-    /// `--accept-suggestions` was passed.
-    pub(super) accepts: bool,
+    /// The students who get the file if staff do not answer: `fits`, or else an accepted suggestion.
+    pub(super) proposed: Names<'a>,
     /// Everyone who has a key in the name.
     pub(super) candidates: Names<'a>,
     /// An alias or the platform's id names the students.
@@ -69,8 +69,7 @@ pub(super) fn objection(then: &Then, now: &Now) -> Option<Objection> {
         Answer::Void if now.is_fact && then.students.as_ref() == Some(&now.fits) => None,
         Answer::Void => Some(Objection::VoidDecision),
         Answer::None => {
-            let people =
-                if now.accepts && now.fits.is_empty() { &now.suggested } else { &now.fits };
+            let people = &now.proposed;
             // The uploader's id says nothing about the rest of a group.
             let breaks_a_group = then.was_a_groups
                 && then.students.iter().any(|it| it.is_empty() || !it.is_subset(people));

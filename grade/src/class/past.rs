@@ -95,12 +95,17 @@ impl Past {
         // A new answer responds to the latest run. An old one is compared with the roster that it was last valid for.
         let known = self.questioned.take().filter(|_| !is_answer_new);
         let known = known.unwrap_or_else(|| self.reading.clone());
+        let suggested = found.owner.map_or(&[][..], |owner| &owner.members);
         let now = Now {
             answer,
             is_answer_new,
             fits: names(&found.people),
-            suggested: found.owner.map(|owner| names(&owner.members)).unwrap_or_default(),
-            accepts,
+            suggested: names(suggested),
+            proposed: names(if accepts && found.people.is_empty() {
+                suggested
+            } else {
+                &found.people
+            }),
             candidates: names(&found.candidates),
             is_fact: found.is_fact,
             has_both_keys: found.has_both_keys,

@@ -171,15 +171,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     let build =
         options.build.as_ref().map_or_else(|| Ok(out.join("build")), |path| resolved(path))?;
     check_places(&root, &out, &build, &options.submissions)?;
-    Results::check(&out, class.sheet.as_ref())?;
-    class.guard_notes(&out)?;
-    if let Some(earlier) = options.regrade.as_ref().filter(|_| !out.join(GRADEBOOK).exists()) {
-        let notes = class.entries.iter().flat_map(|entry| folders::notes(earlier, &entry.name));
-        let notes = folders::list(earlier, notes);
-        if !notes.is_empty() {
-            eprintln!("warning: a regrade does not copy the feedback that staff wrote:{notes}");
-        }
-    }
+    options.check_output(&class, &out)?;
     // Make the folder private, because `grading.json` contains the secret from which the seeds are derived.
     scratch::create_folder(&out, 0o700)?;
 
@@ -325,6 +317,19 @@ impl Options {
         let is_begun = |out: &&PathBuf| out.join(GRADEBOOK).exists() || decisions::has_table(out);
         tables.earlier = self.out.as_ref().filter(is_begun).or(self.regrade.as_ref()).cloned();
         Class::find(&self.submissions, &tables, layout, &scope.labs(&scope.choice)?)
+    }
+
+    /// Fails if grading would overwrite a foreign file in `out`, or misplace a note from staff.
+    fn check_output(&self, class: &Class, out: &Path) -> Result<()> {
+        Results::check(out, class.sheet.as_ref())?;
+        if let Some(earlier) = self.regrade.as_ref().filter(|_| !out.join(GRADEBOOK).exists()) {
+            let notes = class.entries.iter().flat_map(|entry| folders::notes(earlier, &entry.name));
+            let notes = folders::list(earlier, notes);
+            if !notes.is_empty() {
+                eprintln!("warning: a regrade does not copy the feedback that staff wrote:{notes}");
+            }
+        }
+        class.guard_notes(out)
     }
 
     /// Reads the policy, and applies `--final` and `--metadata`. The metadata also describes the only submission, `entry`.

@@ -43,8 +43,8 @@ impl Term {
     fn new(seed: u64, rng: &mut Xoshiro256PlusPlus) -> Term {
         let (folder, is_canvas) = (tempfile::tempdir().unwrap(), seed % 2 == 1);
         let outs = ["out", "merged"].map(|name| folder.path().join(name));
-        let outs = outs[..if seed % 3 == 0 { 2 } else { 1 }].to_vec();
-        outs.iter().for_each(|out| fs::create_dir(out).unwrap());
+        let outs = outs[..if seed.is_multiple_of(3) { 2 } else { 1 }].to_vec();
+        outs.iter().try_for_each(fs::create_dir).unwrap();
         let students = std::array::from_fn(|n| {
             let group = if n < 8 { GROUPS.choose(rng).unwrap() } else { "" };
             Student { family: FAMILY.choose(rng).unwrap(), group, login: 0 }
@@ -71,7 +71,7 @@ impl Term {
             folder.path().join(format!("{name}{upload}.zip"))
         };
         let files: Vec<_> = authors.keys().zip(0..).map(file).collect();
-        files.iter().for_each(|file| fs::write(file, "").unwrap());
+        files.iter().try_for_each(|file| fs::write(file, "")).unwrap();
         let (listed, notes) = ((0..8).collect(), BTreeMap::new());
         Term { folder, is_canvas, outs, students, listed, style: 0, files, authors, notes }
     }
@@ -130,7 +130,7 @@ impl Term {
     }
 
     /// Runs and answers until no file waits. Staff who are asked about new groups go back to the roster `before`.
-    fn settle(&mut self, before: [Student; 10]) -> Class {
+    fn settle(&mut self, before: &[Student; 10]) -> Class {
         for _ in 0..3 {
             let class = self.run(&self.roster()).unwrap();
             if class.known.guesses.waiting.is_empty() {
@@ -139,7 +139,7 @@ impl Term {
             if self.students.map(|one| one.group) == before.map(|one| one.group) {
                 self.answer(&class.known.guesses.waiting);
             } else {
-                self.students = before;
+                self.students = *before;
             }
         }
         panic!("files keep waiting");
@@ -199,8 +199,8 @@ fn no_term_has_a_wrong_score_or_a_misplaced_note() {
             if step > 0 {
                 term.change(rng);
             }
-            println!("seed {seed}, step {step}:\n{}", term.roster());
-            let class = term.settle(before);
+            eprintln!("seed {seed}, step {step}:\n{}", term.roster());
+            let class = term.settle(&before);
             term.check(&class, rng);
         }
     }

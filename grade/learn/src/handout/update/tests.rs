@@ -71,7 +71,7 @@ impl Trial {
 
     fn commit(&self) {
         for command in ["init --quiet", "add .", "commit --quiet --message=work"] {
-            self.git(&Vec::from_iter(command.split(' ')));
+            self.git(&command.split(' ').collect::<Vec<_>>());
         }
     }
 
