@@ -71,20 +71,24 @@ impl Folders {
         let submissions: BTreeSet<&str> =
             moved().map(|row| without_number(&row.submission)).collect();
 
-        let unknown =
-            new().map(|row| &row.submission).filter(|folder| !self.used.contains(*folder));
-        let left = self.owners.iter().filter(|(folder, old)| match register.find(old) {
-            Some(student) => self.old.contains(*folder) && students.contains(student),
-            // The submission's new student may be this one, with a new name and id.
-            None => submissions.contains(without_number(folder)),
-        });
-        // Without a checksum, any file here may be a note.
+        // Without a checksum, any file in a folder of unknown ownership may be a note.
         let is_suspect = |path: &Path| Ledger::new(out).is_theirs(path).unwrap_or(true);
-        let folders = unknown.chain(left.map(|(folder, _)| folder));
-        let doubtful = list(out, folders.flat_map(|folder| staff_files(out, folder, is_suspect)));
+        let unknown = new().filter(|row| !self.used.contains(&row.submission));
+        let unknown = unknown.flat_map(|row| staff_files(out, &row.submission, is_suspect));
+        let left = self.owners.iter().flat_map(|(folder, old)| match register.find(old) {
+            Some(student) if self.old.contains(folder) && students.contains(student) => {
+                notes(out, folder)
+            }
+            // The submission's new student may be this one, with a new name and id.
+            None if submissions.contains(without_number(folder)) => {
+                staff_files(out, folder, is_suspect)
+            }
+            _ => Vec::new(),
+        });
+        let doubtful = list(out, unknown.chain(left));
         ensure!(
             doubtful.is_empty(),
-            "a student's results folder has changed, so these files could reach the wrong student, or none:\
+            "a submission has a new results folder, so these files could reach the wrong student, or none:\
              {doubtful}\nmove them elsewhere, rerun the command, and put back those that still apply"
         );
         let unused = self.used.iter().filter(|folder| !in_use.contains(folder));

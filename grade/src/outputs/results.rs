@@ -194,7 +194,10 @@ impl Results {
         for note in folders::notes(out, submission).iter().filter(|note| !notes.contains(note)) {
             if self.ledger.is_copy(note)? {
                 let (from, name) = (out.join(note), note.file_name().unwrap_or_default());
-                let to = out.join(submission).join(name).with_added_extension("old");
+                let mut to = out.join(submission).join(name).with_added_extension("old");
+                while to.symlink_metadata().is_ok() {
+                    to.add_extension("old");
+                }
                 std::fs::rename(&from, &to)?;
                 eprintln!(
                     "warning: the shard no longer has {}; moved it to {}",
