@@ -28,11 +28,9 @@ fn tests_that_share_a_helper_have_their_own_reports() {
         let output = tests.args(["--ignored", threads]).output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
         for name in ["with_a_helper_1", "with_a_helper_2"] {
-            assert_eq!(
-                printed.matches(&format!("cargo test {name} -- --exact")).count(),
-                1,
-                "{printed}"
-            );
+            let reruns = printed.lines().filter(|line| line.starts_with("  rerun "));
+            let own = reruns.filter(|line| line.contains(&format!("cargo test {name} -- --exact")));
+            assert_eq!(own.count(), 1, "{printed}");
             assert!(printed.contains(&format!("{name}-0x")), "{printed}");
         }
     }
