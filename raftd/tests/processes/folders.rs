@@ -62,6 +62,39 @@ fn a_restored_folder_is_refused_until_the_latest_is_back() {
 }
 
 #[test]
+fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
+    let cluster = cluster("backups", 2);
+    let backup = |value| {
+        call(&cluster, 0, &["SET", "k", value]);
+        let positions = || fs::read(cluster.path(1, "/positions")).unwrap_or_default();
+        let before = positions();
+        // S1 saves what it has seen of S0 only now and then.
+        eventually(|| {
+            (call(&cluster, 0, &["SET", "k", value]), positions() != before).1.then_some(())
+        });
+        cluster.kill_all();
+        [0, 1].map(|server| contents(&cluster.path(server, ""))).into_iter().flatten()
+    };
+    let old: Vec<_> = backup("old").collect();
+    cluster.heal().unwrap();
+    call(&cluster, 0, &["SET", "k", "new"]);
+    let _ = backup("new");
+    // As in a backup of a running server, S1's `positions` is newer than its `state`.
+    let restore = |suffix| {
+        let files = old.iter().filter(|(file, _)| file.to_str().unwrap().ends_with(suffix));
+        files.for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+    };
+    restore("state");
+    cluster.revive(1).unwrap();
+    assert!(refusal(&cluster).contains("older copy"));
+
+    cluster.kill_all();
+    restore("");
+    cluster.heal().unwrap();
+    assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
+}
+
+#[test]
 fn a_folder_that_was_moved_can_be_put_back() {
     let cluster = acquainted("moved");
     // S1 must not take the empty folder for S0's, even if it has never met S0.
