@@ -73,12 +73,14 @@ enum Command {
     /// Print the last log entry of a stopped server, given its configuration file.
     ///
     /// The newest folder is the one with the highest term, and among those, the highest index.
+    /// With Lab 6, this command also prints the members and their addresses.
     Inspect { file: PathBuf },
     /// Rebuild a cluster from one server, given its configuration file. Writes that its data folder
     /// lacks are lost.
     ///
-    /// Stop all servers first, and find the newest folder with `raftd inspect`. This command keeps
-    /// a copy of that folder's files, gives the cluster a new name, and prints the remaining steps.
+    /// First disable automatic restarts, stop all servers, and find the newest folder with `raftd
+    /// inspect`. This command keeps a copy of that folder's files, gives the cluster a new name,
+    /// and prints the remaining steps.
     Recover { file: PathBuf },
     /// Generate TLS certificates for a cluster that spans several machines.
     Certs {

@@ -2,6 +2,7 @@
 //! Set `RECOVERY_SEED` to a number to try other seeds.
 
 use std::fs;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::Path;
 
 use labreal::Cluster;
@@ -173,12 +174,23 @@ fn a_sole_voter_is_recovered_as_saved_and_never_leads_while_it_copies() {
 }
 
 #[test]
-fn recover_notices_a_running_member_that_has_joined() {
+fn a_member_that_has_joined_is_listed_and_noticed() {
     let cluster = extended("recover-joined", 2, 1);
-    member(&cluster, &["add", "1", &cluster.peer_address(1).unwrap().to_string()]);
+    let address = cluster.peer_address(1).unwrap().to_string();
+    member(&cluster, &["add", "1", &address]);
     cluster.kill(0);
     be_patient(&cluster, 0);
     assert!(run(&cluster, "recover", 0).contains("S1 is running"));
+    assert!(run(&cluster, "inspect", 0).contains(&format!("\nS1 {address} (stored")));
+
+    // Without `identity`, the solution starts without Lab 6, and panics on this data.
+    fs::remove_file(cluster.path(0, "/identity")).unwrap();
+    let before = contents(&cluster.path(0, ""));
+    for command in ["inspect", "recover"] {
+        let error = run(&cluster, command, 0);
+        assert!(error.contains("`identity` is missing") && !error.contains("panicked"), "{error}");
+        assert_eq!(contents(&cluster.path(0, "")), before);
+    }
 }
 
 #[test]
@@ -186,12 +198,40 @@ fn recover_refuses_a_server_that_cannot_be_elected() {
     // A leader has its own removal in its log, which a follower may not. So try again if it has just lost an election.
     let attempt = |_| {
         let cluster = extended("recover-removed", 2, 0);
-        let (_, leader) = eventually(|| cluster.leader());
+        let (term, leader) = eventually(|| cluster.leader());
         member(&cluster, &["remove", &leader.to_string()]);
+        // A successor from before the removal would have needed this server's vote, in a later term.
+        let has_led_throughout = figure(&cluster, leader, "term") == term;
         cluster.kill_all();
-        run(&cluster, "recover", leader)
+        has_led_throughout.then(|| run(&cluster, "recover", leader))
     };
-    assert!((0..3).map(attempt).any(|refusal| refusal.contains("is not a voter")));
+    let refusal = (0..20).find_map(attempt).expect("a leader lasts until its removal");
+    assert!(refusal.contains("is not a voter"), "{refusal}");
+}
+
+#[test]
+fn recover_keeps_owners_and_modes_and_leaves_nothing_if_it_fails() {
+    let cluster = cluster("recover-files", 1);
+    call(&cluster, 0, &["SET", "k", "v"]);
+    cluster.kill(0);
+    let file = |name: &str| cluster.path(0, "").join(name);
+    let (before, obstacle) = (contents(&file("")), file("state.new"));
+    let _ = fs::remove_file(&obstacle);
+    fs::create_dir(&obstacle).unwrap();
+    assert!(run(&cluster, "recover", 0).contains("cannot save"));
+    fs::remove_dir(obstacle).unwrap();
+    assert!(contents(&file("")).iter().all(|(name, bytes)| before.get(name) == Some(bytes)));
+
+    for (name, mode) in [("state", 0o660), ("identity", 0o600)] {
+        // Only root can give a file away.
+        let _ = chown(file(name), Some(4321), Some(4322));
+        fs::set_permissions(file(name), fs::Permissions::from_mode(mode)).unwrap();
+    }
+    fs::remove_file(file("lock")).unwrap();
+    let access = |name| fs::metadata(file(name)).map(|m| (m.uid(), m.gid(), m.mode())).unwrap();
+    let before = ["state", "identity", "state"].map(access);
+    assert!(run(&cluster, "recover", 0).contains("has forgotten its peers"));
+    assert_eq!(["state", "identity", "lock"].map(access), before);
 }
 
 #[test]

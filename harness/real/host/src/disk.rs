@@ -33,7 +33,7 @@ use raftapi::harness::{Device as _, Disk as _, Write};
 use raftapi::{Persister, SnapshotWrite};
 
 use self::folder::Folder;
-pub(crate) use self::folder::{Missing, USED};
+pub(crate) use self::folder::{CURRENT, Missing, USED, copy_access, create_like};
 pub(crate) use self::store::Damaged;
 use self::store::{Store, mark};
 use crate::log;
@@ -68,9 +68,10 @@ impl Locked<'_> {
 
     /// Reads the state file, or creates it in an unused folder. Call [`StateFile::recover`] before the first save.
     pub(crate) fn open(self, owner: &str) -> Result<(StateFile, Arc<Persister>)> {
-        let place = self.path.join(folder::CURRENT).display().to_string();
+        let place = self.path.join(CURRENT).display().to_string();
         let (store, state, snapshot) =
             Store::open(self.folder, owner).with_context(|| place.clone())?;
+        let _ = create_like(&self.path.join(USED), &self.path.join(CURRENT));
         let used = std::fs::File::options().append(true).create(true).open(self.path.join(USED));
         used.with_context(|| place.clone())?;
         let persister = Persister::new();
@@ -116,8 +117,8 @@ impl StateFile {
         self.exit_on_error(self.store.advance());
     }
 
-    pub(crate) fn set_owner(&self, owner: String) {
-        self.exit_on_error(self.store.set_owner(owner));
+    pub(crate) fn set_owner(&self, owner: String) -> Result<()> {
+        self.store.set_owner(owner).with_context(|| format!("cannot save {}", self.place))
     }
 
     fn exit_on_error(&self, saved: std::io::Result<()>) {
@@ -140,7 +141,7 @@ pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
 /// Simulates a power failure by tearing any write in `folder` that has not been synced. The folder's server must not be
 /// running.
 pub fn lose_power(folder: &Path) -> Result<()> {
-    let path = folder.join(folder::CURRENT);
+    let path = folder.join(CURRENT);
     if path.exists()
         && let Some(synced) = mark(&std::fs::read(&path)?)
     {

@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use crate::disk::{CURRENT, create_like};
 use crate::extended::Start;
 use crate::process;
 
@@ -114,6 +115,10 @@ impl Identity {
         Ok(true)
     }
 
+    pub(crate) fn was_missing(&self) -> bool {
+        self.found.is_none()
+    }
+
     pub(crate) fn is_copying(&self) -> bool {
         self.record.lock().version == COPYING
     }
@@ -161,9 +166,11 @@ fn write(folder: &Path, record: &Record) -> io::Result<()> {
 
 fn write_bytes(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     let draft = folder.join("identity.new");
-    let mut file = File::create(&draft)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
+    let model = if folder.join(FILE).exists() { FILE } else { CURRENT };
+    let _ = fs::remove_file(&draft);
+    let mut file = create_like(&draft, &folder.join(model))?;
+    let written = file.write_all(bytes).and_then(|()| file.sync_all());
+    written.inspect_err(|_| _ = fs::remove_file(&draft))?;
     fs::rename(draft, folder.join(FILE))?;
     File::open(folder)?.sync_all()
 }

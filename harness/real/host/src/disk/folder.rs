@@ -2,12 +2,12 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
 
-pub(super) const CURRENT: &str = "state";
+pub(crate) const CURRENT: &str = "state";
 
 /// The file name prefix for drafts. A draft is a new state file that will replace the current one once it is complete.
 const DRAFT: &str = "state.new";
@@ -17,6 +17,20 @@ const DRAFT: &str = "state.new";
 pub(crate) const USED: &str = "used";
 
 const LOCK: &str = "lock";
+
+/// Gives `file` the owner and mode of `model`, as far as this user and this file system can. A server must be able to
+/// open what root has written in its folder.
+pub(crate) fn copy_access(file: &File, model: &Path) {
+    let Ok(model) = fs::metadata(model) else { return };
+    let _ = fchown(file, None, Some(model.gid()));
+    let _ = fchown(file, Some(model.uid()), None);
+    let _ = file.set_permissions(model.permissions());
+}
+
+/// Creates a file with the owner and mode of `model`. Fails if `path` exists, so a link's target never changes owner.
+pub(crate) fn create_like(path: &Path, model: &Path) -> io::Result<File> {
+    File::create_new(path).inspect(|file| copy_access(file, model))
+}
 
 pub(super) trait Files {
     type File;
@@ -71,6 +85,7 @@ impl Folder {
             File::open(parent)?.sync_all()?;
         }
         let has_lock = path.join(LOCK).exists();
+        let _ = create_like(&path.join(LOCK), &path.join(CURRENT));
         let lock = File::options().append(true).create(true).open(path.join(LOCK))?;
         match lock.try_lock() {
             Ok(()) => {}
@@ -107,7 +122,8 @@ impl Files for Folder {
     }
 
     fn create(&self, draft: usize) -> io::Result<File> {
-        File::create(self.draft(draft))
+        let _ = self.remove(draft);
+        create_like(&self.draft(draft), &self.path.join(CURRENT))
     }
 
     fn write(&self, file: &File, at: usize, bytes: &[u8]) -> io::Result<()> {

@@ -232,6 +232,7 @@ impl<F: Files> Store<F> {
         *self.owner.lock() = owner;
         let state = self.current.lock().state.clone().expect("the service has not saved");
         self.rewrite(&mut self.current.lock(), &state)
+            .inspect_err(|_| _ = self.files.remove_drafts())
     }
 
     fn append(&self, current: &mut Current<F::File>, change: &[u8]) -> io::Result<()> {
