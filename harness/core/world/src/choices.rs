@@ -63,7 +63,7 @@ pub enum Verb {
     Crash,
     /// A running server crashes, and restarts immediately.
     Restart,
-    /// A running server crashes right after it replies or saves its state, and restarts immediately.
+    /// A running server crashes right after it replies, or right before or after it saves, and restarts immediately.
     Strike,
     /// A server's links go down.
     Disconnect,

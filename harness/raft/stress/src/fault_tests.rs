@@ -274,6 +274,7 @@ tests! {
         cluster.crash_after_replies("Raft.AppendEntries", 0.1)
     });
     CrashAtSaves: expect_strikes(|cluster| cluster.crash_at_saves(0.1));
+    CrashBeforeSaves: expect_strikes(|cluster| cluster.crash_before_saves(0.1));
     CrashNow: expect_crashes(Situation::CrashesAtSend, 0.05);
     CrashHere: expect_crashes(Situation::CrashesAtApply, 0.1);
     SlowDisk: expect_slow(Situation::SlowDisk, watch_saves);

@@ -1,11 +1,13 @@
-//! Crashes servers at the two moments that are most likely to expose persistence bugs:
+//! Crashes servers at the moments that are most likely to expose persistence bugs:
 //!
 //! - Just after a server's reply is delivered. Anything that the reply promised or acknowledged must be on disk by
 //!   then.
 //! - Just after a save, before the server does anything else. Every individual save must leave the disk in a state that
 //!   the server can restart from.
+//! - Just before a save. No message that the server has sent may depend on that save.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use labdisk::ServerId;
 use labdisk::harness::Disk as _;
@@ -19,13 +21,13 @@ use rand::RngExt as _;
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault::{self, Fault};
 use crate::names::server;
 use crate::task;
 use crate::token::{Hold, Token};
 
-/// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`] and
-/// [`Group::crash_at_saves`].
+/// While this guard exists, servers are crashed at critical moments. See [`Group::crash_after_replies_to`],
+/// [`Group::crash_at_saves`] and [`Group::crash_before_saves`].
 #[must_use = "dropping this stops the crashes"]
 pub struct Nemesis {
     _active: Hold,
@@ -79,6 +81,35 @@ impl Group {
                     crash_here(move |_| {
                         let _ = victims.send(server);
                     });
+                }
+            });
+        }
+        nemesis
+    }
+
+    /// Crashes a server, with the given probability, just before it saves. The save is lost, but messages that the
+    /// server has already sent can still arrive, which exposes a server that sends before it saves. The server restarts
+    /// and reconnects immediately.
+    pub fn crash_before_saves(&self, probability: f64) -> Nemesis {
+        let active = Token::default();
+        let nemesis = Nemesis { _active: active.hold() };
+        let victims = self.start_restarter(Group::revive);
+        for server in self.servers() {
+            let (active, victims) = (active.clone(), victims.clone());
+            let choices = Arc::clone(self.world().choices());
+            let name = self.name_of(server).to_owned();
+            let fate = stream(&format!("test/crash {name} before saves"));
+            let disk = self.persister(server);
+            // The disk does not count a lost save, so by its count every retry would crash too.
+            let attempts = AtomicU64::new(disk.saves());
+            disk.before_save(move |_| {
+                if active.is_held()
+                    && !fault::is_dead("CrashBeforeSaves")
+                    && fate.at(attempts.fetch_add(1, Ordering::Relaxed)).random_bool(probability)
+                    && choices.fault(Verb::Strike, || format!("{name}, before a save"))
+                {
+                    let victims = victims.clone();
+                    crash_here(move |_| _ = victims.send(server));
                 }
             });
         }
