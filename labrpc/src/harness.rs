@@ -89,6 +89,12 @@ pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }
 
+/// Undoes [`Network::show_contents`].
+#[doc(hidden)]
+pub fn hide_contents(network: &Network) {
+    network.shared.watch.show_contents(false);
+}
+
 /// Returns the first 128 bytes of a request, by which an observer of `RequestSent` can recognize a retry. Returns `None`
 /// if another request has been sent since.
 #[doc(hidden)]

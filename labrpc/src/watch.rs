@@ -113,8 +113,8 @@ impl Watch {
         self.count.fetch_add(1, Ordering::Release);
     }
 
-    pub(crate) fn show_contents(&self) {
-        self.contents.store(true, Ordering::Release);
+    pub(crate) fn show_contents(&self, shows: bool) {
+        self.contents.store(shows, Ordering::Release);
     }
 
     #[inline]

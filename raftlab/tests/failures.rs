@@ -66,7 +66,10 @@ fn with_a_packet() {
 fn a_label_is_reported_but_not_sent() {
     assert_eq!(codec::to_bytes(&Labelled::new("seven", 7)), codec::to_bytes(&7));
 
-    let output = Command::new(env::current_exe().unwrap()).arg("--ignored").output().unwrap();
+    let output = Command::new(env::current_exe().unwrap())
+        .args(["--ignored", "with_a_packet"])
+        .output()
+        .unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     assert!(printed.contains("{ping 7:[2 1 255]}"), "{printed}");
     assert!(printed.contains("got [2, 1, 255]"), "{printed}");
@@ -83,4 +86,25 @@ fn a_long_loop_that_ends_needs_only_a_higher_limit() {
     let tally = test.count_failures(|world| load(world, 1_100_000));
     assert!(tally.failed[0].failure.hint.contains("max_calls_without_wait"), "{tally}");
     test.max_calls_without_wait(1_200_000).run(|world| load(world, 1_100_000));
+}
+
+#[test]
+#[ignore = "it fails on purpose"]
+fn with_a_flood() {
+    scenario("a flood").max_calls_without_wait(100_000).run(|world| {
+        let _servers = start(world, 1, |_, _| Service::new().on(|Packet(_)| ()));
+        let (end, acked) = (world.client().end("S0"), raftlab::sync::Mutex::new(false));
+        while !*acked.lock() {
+            end.send(&Packet(Labelled::new("ping", vec![7; 100])));
+        }
+    });
+}
+
+#[test]
+fn only_the_start_of_a_loop_that_never_waits_is_recorded() {
+    let mut test = Command::new(env::current_exe().unwrap());
+    let output = test.args(["--ignored", "with_a_flood"]).output().unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert!(printed.contains("at least 10000 Gossip"), "{printed}");
+    assert!(!printed.contains("log lines"), "{printed}");
 }

@@ -74,7 +74,7 @@ fn describe(Stall { task, length, place, .. }: &Stall) -> String {
 }
 
 fn draw(recording: &Recording, stall: &Stall) {
-    if !recording.main().has_begun() {
+    if !recording.main().is_recording() {
         return;
     }
     let (from, to) = (micros(sim::elapsed()), micros(sim::elapsed() + stall.length));

@@ -76,8 +76,10 @@ fn frequent_calls(subject: &Subject<'_>) -> Option<Step> {
     let since = seconds(calls.first()?.sent());
     let mut kinds = grouped(&calls, |call| (call.caller(), call.method()));
     kinds.sort_by_key(|alike| Reverse(alike.len()));
+    let is_cut = subject.run.gaps.iter().any(|gap| gap == super::CUT_SHORT);
+    let at_least = if is_cut { "at least " } else { "" };
     let count = |alike: &Vec<Exchange<'_>>| {
-        format!("{} {} from {}", alike.len(), alike[0].method(), alike[0].caller())
+        format!("{at_least}{} {} from {}", alike.len(), alike[0].method(), alike[0].caller())
     };
     let counts = kinds.iter().take(LINES).map(count).collect::<Vec<_>>().join(", ");
     let text = format!("the most frequent calls since {since}: {counts}");

@@ -5,11 +5,15 @@
 
 mod calls;
 mod tape;
+mod window;
+
+use std::sync::Arc;
 
 use labrecord::model::{self, Run};
 use parking_lot::Mutex;
 
 pub use self::tape::{Checking, Tape};
+use self::window::Window;
 
 /// A callback that adds data to the recording after the run ends.
 type Addition = Box<dyn FnOnce(&mut Run) + Send>;
@@ -37,12 +41,24 @@ impl Recording {
     #[doc(hidden)]
     pub fn after(steps: u64) -> Recording {
         Recording {
-            main: Tape::new("", steps),
+            main: Tape::new("", Arc::new(Window::after(steps))),
             groups: Mutex::default(),
             blamed: Mutex::default(),
             additions: Mutex::default(),
             last_additions: Mutex::default(),
         }
+    }
+
+    /// Makes the recording stop if events far outnumber steps, as they do in a loop that never waits.
+    #[doc(hidden)]
+    pub fn bound(&self) {
+        self.main.window().bound();
+    }
+
+    /// Returns `true` if the recording has stopped at its [bound](Self::bound).
+    #[doc(hidden)]
+    pub fn is_full(&self) -> bool {
+        self.main.window().is_full()
     }
 
     /// Returns the tape (event list) on which the scenario's own events are recorded.
@@ -67,7 +83,7 @@ impl Recording {
         let tape = if name.is_empty() {
             self.main.clone()
         } else {
-            Tape::new(name, self.main.first_step())
+            Tape::new(name, Arc::clone(self.main.window()))
         };
         tape.set_servers(servers);
         if !name.is_empty() {

@@ -12,6 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::Addition;
 use super::calls::Calls;
+use super::window::Window;
 use crate::group::{Group, Monitor};
 
 /// The recording of one group. Clones are handles to the same tape.
@@ -20,8 +21,7 @@ pub struct Tape(Arc<Shared>);
 
 struct Shared {
     group: String,
-    /// The step at which full recording starts.
-    first_step: u64,
+    window: Arc<Window>,
     run: Mutex<Run>,
     calls: Mutex<Calls>,
     /// The node of each server's latest incarnation.
@@ -31,10 +31,10 @@ struct Shared {
 }
 
 impl Tape {
-    pub(super) fn new(group: &str, first_step: u64) -> Tape {
+    pub(super) fn new(group: &str, window: Arc<Window>) -> Tape {
         Tape(Arc::new(Shared {
             group: group.to_owned(),
-            first_step,
+            window,
             run: Mutex::new(Run { version: Run::VERSION, ..Run::default() }),
             calls: Mutex::default(),
             nodes: Mutex::default(),
@@ -43,15 +43,16 @@ impl Tape {
         }))
     }
 
-    pub(super) fn first_step(&self) -> u64 {
-        self.0.first_step
+    pub(super) fn window(&self) -> &Arc<Window> {
+        &self.0.window
     }
 
-    /// Returns `true` once full recording has started. Until then, messages and frequent events such as saves and log
-    /// lines are dropped.
+    /// Returns `true` from the start of full recording until the recording is full. At other times, messages and
+    /// frequent events such as saves and log lines are dropped.
     #[doc(hidden)]
-    pub fn has_begun(&self) -> bool {
-        self.0.first_step == 0 || labrt::budget::steps() >= Some(self.0.first_step)
+    pub fn is_recording(&self) -> bool {
+        let first_step = self.0.window.first_step;
+        (first_step == 0 || labrt::budget::steps() >= Some(first_step)) && !self.0.window.is_full()
     }
 
     pub(super) fn set_servers(&self, servers: usize) {
@@ -85,9 +86,10 @@ impl Tape {
                 | EventKind::Applied { .. }
                 | EventKind::Command { .. }
         );
-        if is_frequent && !self.has_begun() {
+        if is_frequent && !self.is_recording() || self.0.window.is_full() {
             return;
         }
+        self.0.window.count();
         let server = server.map(|server| server.0);
         self.run().events.push(Event { at: micros(sim::elapsed()), server, task, what });
     }
@@ -96,10 +98,13 @@ impl Tape {
     pub fn add_message(&self, event: &NetEvent<'_>) {
         // If recording starts partway through the run, the network captures message contents only after the first event
         // of the recording. That first event therefore has no contents. Skip it if it is the sending of a request.
-        let is_blank = self.0.first_step > 0
+        let is_blank = self.0.window.first_step > 0
             && event.kind == NetEventKind::RequestSent
             && event.content.is_none();
-        if self.has_begun() && !is_blank {
+        if self.is_recording() && !is_blank {
+            if event.kind == NetEventKind::RequestSent {
+                self.0.window.count();
+            }
             self.0.calls.lock().enter(event, &mut self.run());
         }
     }

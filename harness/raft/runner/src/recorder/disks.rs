@@ -53,7 +53,7 @@ impl Tape {
         // Follow the snapshots even before the recording begins, or its first save would seem to have a new one.
         let (mut saves, (_, snapshot)) = (self.saves.lock(), persister.contents());
         let last = saves.snapshots.insert(server, Arc::clone(&snapshot));
-        if !self.group.has_begun() {
+        if !self.group.is_recording() {
             return;
         }
         let state = persister.read_raft_state();

@@ -185,7 +185,7 @@ impl Tape {
     }
 
     fn look(&self, server: ServerId) {
-        if !self.group.has_begun() {
+        if !self.group.is_recording() {
             return;
         }
         // Release the `views` lock before calling the student's `view` method, which may emit log messages.

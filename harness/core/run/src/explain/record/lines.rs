@@ -35,7 +35,7 @@ impl Listener for Scribe {
         let metadata = event.metadata();
         let topic = lines::topic(event);
         // Until recording begins, keep only faults and the test's own messages.
-        if !self.recording.main().has_begun() && ![FAULT, TEST].contains(&topic) {
+        if !self.recording.main().is_recording() && ![FAULT, TEST].contains(&topic) {
             return;
         }
         let node = Node::current().name();

@@ -8,7 +8,7 @@ use std::panic::Location;
 use std::sync::{Arc, OnceLock};
 
 use lablog::lines::Lines;
-use labpage::happened::{NO_TIMEOUT, PARTIAL};
+use labpage::happened::{CUT_SHORT, NO_TIMEOUT, PARTIAL};
 use labrecord::model::{
     Awaited, BlockingLock, Event, EventKind, FailureReport, Run, Waiting, micros,
 };
@@ -39,7 +39,7 @@ impl TestCase {
     ) -> Run {
         // Run quietly, because the original run already printed any panic. Use coroutines, so that the whole run stays
         // on one thread. Every log line on that thread then comes from this run.
-        let config =
+        let mut config =
             Config { quiet: true, backend: Backend::Coroutines, ..self.config(seed, options) };
         let choices = Arc::new(Choices::new(options.kept.clone(), false));
         let exits = Arc::new(Exits::new(self.test.solution));
@@ -47,6 +47,11 @@ impl TestCase {
         let case = if is_stalled { &self.observed_by(exits.clone()) } else { self };
         let body = case.body(seed, options, &Arc::default(), &choices, &Arc::default());
         let recording = Arc::new(Recording::after(options.unrecorded_steps));
+        if verdict.is_some_and(|verdict| verdict.kind == Verdict::Stuck) {
+            recording.bound();
+            // The loop must reach its limit on calls again, although recording slows it down.
+            config.patience *= 4;
+        }
         let (recorded, solution) = (Arc::clone(&recording), self.test.solution);
         let scribe = Scribe { recording: Arc::clone(&recording), muted: options.muted };
         let waits = Arc::new(OnceLock::new());
@@ -95,6 +100,9 @@ impl TestCase {
             }
             if options.unrecorded_steps > 0 {
                 run.gaps.push(PARTIAL.to_owned());
+            }
+            if recording.is_full() {
+                run.gaps.push(CUT_SHORT.to_owned());
             }
             if report.trace_hash != trace {
                 run.gaps.push(DIFFERENT.to_owned());
