@@ -145,10 +145,11 @@ fn mistakes_are_explained() {
             let mutex = Arc::new(Mutex::new(()));
             let (foreign, barrier) = (mutex.clone(), Arc::new(std::sync::Barrier::new(2)));
             let locked = barrier.clone();
+            let (_task_runs, task_ended) = std::sync::mpsc::channel::<()>();
             std::thread::spawn(move || {
                 let _guard = foreign.lock();
                 locked.wait();
-                std::thread::sleep(Duration::from_secs(1));
+                task_ended.recv().unwrap_err();
             });
             barrier.wait();
             let _guard = mutex.lock();

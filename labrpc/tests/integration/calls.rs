@@ -1,7 +1,8 @@
 //! Calls without random faults, on links that are up or down. Times, counts and sizes are exact where virtual time
 //! and the encoding allow it.
 
-use super::{Length, Name, at_most, millis, on_both_engines};
+use super::{Length, Name, at_most, millis, on_both_engines, wait_until};
+use labrpc::NetEventKind::RequestSent;
 use labrpc::{Conditions, DelayRange, NoReply};
 use labrt::{sim, time};
 
@@ -50,6 +51,7 @@ fn hopeless_calls_do_not_delay_good_ones() {
         pair.network.set_conditions(Conditions { no_path_delay: long, ..Conditions::reliable() });
         pair.connect(false);
         let hopeless: Vec<_> = (0..20).map(|n| pair.call_in_background(&Name(n))).collect();
+        wait_until(|| pair.seen(RequestSent) == 20);
         time::sleep(millis(100));
         pair.connect(true);
         let (result, took) = pair.call_in_background(&Name(99)).wait();
