@@ -153,8 +153,8 @@ services: #: check that the reference services pass 4A to 4D on every correct Ra
 full-marks: #: check that the grader gives full marks to the designs and to the variants with destructors: make full-marks ONLY=C374
 	.ci/full-marks $(ONLY)
 
-search: RUNS := 10000
-search: #: run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=10000
+search: RUNS := 30000
+search: #: run systematic exploration on buggy Rafts: make search ONLY=R50,R80 RUNS=30000
 	$(MUTANTS) --runs $(RUNS) search
 
 methods: #: compare how quickly each testing method finds each bug: make methods ONLY=R26 METHODS="hunt,torture --seconds 9"
