@@ -89,10 +89,10 @@ pub fn compare_contents(network: &Network) {
     network.shared.compares_contents.store(true, std::sync::atomic::Ordering::Relaxed);
 }
 
-/// Undoes [`Network::show_contents`].
+/// Like [`Network::show_contents`], but can be turned off again.
 #[doc(hidden)]
-pub fn hide_contents(network: &Network) {
-    network.shared.watch.show_contents(false);
+pub fn record_contents(network: &Network, is_on: bool) {
+    network.shared.watch.recorded_contents.store(is_on, std::sync::atomic::Ordering::Relaxed);
 }
 
 /// Returns the first 128 bytes of a request, by which an observer of `RequestSent` can recognize a retry. Returns `None`

@@ -207,7 +207,7 @@ impl Network {
     /// Adds the contents of messages to events, as text ([`NetEvent::content`]). This takes a few
     /// microseconds per message, and does not change the run.
     pub fn show_contents(&self) {
-        self.shared.watch.show_contents(true);
+        self.shared.watch.show_contents();
     }
 }
 

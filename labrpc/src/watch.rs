@@ -102,6 +102,8 @@ pub(crate) struct Watch {
     count: AtomicUsize,
     /// `true` if events include the contents of messages.
     contents: AtomicBool,
+    /// The same for a recording, which must not undo what a test has asked for.
+    pub(crate) recorded_contents: AtomicBool,
 }
 
 impl Watch {
@@ -113,13 +115,13 @@ impl Watch {
         self.count.fetch_add(1, Ordering::Release);
     }
 
-    pub(crate) fn show_contents(&self, shows: bool) {
-        self.contents.store(shows, Ordering::Release);
+    pub(crate) fn show_contents(&self) {
+        self.contents.store(true, Ordering::Release);
     }
 
     #[inline]
     pub(crate) fn shows_contents(&self) -> bool {
-        self.contents.load(Ordering::Acquire)
+        self.contents.load(Ordering::Acquire) || self.recorded_contents.load(Ordering::Relaxed)
     }
 
     /// Reports an event to the observers. `event` is called only if there are any.

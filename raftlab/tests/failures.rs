@@ -94,6 +94,12 @@ fn with_a_flood() {
     scenario("a flood").max_calls_without_wait(100_000).run(|world| {
         let _servers = start(world, 1, |_, _| Service::new().on(|Packet(_)| ()));
         let (end, acked) = (world.client().end("S0"), raftlab::sync::Mutex::new(false));
+        // An earlier burst must not count towards the bound.
+        (0..11_000).for_each(|n| raftlab::tracing::info!("loaded {n}"));
+        world.sleep(raftlab::time::Duration::from_millis(1));
+        // The recording's end must not hide contents from the test's own observer.
+        world.network().show_contents();
+        world.network().observe(|event| assert!(event.content.is_some()));
         while !*acked.lock() {
             end.send(&Packet(Labelled::new("ping", vec![7; 100])));
         }

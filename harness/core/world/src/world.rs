@@ -367,19 +367,12 @@ impl World {
     /// Returns the event recorder for a new group, or `None` if this run is not being recorded.
     pub fn tape(&self, group: &str, servers: usize) -> Option<Tape> {
         let recording = self.shared.recording.as_ref()?;
-        if recording.main().is_recording() {
-            self.network().show_contents();
-        }
-        let world = Arc::downgrade(&self.shared);
+        labrpc::harness::record_contents(self.network(), recording.main().is_recording());
+        // Rendering the messages of a loop that never waits would exhaust its time limit.
+        let (tape, world) = (recording.main().clone(), Arc::downgrade(&self.shared));
         self.network().observe(move |_| {
-            let Some(world) = world.upgrade() else { return };
-            match &world.recording {
-                // Rendering the messages of a loop that never waits would exhaust its time limit.
-                Some(recording) if recording.is_full() => {
-                    labrpc::harness::hide_contents(&world.network);
-                }
-                Some(recording) if recording.main().is_recording() => world.network.show_contents(),
-                _ => {}
+            if let Some(world) = world.upgrade() {
+                labrpc::harness::record_contents(&world.network, tape.is_recording());
             }
         });
         Some(recording.add_group(group, servers))

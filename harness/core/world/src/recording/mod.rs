@@ -49,10 +49,10 @@ impl Recording {
         }
     }
 
-    /// Makes the recording stop if events far outnumber steps, as they do in a loop that never waits.
+    /// Limits the number of events at time `at`, when a loop that never waits ends the run.
     #[doc(hidden)]
-    pub fn bound(&self) {
-        self.main.window().bound();
+    pub fn bound(&self, at: model::Micros) {
+        self.main.window().bound(at);
     }
 
     /// Returns `true` if the recording has stopped at its [bound](Self::bound).

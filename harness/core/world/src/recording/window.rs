@@ -1,36 +1,39 @@
 //! Decides which part of a run is recorded.
 
-use parking_lot::Mutex;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// The number of events and calls that a bounded recording accepts beyond one per step.
-const BURST: u64 = 10_000;
+use labrecord::model::{Micros, micros};
+use labrt::sim;
+
+/// The number of events and calls that are recorded of a loop that never waits.
+const LOOP_EVENTS: u64 = 10_000;
 
 /// The part of a run that is recorded in full. All tapes of a recording share it.
 pub(super) struct Window {
     pub(super) first_step: u64,
-    /// If the recording is bounded: the room that its latest event left, and the step of that event.
-    room: Mutex<Option<(u64, u64)>>,
+    /// When a loop that never waits ends the run. After its first few stalls, virtual time stands still in such a loop.
+    loop_at: OnceLock<Micros>,
+    loop_events: AtomicU64,
 }
 
 impl Window {
     pub(super) fn after(first_step: u64) -> Window {
-        Window { first_step, room: Mutex::new(None) }
+        Window { first_step, loop_at: OnceLock::new(), loop_events: AtomicU64::new(0) }
     }
 
-    pub(super) fn bound(&self) {
-        *self.room.lock() = Some((BURST, 0));
+    pub(super) fn bound(&self, at: Micros) {
+        self.loop_at.get_or_init(|| at);
     }
 
     pub(super) fn is_full(&self) -> bool {
-        matches!(*self.room.lock(), Some((0, _)))
+        self.loop_events.load(Relaxed) >= LOOP_EVENTS
     }
 
-    /// Counts an event or a call. The window must not be full.
+    /// Counts an event or a call.
     pub(super) fn count(&self) {
-        let mut bound = self.room.lock();
-        if let Some((room, latest)) = &mut *bound {
-            let step = labrt::budget::steps().unwrap_or(*latest);
-            (*room, *latest) = ((*room + step - *latest).min(BURST) - 1, step);
+        if self.loop_at.get().is_some_and(|at| micros(sim::elapsed()) >= *at) {
+            self.loop_events.fetch_add(1, Relaxed);
         }
     }
 }

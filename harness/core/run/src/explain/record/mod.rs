@@ -47,8 +47,8 @@ impl TestCase {
         let case = if is_stalled { &self.observed_by(exits.clone()) } else { self };
         let body = case.body(seed, options, &Arc::default(), &choices, &Arc::default());
         let recording = Arc::new(Recording::after(options.unrecorded_steps));
-        if verdict.is_some_and(|verdict| verdict.kind == Verdict::Stuck) {
-            recording.bound();
+        if let Some(verdict) = verdict.filter(|verdict| verdict.kind == Verdict::Stuck) {
+            recording.bound(verdict.at);
             // The loop must reach its limit on calls again, although recording slows it down.
             config.patience *= 4;
         }
