@@ -65,6 +65,7 @@ fn a_restored_folder_is_refused_until_the_latest_is_back() {
 fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
     let cluster = cluster("backups", 2);
     let backup = |value| {
+        cluster.heal().unwrap();
         call(&cluster, 0, &["SET", "k", value]);
         let positions = || fs::read(cluster.path(1, "/positions")).unwrap_or_default();
         let before = positions();
@@ -73,23 +74,21 @@ fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
             (call(&cluster, 0, &["SET", "k", value]), positions() != before).1.then_some(())
         });
         cluster.kill_all();
-        [0, 1].map(|server| contents(&cluster.path(server, ""))).into_iter().flatten()
+        [0, 1].map(|server| contents(&cluster.path(server, "")))
     };
-    let old: Vec<_> = backup("old").collect();
-    cluster.heal().unwrap();
-    call(&cluster, 0, &["SET", "k", "new"]);
-    let _ = backup("new");
-    // As in a backup of a running server, S1's `positions` is newer than its `state`.
-    let restore = |suffix| {
-        let files = old.iter().filter(|(file, _)| file.to_str().unwrap().ends_with(suffix));
-        files.for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+    let [old, middle, _] = ["old", "middle", "new"].map(backup);
+    let restore = |files: &BTreeMap<PathBuf, Vec<u8>>| {
+        files.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
     };
-    restore("state");
+    // S1 was copied later than S0, and while it ran: its `positions` is newer than its `state`.
+    let state = cluster.path(1, "/state");
+    restore(&old[0]);
+    fs::write(&state, &middle[1][&state]).unwrap();
     cluster.revive(1).unwrap();
     assert!(refusal(&cluster).contains("older copy"));
 
     cluster.kill_all();
-    restore("");
+    old.iter().for_each(restore);
     cluster.heal().unwrap();
     assert_eq!(call(&cluster, 0, &["GET", "k"]), "old");
 }

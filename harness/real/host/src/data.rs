@@ -106,7 +106,8 @@ impl Data {
             (self.me, self.folder.display(), theirs.seen.saves, ours.start);
         self.stop(&format!(
             "S{witness} reports that S{me} had made {seen} saves, but it started with only {found} in {folder}: \
-             the folder is an older copy, or its disk has lost synced writes"
+             the folder is an older copy, or its disk has lost synced writes. To roll all servers back to one moment, \
+             restore their backups into empty folders"
         ))
     }
 
