@@ -78,7 +78,9 @@ fn a_backup_of_running_servers_is_refused_but_one_of_stopped_servers_is_not() {
     };
     let [old, middle, _] = ["old", "middle", "new"].map(backup);
     let restore = |files: &BTreeMap<PathBuf, Vec<u8>>| {
-        files.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+        for (file, bytes) in files {
+            fs::write(file, bytes).unwrap();
+        }
     };
     // S1 was copied later than S0, and while it ran: its `positions` is newer than its `state`.
     let state = cluster.path(1, "/state");
