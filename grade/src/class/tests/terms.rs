@@ -191,7 +191,8 @@ impl Term {
 fn no_term_has_a_wrong_score_or_a_misplaced_note() {
     let seeds = env::var("TERMS").unwrap_or("0..24".to_owned());
     let (first, end) = seeds.split_once("..").unwrap();
-    for seed in first.parse().unwrap()..end.parse().unwrap() {
+    // In term 2456, a renamed student leaves and returns, after staff have marked their file as nobody's.
+    for seed in (first.parse().unwrap()..end.parse().unwrap()).chain([2456]) {
         let rng = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
         let mut term = Term::new(seed, rng);
         for step in 0..12 {
