@@ -236,6 +236,13 @@ pub(super) fn answer([_, suggestion, decision]: &[String; 3]) -> Option<String> 
     (!decision.is_empty()).then(|| format!("{} {}", key(suggestion), key(&table::id(decision))))
 }
 
+const NOBODY: [&str; 3] = ["nobody", "none", "无"];
+
+/// Returns `true` if an [`answer`] says that the file is nobody's.
+pub(super) fn is_nobody(answer: &str) -> bool {
+    answer.rsplit_once(' ').is_some_and(|(_, decision)| NOBODY.contains(&decision))
+}
+
 pub(crate) fn has_table(folder: &Path) -> bool {
     folder.join(MATCHES).metadata().is_ok_and(|file| file.len() > 0)
 }
@@ -265,7 +272,7 @@ fn decision<'o>(cell: &str, suggestion: &str, owners: &'o Owners) -> Result<Deci
     ensure!(!cell.contains('?'), "`{}` is a question; decide, or write `wait`", excerpt(cell));
     let decision = match &*key(&table::id(cell)) {
         "yes" | "y" | "ok" | "true" | "是" | KEPT => Some(students(suggestion, owners)?),
-        "nobody" | "none" | "无" => Some(Vec::new()),
+        word if NOBODY.contains(&word) => Some(Vec::new()),
         "no" | "n" | "false" | "否" | WAIT => None,
         // People and spreadsheets also write `1`, `0` or `x` for yes and no.
         word if word.len() == 1 => Some(students(cell, owners)?),

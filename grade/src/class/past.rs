@@ -5,7 +5,7 @@ use std::mem::take;
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
-use super::decisions::{Decision, Decisions};
+use super::decisions::{Decision, Decisions, is_nobody};
 use super::identity::Identity;
 use super::objection::{Answer, Names, Now, Then, has_lost_a_rival, objection};
 use super::owners::{Finding, Owners};
@@ -81,6 +81,8 @@ impl Past {
         self.retire(cell, table);
         let answers = table.answers(cell);
         let is_answer_new = answers != self.answers;
+        // Clearing `nobody` does not say that the file may go to others than its former students.
+        let clears_nobody = answers.is_empty() && self.answers.iter().any(|old| is_nobody(old));
         self.answers = answers;
         let (answer, review) = match table.about(cell, "", owners) {
             Err(error) if is_answer_new => return Err(error),
@@ -98,7 +100,7 @@ impl Past {
         let suggested = found.owner.map_or(&[][..], |owner| &owner.members);
         let now = Now {
             answer,
-            is_answer_new,
+            is_answer_new: is_answer_new && !clears_nobody,
             fits: names(&found.people),
             suggested: names(suggested),
             proposed: names(if accepts && found.people.is_empty() {
