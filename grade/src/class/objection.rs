@@ -75,7 +75,8 @@ pub(super) fn objection(then: &Then, now: &Now) -> Option<Objection> {
                 && then.students.iter().any(|it| it.is_empty() || !it.is_subset(people));
             if people.is_empty() || now.is_fact && !breaks_a_group {
                 None
-            } else if then.students.is_some() {
+            } else if then.students.as_ref().is_some_and(|it| !it.is_empty() || !now.is_answer_new)
+            {
                 moves_to(people).then_some(Objection::OtherStudents)
             } else {
                 let was_rivalled =
