@@ -31,12 +31,18 @@ fn a_call_dies_with_its_server_its_registration_and_its_link() {
             assert_eq!(result, Err(NoReply));
             assert!((millis(300)..=at_most(millis(402))).contains(&took), "{took:?}");
 
-            let while_replied = pair();
-            let delay = DelayRange::millis(1000, 1100);
-            let slow = Conditions { delay, ..Conditions::reliable() };
-            while_replied.network.set_link_conditions("S0", "C0", Some(slow));
-            let call = while_replied.call_until(ReplySent, &Name(1));
-            fault(&while_replied);
+            let (while_replied, call) = loop {
+                let (pair, began) = (pair(), sim::elapsed());
+                let delay = DelayRange::millis(1000, 1100);
+                let slow = Conditions { delay, ..Conditions::reliable() };
+                pair.network.set_link_conditions("S0", "C0", Some(slow));
+                let call = pair.call_until(ReplySent, &Name(1));
+                fault(&pair);
+                // On a busy machine, the reply may have arrived first.
+                if since(began) < millis(1000) {
+                    break (pair, call);
+                }
+            };
             assert_eq!(call.wait().0, Err(NoReply));
             assert_eq!(while_replied.junk.named(), [1]);
             assert_eq!((while_replied.seen(CutOff), while_replied.network.stats().cut_off), (1, 1));
@@ -48,11 +54,13 @@ fn a_call_dies_with_its_server_its_registration_and_its_link() {
 #[test]
 fn a_stale_reply_does_not_answer_another_call() {
     on_both_engines(20, |pair| {
-        let old = pair.call_until(RequestDelivered, &Sleep(millis(1000)));
+        pair.server.pause();
+        let old = pair.call_until(RequestDelivered, &Name(1));
         let successor = Node::new("S0");
         pair.network.serve(&successor, pair.junk.service());
         assert_eq!(old.wait().0, Err(NoReply));
         let new = pair.call_until(RequestDelivered, &Sleep(FOREVER));
+        pair.server.resume();
         wait_until(|| pair.seen(ReplyDiscarded) == 1);
         time::sleep(millis(100));
         assert!(!new.is_over());
@@ -85,11 +93,13 @@ fn a_caller_that_dies() {
     on_both_engines(20, |pair| {
         let delay = DelayRange::millis(300, 400);
         pair.network.set_conditions(Conditions { delay, ..Conditions::reliable() });
+        // On a busy machine, the request may arrive before the kill.
+        pair.server.pause();
         let call = pair.call_until(RequestSent, &Name(1));
         pair.client.kill();
         assert!(call.is_over());
-        // On a busy machine, the real engine may deliver the request before the kill.
-        assert!(pair.junk.named().is_empty() || !sim::active());
+        assert!(pair.junk.named().is_empty());
+        pair.server.resume();
         wait_until(|| pair.seen(ReplyDelivered) == 1);
         assert_eq!(pair.junk.named(), [1]);
 
