@@ -24,17 +24,28 @@ pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
 pub fn versions(root: &Path, pristine: &Files) -> Versions {
     let mut versions = Versions::new();
-    undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine.clone(), &mut versions);
-    let commits = git(root, &["rev-list", "HEAD", "--", PATCH]).unwrap_or_default();
+    let commits = git(root, &["rev-list", "--reverse", "HEAD", "--", PATCH]).unwrap_or_default();
     for commit in String::from_utf8_lossy(&commits).lines() {
-        let read = |path| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
-        if let Some(patch) = read(PATCH)
-            && let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed))
-        {
-            undo(&patch, pristine, &mut versions);
+        let read = |path: &str| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
+        if let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed)) {
+            // Once a whole folder has been up to date, going back to an older version is an edit.
+            let mut still_held: BTreeSet<String> =
+                versions.keys().map(|path| folder(path)).collect();
+            still_held.retain(|held| {
+                let mut files = pristine.iter().filter(|(path, _)| path.starts_with(held));
+                files.any(|(path, ours)| read(path).as_ref() != Some(ours))
+            });
+            versions.retain(|path, _| still_held.contains(&folder(path)));
+            undo(&read(PATCH).unwrap_or_default(), pristine, &mut versions);
         }
     }
+    undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine.clone(), &mut versions);
     versions
+}
+
+/// Returns the source folder that `path` is in, such as `raft/src/`.
+fn folder(path: &str) -> String {
+    path.split_inclusive('/').take(2).collect()
 }
 
 /// Undoes a patch's changes in `files`, newest first, and adds each result to `versions`.

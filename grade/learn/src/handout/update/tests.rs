@@ -292,12 +292,21 @@ fn the_patch_keeps_the_changes_of_folders_that_are_still_held() {
 
 #[test]
 fn going_back_to_an_earlier_version_is_an_edit() {
-    let trial = Trial::new([(ROOT, "1\n")]);
-    trial.commit();
-    trial.update([(ROOT, "2\n")]);
-    trial.git(&["checkout", "--quiet", ROOT]);
-    assert_eq!(trial.update([(ROOT, "2\n")]), "  up to date\n");
-    assert_eq!(trial.read(ROOT), "1\n");
+    for was_held in [false, true] {
+        let trial = Trial::new([(ROOT, "1\n")]);
+        if was_held {
+            trial.write(ROOT, "mine");
+            trial.update([(ROOT, "2\n")]);
+            trial.write(ROOT, "1\n");
+        }
+        trial.commit();
+        trial.update([(ROOT, "2\n")]);
+        assert_eq!(trial.read(ROOT), "2\n");
+        trial.commit();
+        trial.git(&["checkout", "--quiet", "HEAD~", ROOT]);
+        assert_eq!(trial.update([(ROOT, "2\n")]), "  up to date\n");
+        assert_eq!(trial.read(ROOT), "1\n");
+    }
 }
 
 #[test]
