@@ -235,6 +235,16 @@ fn recover_keeps_owners_and_modes_and_leaves_nothing_if_it_fails() {
 }
 
 #[test]
+fn an_empty_log_is_not_taken_for_a_missing_view() {
+    let cluster = cluster("recover-empty", 3);
+    eventually(|| cluster.leader());
+    cluster.kill_all();
+    assert_eq!(run(&cluster, "inspect", 0), "last entry: term 0, index 0\n");
+    let steps = run(&cluster, "recover", 0);
+    assert!(steps.contains("-T0\"") && !steps.contains("Warning"), "{steps}");
+}
+
+#[test]
 fn nothing_changes_before_all_servers_have_stopped_and_a_copy_is_kept() {
     let cluster = cluster("recover-guards", 2);
     call(&cluster, 0, &["SET", "k", "v"]);
