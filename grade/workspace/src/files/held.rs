@@ -50,7 +50,7 @@ fn folder(path: &str) -> String {
 
 /// Undoes a patch's changes in `files`, newest first, and adds each result to `versions`.
 fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
-    let text = String::from_utf8_lossy(patch).replace("\r\n", "\n");
+    let text = text_of(patch).unwrap_or_default();
     for (path, changes) in sections(&text).into_iter().rev().filter_map(parse) {
         let new = String::from_utf8_lossy(files.get(&path).map_or(&[], Vec::as_slice));
         let Ok(old) = diffy::apply(&new, &changes.reverse()) else { continue };
@@ -58,6 +58,12 @@ fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
         versions.entry(path.clone()).or_default().insert(version);
         files.insert(path, old.into_bytes());
     }
+}
+
+/// Returns a patch with LF line ends, or `None` if `git diff` or `diff -r` has written in it. That is the user's work.
+pub fn text_of(patch: &[u8]) -> Option<String> {
+    let text = String::from_utf8_lossy(patch).replace("\r\n", "\n");
+    (!text.lines().any(|line| line.starts_with("diff "))).then_some(text)
 }
 
 /// Splits a patch before each file's header.

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use labworkspace::files::Files;
-use labworkspace::files::held::{NO_FILE, PATCH, parse, sections};
+use labworkspace::files::held::{NO_FILE, PATCH, parse, sections, text_of};
 
 use super::merge::same;
 use super::{Changes, Folder, Found, is_inside};
@@ -39,9 +39,12 @@ pub(super) fn append(folder: &Folder, diffs: &[u8]) -> Result<()> {
 /// Removes the changes to `sources`, which is now up to date. Removes the whole file if nothing else is left.
 pub(super) fn forget(folder: &Folder, sources: &str, changes: &mut Changes) -> Result<()> {
     let Found::File(bytes) = folder.find(PATCH)? else { return Ok(()) };
-    let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n");
-    let is_kept =
-        |section: &&str| parse(section).is_none_or(|(path, _)| !is_inside(sources, &path));
+    let Some(text) = text_of(&bytes) else { return Ok(()) };
+    // A section that an update would not have written like this has the user's notes.
+    let is_kept = |section: &&str| {
+        parse(section)
+            .is_none_or(|(path, ours)| !is_inside(sources, &path) || ours.to_string() != *section)
+    };
     let rest: String = sections(&text).into_iter().filter(is_kept).collect();
     if rest == text {
         return Ok(());

@@ -291,6 +291,21 @@ fn the_patch_keeps_the_changes_of_folders_that_are_still_held() {
 }
 
 #[test]
+fn what_the_user_has_written_in_the_patch_is_kept() {
+    let change = format!("--- a/{ROOT}\n+++ b/{ROOT}\n@@ -1 +1 @@\n-mine\n+1\n");
+    let from_git = format!("diff --git a/{ROOT} b/{ROOT}\n{change}");
+    for (patch, source) in
+        [(&from_git, "mine\n"), (&from_git, "1\n"), (&(change + "Try it.\n"), "1\n")]
+    {
+        let trial = Trial::new([(ROOT, "1\n")]);
+        trial.write(ROOT, source);
+        trial.write(held::PATCH, patch);
+        trial.update([(ROOT, "1\n")]);
+        trial.expect([(ROOT, source), (held::PATCH, patch)]);
+    }
+}
+
+#[test]
 fn going_back_to_an_earlier_version_is_an_edit() {
     for was_held in [false, true] {
         let trial = Trial::new([(ROOT, "1\n")]);
