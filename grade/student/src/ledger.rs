@@ -196,7 +196,9 @@ impl Ledger {
         self.kept.lock().remove(name);
         let differs = matches!(self.find(name)?, Found::Theirs(old) if old.as_ref() != Some(&new));
         if differs && !self.is_copy(name)? {
-            let is_current = self.stamped(name).contains(&copied);
+            // Release 2027.4 stamped a copy like a file of its own.
+            let lines = self.stamped(name);
+            let is_current = lines.contains(&copied) || is_latest(&lines, contents);
             let kept = if is_current { Kept::Current } else { Kept::Outdated };
             self.kept.lock().insert(name.to_owned(), kept);
             return Ok(());

@@ -118,6 +118,8 @@ fn a_copied_note_is_the_users_and_only_another_copy_replaces_it() {
     fs::write(merged.0.join(name), "edited here").unwrap();
     assert_eq!(copy("6 points").unwrap(), "edited here");
     assert!(copy("7 points").is_err());
+    create(&merged.0.join(".written-by-grade/note.txt.sum"), b"8 crc32 f1ca9466\n").unwrap();
+    assert_eq!(copy("5 points").unwrap(), "edited here");
 }
 
 #[test]
