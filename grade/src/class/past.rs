@@ -139,8 +139,8 @@ impl Past {
     /// Records whose the file now is.
     pub(super) fn settle(&mut self, people: &[&Person], register: &Register) {
         let people = names(people);
-        // A dropped member may return, and so may the author of a file that is now nobody's.
-        let is_same = people.is_empty() || register.names(&self.students) == people;
+        // A dropped member may return, and so may the author of a file that became nobody's when they left.
+        let is_same = register.names(&self.students) == people;
         self.students.retain(|old| is_same && register.find(old).is_none());
         self.students = register.with(&self.students, &people);
     }

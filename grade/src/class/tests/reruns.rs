@@ -48,7 +48,8 @@ impl Course {
     }
 }
 
-/// Each step is a roster or, after `>`, a decision. `=` gives the file's folders and students, or `?` if it waits.
+/// Each step is a roster, a decision after `>`, one in a new row after `+`, or one to clear after `<`. `=` gives the
+/// file's folders and students, or `?` if it waits.
 #[test]
 fn a_change_to_the_roster_moves_no_file_silently() {
     for (file, steps) in [
@@ -116,11 +117,28 @@ fn a_change_to_the_roster_moves_no_file_silently() {
         ("Wu", "101,Al = ?; >nobody; 101,Al = ; 102,Bo Wu = ?; 101,Al = ; 101,Al|103,Cy = "),
         ("al", ",al = al:al; ,Al Wu,,,al = al:Al Wu"),
         ("Al_Wu", "101,Bo Wu = ?; 102,Al Wu = Al_Wu:Al Wu"),
+        ("Wu", "101,Al Wu = Wu:Al Wu; 103,Cy = ?; >nobody; 103,Cy = ; 101,Al Ng = ?"),
+        ("Wu", "101,Al Wu = Wu:Al Wu; 103,Cy = ?; >nobody; 103,Cy = ; <nobody; 102,Bo Wu = ?"),
+        (
+            "Wu",
+            "101,Al Wu|102,Bo Wu = ?; >101; 101,Al Wu|102,Bo Wu = Wu:Al Wu; <101; 102,Bo Wu = ?",
+        ),
+        (
+            "T",
+            "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T = T:Al; +nobody; 101,Al,T = ; <nobody; 101,Al,T = T:Al",
+        ),
     ] {
         let course = Course::new();
         for step in steps.split("; ") {
             let Some((roster, expected)) = step.split_once(" = ") else {
-                course.decide(|_| step[1..].to_owned());
+                let (table, decision) = (course.0.path().join("out/matches.csv"), &step[1..]);
+                let text = fs::read_to_string(&table)
+                    .unwrap_or("file,suggestion,reason,decision\n".into());
+                match &step[..1] {
+                    "<" => fs::write(table, text.replace(&format!(",{decision}"), ",")).unwrap(),
+                    "+" => fs::write(table, format!("{text}{file}.zip,,,{decision}\n")).unwrap(),
+                    _ => course.decide(|_| decision.to_owned()),
+                }
                 continue;
             };
             let class = course.run(&format!("{roster}|999,Zed"), &[file, "999"]);
