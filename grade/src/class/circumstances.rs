@@ -74,8 +74,17 @@ impl Circumstances {
     /// does not hide the reply from them.
     pub(super) fn keep_viewers(&mut self, earlier: Option<&Path>) {
         let earlier = earlier.and_then(|folder| Circumstances::read(folder).ok());
-        for (upload, users) in earlier.unwrap_or_default().viewers {
+        let Some(earlier) = earlier else { return };
+        let is_anonymous =
+            |to: &&Recipient| matches!(to, Recipient::Canvas { is_anonymous: true, .. });
+        let anonymous: BTreeSet<&str> =
+            earlier.recipients.values().filter(is_anonymous).map(Recipient::user).collect();
+        for (upload, mut users) in earlier.viewers {
             let Some(viewers) = self.viewers.get_mut(&upload) else { continue };
+            // After blind grading, the same students have other ids.
+            if users.iter().filter(|it| anonymous.contains(it.as_str())).count() <= viewers.len() {
+                users.retain(|it| !anonymous.contains(it.as_str()));
+            }
             // Matching decides anew whether a file may be a group's.
             let new =
                 users.into_iter().filter(|it| !it.starts_with(OTHERS) && !viewers.contains(it));

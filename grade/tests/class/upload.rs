@@ -140,6 +140,22 @@ fn a_reply_stays_impersonal_after_a_partner_is_removed() {
 
 #[test]
 #[ignore = "make e2e"]
+fn a_reply_is_personal_again_after_blind_grading() {
+    let course = Course::new("class-upload-blind", "seeds = 1", 0);
+    course.hand_in("anon_aB3xZ_901_lab", r#""pass""#);
+    course.write("roster.csv", "Student,ID,SIS Login ID,alias\nAl,11,a,aB3xZ");
+    course.run("--out=out --roster=roster.csv", 0);
+    std::fs::remove_file(course.0.join("class/anon_aB3xZ_901_lab.tar.gz")).unwrap();
+    course.hand_in("al_11_901_lab", r#""pass""#);
+    course.write("roster.csv", "Student,ID,SIS Login ID\nAl,11,a");
+    course.run("--out=out --roster=roster.csv", 0);
+    course.write("out/al_11/feedback/note.txt", "See me.");
+    let said = course.run("--out=out --roster=roster.csv", 0);
+    assert!(!said.contains("is not in the zip"), "{said}");
+}
+
+#[test]
+#[ignore = "make e2e"]
 fn a_reply_that_would_not_open_on_canvas_is_left_out_and_listed() {
     let course = Course::new("class-upload-types", "seeds = 1", 0);
     course.hand_in("al_11_901_lab", r#""pass""#);
