@@ -23,8 +23,22 @@ pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
 pub fn versions(root: &Path, pristine: &Files) -> Versions {
+    let versions = from_history(root, pristine, &[]);
+    // If the patch was already deleted, the commit that ended a hold changed only the files. Edited ones have too many commits.
+    let text = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).replace("\r\n", "\n");
+    let outdated = versions.iter().filter(|(path, old)| {
+        let present = fs::read(root.join(path)).ok();
+        old.iter().any(|old| old.as_ref().map(text) == present.as_ref().map(text))
+    });
+    let outdated: Vec<&str> = outdated.map(|(path, _)| path.as_str()).collect();
+    if outdated.is_empty() { versions } else { from_history(root, pristine, &outdated) }
+}
+
+/// Reads the present patch, and the commits that change the patch or one of `paths`.
+fn from_history(root: &Path, pristine: &Files, paths: &[&str]) -> Versions {
     let mut versions = Versions::new();
-    let commits = git(root, &["rev-list", "--reverse", "HEAD", "--", PATCH]).unwrap_or_default();
+    let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], paths].concat();
+    let commits = git(root, &arguments).unwrap_or_default();
     for commit in String::from_utf8_lossy(&commits).lines() {
         let read = |path: &str| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
         if let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed)) {

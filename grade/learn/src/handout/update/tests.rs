@@ -307,12 +307,16 @@ fn what_the_user_has_written_in_the_patch_is_kept() {
 
 #[test]
 fn going_back_to_an_earlier_version_is_an_edit() {
-    for was_held in [false, true] {
+    for (was_held, deletes_patch) in [(false, false), (true, false), (true, true)] {
         let trial = Trial::new([(ROOT, "1\n")]);
         if was_held {
             trial.write(ROOT, "mine");
             trial.update([(ROOT, "2\n")]);
+            trial.commit();
             trial.write(ROOT, "1\n");
+        }
+        if deletes_patch {
+            trial.delete(held::PATCH);
         }
         trial.commit();
         trial.update([(ROOT, "2\n")]);
