@@ -222,12 +222,21 @@ fn recover_keeps_owners_and_modes_and_leaves_nothing_if_it_fails() {
     fs::remove_dir(obstacle).unwrap();
     assert!(contents(&file("")).iter().all(|(name, bytes)| before.get(name) == Some(bytes)));
 
+    // Only root can recover a read-only backup. Either way, no read-only `lock` may remain.
+    fs::remove_file(file("lock")).unwrap();
+    fs::set_permissions(file("state"), fs::Permissions::from_mode(0o444)).unwrap();
+    let steps = run(&cluster, "recover", 0);
+    assert!(!fs::metadata(file("lock")).is_ok_and(|lock| lock.permissions().readonly()));
+    if !steps.contains("state: Permission denied") {
+        rename(&cluster, 0, &steps);
+    }
+
     for (name, mode) in [("state", 0o660), ("identity", 0o600)] {
         // Only root can give a file away.
         let _ = chown(file(name), Some(4321), Some(4322));
         fs::set_permissions(file(name), fs::Permissions::from_mode(mode)).unwrap();
     }
-    fs::remove_file(file("lock")).unwrap();
+    let _ = fs::remove_file(file("lock"));
     let access = |name| fs::metadata(file(name)).map(|m| (m.uid(), m.gid(), m.mode())).unwrap();
     let before = ["state", "identity", "state"].map(access);
     assert!(run(&cluster, "recover", 0).contains("has forgotten its peers"));

@@ -71,9 +71,7 @@ impl Locked<'_> {
         let place = self.path.join(CURRENT).display().to_string();
         let (store, state, snapshot) =
             Store::open(self.folder, owner).with_context(|| place.clone())?;
-        let _ = create_like(&self.path.join(USED), &self.path.join(CURRENT));
-        let used = std::fs::File::options().append(true).create(true).open(self.path.join(USED));
-        used.with_context(|| place.clone())?;
+        folder::open_marker(self.path, USED).with_context(|| place.clone())?;
         let persister = Persister::new();
         persister.save(state, SnapshotWrite::Replace(snapshot));
         let (state, snapshot) = persister.contents();

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, fchown};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, bail};
@@ -30,6 +30,14 @@ pub(crate) fn copy_access(file: &File, model: &Path) {
 /// Creates a file with the owner and mode of `model`. Fails if `path` exists, so a link's target never changes owner.
 pub(crate) fn create_like(path: &Path, model: &Path) -> io::Result<File> {
     File::create_new(path).inspect(|file| copy_access(file, model))
+}
+
+/// Opens `lock` or `used`. A new one is like the state file, but its owner can write to it even in a read-only backup.
+pub(super) fn open_marker(folder: &Path, name: &str) -> io::Result<File> {
+    if let Ok(file) = create_like(&folder.join(name), &folder.join(CURRENT)) {
+        let _ = file.set_permissions(fs::Permissions::from_mode(file.metadata()?.mode() | 0o600));
+    }
+    File::options().append(true).create(true).open(folder.join(name))
 }
 
 pub(super) trait Files {
@@ -85,8 +93,7 @@ impl Folder {
             File::open(parent)?.sync_all()?;
         }
         let has_lock = path.join(LOCK).exists();
-        let _ = create_like(&path.join(LOCK), &path.join(CURRENT));
-        let lock = File::options().append(true).create(true).open(path.join(LOCK))?;
+        let lock = open_marker(&path, LOCK)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => bail!("another process is using it"),
