@@ -79,8 +79,10 @@ pub(super) fn objection(then: &Then, now: &Now) -> Option<Objection> {
             {
                 moves_to(people).then_some(Objection::OtherStudents)
             } else {
-                let was_rivalled =
-                    has_lost_a_rival(then, now) && people.is_subset(&then.candidates);
+                // Those whom the rule chose before had no rival, only partners.
+                let was_rivalled = has_lost_a_rival(then, now)
+                    && people.is_subset(&then.candidates)
+                    && !people.is_subset(&then.fits);
                 (was_rivalled && !now.has_both_keys).then_some(Objection::RivalLeft)
             }
         }

@@ -127,6 +127,7 @@ fn a_change_to_the_roster_moves_no_file_silently() {
             "T",
             "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T = T:Al; +nobody; 101,Al,T = ; <nobody; 101,Al,T = T:Al",
         ),
+        ("T", "+nobody; 101,Al,T|102,Bo,T = ; 101,Al,T = ; <nobody; 101,Al,T = T:Al"),
     ] {
         let course = Course::new();
         for step in steps.split("; ") {
