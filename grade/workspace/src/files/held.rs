@@ -24,14 +24,15 @@ pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
 pub fn versions(root: &Path, pristine: &Files) -> Versions {
     let versions = from_history(root, pristine, &[]);
-    // If the patch was already deleted, the commit that ended a hold changed only the files. Edited ones have too many commits.
+    // The commit that ended a hold may have changed only the folder. An edited folder is held anyway, and has many commits.
     let text = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).replace("\r\n", "\n");
-    let outdated = versions.iter().filter(|(path, old)| {
-        let present = fs::read(root.join(path)).ok();
-        old.iter().any(|old| old.as_ref().map(text) == present.as_ref().map(text))
+    let unedited = folders(&versions, pristine, |path, ours| {
+        let present = fs::read(root.join(path)).ok().as_ref().map(text);
+        let mut old = versions.get(path).into_iter().flatten();
+        present == Some(text(ours)) || old.any(|old| old.as_ref().map(text) == present)
     });
-    let outdated: Vec<&str> = outdated.map(|(path, _)| path.as_str()).collect();
-    if outdated.is_empty() { versions } else { from_history(root, pristine, &outdated) }
+    let unedited: Vec<&str> = unedited.iter().map(String::as_str).collect();
+    if unedited.is_empty() { versions } else { from_history(root, pristine, &unedited) }
 }
 
 /// Reads the present patch, and the commits that change the patch or one of `paths`.
@@ -41,20 +42,32 @@ fn from_history(root: &Path, pristine: &Files, paths: &[&str]) -> Versions {
     let commits = git(root, &arguments).unwrap_or_default();
     for commit in String::from_utf8_lossy(&commits).lines() {
         let read = |path: &str| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
-        if let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed)) {
+        let patch = read(PATCH);
+        if (patch.is_some() || !versions.is_empty())
+            && let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed))
+        {
             // Once a whole folder has been up to date, going back to an older version is an edit.
-            let mut still_held: BTreeSet<String> =
-                versions.keys().map(|path| folder(path)).collect();
-            still_held.retain(|held| {
-                let mut files = pristine.iter().filter(|(path, _)| path.starts_with(held));
-                files.any(|(path, ours)| read(path).as_ref() != Some(ours))
-            });
-            versions.retain(|path, _| still_held.contains(&folder(path)));
-            undo(&read(PATCH).unwrap_or_default(), pristine, &mut versions);
+            let updated =
+                folders(&versions, &pristine, |path, ours| read(path).as_ref() == Some(ours));
+            versions.retain(|path, _| !updated.contains(&folder(path)));
+            undo(&patch.unwrap_or_default(), pristine, &mut versions);
         }
     }
     undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine.clone(), &mut versions);
     versions
+}
+
+/// Returns the held folders in which every file of `pristine` passes `test`.
+fn folders(
+    versions: &Versions,
+    pristine: &Files,
+    test: impl Fn(&str, &Vec<u8>) -> bool,
+) -> BTreeSet<String> {
+    let mut folders: BTreeSet<String> = versions.keys().map(|path| folder(path)).collect();
+    folders.retain(|held| {
+        pristine.iter().all(|(path, ours)| !path.starts_with(held) || test(path, ours))
+    });
+    folders
 }
 
 /// Returns the source folder that `path` is in, such as `raft/src/`.

@@ -307,23 +307,28 @@ fn what_the_user_has_written_in_the_patch_is_kept() {
 
 #[test]
 fn going_back_to_an_earlier_version_is_an_edit() {
+    let edited = "raft/src/a.rs";
     for (was_held, deletes_patch) in [(false, false), (true, false), (true, true)] {
-        let trial = Trial::new([(ROOT, "1\n")]);
+        let tree = |ours| [(ROOT, ours), (edited, "a\n")];
+        let trial = Trial::new(tree("1\n"));
         if was_held {
-            trial.write(ROOT, "mine");
-            trial.update([(ROOT, "2\n")]);
+            trial.write(edited, "mine");
+            trial.update(tree("2\n"));
             trial.commit();
-            trial.write(ROOT, "1\n");
+            trial.write(edited, "a\n");
         }
         if deletes_patch {
             trial.delete(held::PATCH);
         }
-        trial.commit();
-        trial.update([(ROOT, "2\n")]);
+        trial.update(tree("2\n"));
         assert_eq!(trial.read(ROOT), "2\n");
+        // The update is committed before the user's undoing is.
+        trial.write(edited, "mine");
         trial.commit();
-        trial.git(&["checkout", "--quiet", "HEAD~", ROOT]);
-        assert_eq!(trial.update([(ROOT, "2\n")]), "  up to date\n");
+        trial.write(edited, "a\n");
+        trial.commit();
+        trial.write(ROOT, "1\n");
+        assert_eq!(trial.update(tree("2\n")), "  up to date\n");
         assert_eq!(trial.read(ROOT), "1\n");
     }
 }
