@@ -94,8 +94,8 @@ impl Past {
             }
         };
 
-        // A new answer responds to the latest run. An old one is compared with the roster that it was last valid for.
-        let known = self.questioned.take().filter(|_| !is_answer_new);
+        // A new answer responds to the latest run. An old or cleared one is compared with the roster that it was last valid for.
+        let known = self.questioned.take().filter(|_| !is_answer_new || self.answers.is_empty());
         let known = known.unwrap_or_else(|| self.reading.clone());
         let suggested = found.owner.map_or(&[][..], |owner| &owner.members);
         let now = Now {

@@ -50,6 +50,28 @@ impl Course {
 
 /// Each step is a roster, a decision after `>`, one in a new row after `+`, or one to clear after `<`. `=` gives the
 /// file's folders and students, or `?` if it waits.
+fn follow(file: &str, steps: &str) {
+    let course = Course::new();
+    for step in steps.split("; ") {
+        let Some((roster, expected)) = step.split_once(" = ") else {
+            let (table, decision) = (course.0.path().join("out/matches.csv"), &step[1..]);
+            let text =
+                fs::read_to_string(&table).unwrap_or("file,suggestion,reason,decision\n".into());
+            match &step[..1] {
+                "<" => fs::write(table, text.replace(&format!(",{decision}"), ",")).unwrap(),
+                "+" => fs::write(table, format!("{text}{file}.zip,,,{decision}\n")).unwrap(),
+                _ => course.decide(|_| decision.to_owned()),
+            }
+            continue;
+        };
+        let class = course.run(&format!("{roster}|999,Zed"), &[file, "999"]);
+        let own = class.entries.iter().filter(|entry| entry.author == file);
+        let found: Vec<_> = own.map(|it| format!("{}:{}", it.name, it.student)).collect();
+        let waits = !class.known.guesses.waiting.is_empty();
+        assert_eq!(if waits { "?".into() } else { found.join(" ") }, expected, "{steps}: {step}");
+    }
+}
+
 #[test]
 fn a_change_to_the_roster_moves_no_file_silently() {
     for (file, steps) in [
@@ -127,31 +149,13 @@ fn a_change_to_the_roster_moves_no_file_silently() {
             "T",
             "101,Al,T|102,Bo,T = T:Al T~2:Bo; 101,Al,T = T:Al; +nobody; 101,Al,T = ; <nobody; 101,Al,T = T:Al",
         ),
+        (
+            "Wu",
+            "101,Al Wu|102,Bo Wu = ?; >102; 101,Al Wu|102,Bo Wu = Wu:Bo Wu; 101,Al Wu = ?; <102; 101,Al Wu = ?",
+        ),
         ("T", "+nobody; 101,Al,T|102,Bo,T = ; 101,Al,T = ; <nobody; 101,Al,T = T:Al"),
     ] {
-        let course = Course::new();
-        for step in steps.split("; ") {
-            let Some((roster, expected)) = step.split_once(" = ") else {
-                let (table, decision) = (course.0.path().join("out/matches.csv"), &step[1..]);
-                let text = fs::read_to_string(&table)
-                    .unwrap_or("file,suggestion,reason,decision\n".into());
-                match &step[..1] {
-                    "<" => fs::write(table, text.replace(&format!(",{decision}"), ",")).unwrap(),
-                    "+" => fs::write(table, format!("{text}{file}.zip,,,{decision}\n")).unwrap(),
-                    _ => course.decide(|_| decision.to_owned()),
-                }
-                continue;
-            };
-            let class = course.run(&format!("{roster}|999,Zed"), &[file, "999"]);
-            let own = class.entries.iter().filter(|entry| entry.author == file);
-            let found: Vec<_> = own.map(|it| format!("{}:{}", it.name, it.student)).collect();
-            let waits = !class.known.guesses.waiting.is_empty();
-            assert_eq!(
-                if waits { "?".into() } else { found.join(" ") },
-                expected,
-                "{steps}: {step}"
-            );
-        }
+        follow(file, steps);
     }
 }
 
