@@ -22,23 +22,12 @@ pub const NO_FILE: &str = "/dev/null";
 pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
-pub fn versions(root: &Path, pristine: &Files) -> Versions {
-    let versions = from_history(root, pristine, &[]);
-    // The commit that ended a hold may have changed only the folder. An edited folder is held anyway, and has many commits.
-    let text = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).replace("\r\n", "\n");
-    let unedited = folders(&versions, pristine, |path, ours| {
-        let present = fs::read(root.join(path)).ok().as_ref().map(text);
-        let mut old = versions.get(path).into_iter().flatten();
-        present == Some(text(ours)) || old.any(|old| old.as_ref().map(text) == present)
-    });
-    let unedited: Vec<&str> = unedited.iter().map(String::as_str).collect();
-    if unedited.is_empty() { versions } else { from_history(root, pristine, &unedited) }
-}
-
-/// Reads the present patch, and the commits that change the patch or one of `paths`.
-fn from_history(root: &Path, pristine: &Files, paths: &[&str]) -> Versions {
+///
+/// Once a whole folder has been committed up to date, going back to an older version is an edit. Reading commits is
+/// slow, so this looks only at those that change the patch or one of `folders`.
+pub fn versions(root: &Path, pristine: &Files, folders: &[&str]) -> Versions {
     let mut versions = Versions::new();
-    let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], paths].concat();
+    let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], folders].concat();
     let commits = git(root, &arguments).unwrap_or_default();
     for commit in String::from_utf8_lossy(&commits).lines() {
         let read = |path: &str| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
@@ -46,10 +35,15 @@ fn from_history(root: &Path, pristine: &Files, paths: &[&str]) -> Versions {
         if (patch.is_some() || !versions.is_empty())
             && let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed))
         {
-            // Once a whole folder has been up to date, going back to an older version is an edit.
-            let updated =
-                folders(&versions, &pristine, |path, ours| read(path).as_ref() == Some(ours));
-            versions.retain(|path, _| !updated.contains(&folder(path)));
+            let is_behind = |(path, ours): (&String, &Vec<u8>)| {
+                read(path)
+                    .map_or(versions.contains_key(path), |theirs| with_lf(&theirs) != with_lf(ours))
+            };
+            let mut held: BTreeSet<String> = versions.keys().map(|path| folder(path)).collect();
+            held.retain(|held| {
+                pristine.iter().filter(|(path, _)| path.starts_with(held)).any(is_behind)
+            });
+            versions.retain(|path, _| held.contains(&folder(path)));
             undo(&patch.unwrap_or_default(), pristine, &mut versions);
         }
     }
@@ -57,17 +51,8 @@ fn from_history(root: &Path, pristine: &Files, paths: &[&str]) -> Versions {
     versions
 }
 
-/// Returns the held folders in which every file of `pristine` passes `test`.
-fn folders(
-    versions: &Versions,
-    pristine: &Files,
-    test: impl Fn(&str, &Vec<u8>) -> bool,
-) -> BTreeSet<String> {
-    let mut folders: BTreeSet<String> = versions.keys().map(|path| folder(path)).collect();
-    folders.retain(|held| {
-        pristine.iter().all(|(path, ours)| !path.starts_with(held) || test(path, ours))
-    });
-    folders
+fn with_lf(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace("\r\n", "\n")
 }
 
 /// Returns the source folder that `path` is in, such as `raft/src/`.
@@ -89,7 +74,7 @@ fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
 
 /// Returns a patch with LF line ends, or `None` if `git diff` or `diff -r` has written in it. That is the user's work.
 pub fn text_of(patch: &[u8]) -> Option<String> {
-    let text = String::from_utf8_lossy(patch).replace("\r\n", "\n");
+    let text = with_lf(patch);
     (!text.lines().any(|line| line.starts_with("diff "))).then_some(text)
 }
 

@@ -4,6 +4,7 @@
 //! update brings the folder up to date.
 
 use anyhow::Result;
+use labworkspace::files::{Files, held};
 use labworkspace::labs::NOT_GRADED;
 
 use super::sources::module;
@@ -28,14 +29,32 @@ impl Handout {
         })
     }
 
-    /// Takes the outdated files in `folder`, which has no edits, as their own base. The update then replaces them.
-    pub(super) fn release(&mut self, folder: &str) -> Result<()> {
-        let present = self.folder.below(folder)?;
-        let mut outdated = present.clone();
-        outdated.retain(|path, theirs| {
+    fn outdated_files(&self, folder: &str) -> Result<Files> {
+        let mut files = self.folder.below(folder)?;
+        files.retain(|path, theirs| {
             self.is_outdated(path, theirs) && !self.is_pristine(path).unwrap_or(true)
         });
+        Ok(files)
+    }
+
+    /// Returns the edited source folders, including those that the user has rolled back after a hold had ended.
+    pub(super) fn folders_to_hold(&mut self, tree: &Files) -> Result<Vec<String>> {
+        let (edited, all) = (self.edited_folders(tree)?, self.source_folders(tree)?);
+        let mut outdated: Vec<&str> =
+            all.iter().filter(|it| !edited.contains(it)).map(String::as_str).collect();
+        outdated.retain(|folder| self.outdated_files(folder).is_ok_and(|files| !files.is_empty()));
+        if outdated.is_empty() {
+            return Ok(edited);
+        }
+        self.held = held::versions(&self.folder.0, &self.base, &outdated);
+        self.edited_folders(tree)
+    }
+
+    /// Takes the outdated files in `folder`, which has no edits, as their own base. The update then replaces them.
+    pub(super) fn release(&mut self, folder: &str) -> Result<()> {
+        let outdated = self.outdated_files(folder)?;
         if !outdated.is_empty() {
+            let present = self.folder.below(folder)?;
             // The user has not deleted a file that they never got.
             self.base.retain(|path, _| {
                 let was_held_back = self.held.get(path).is_some_and(|old| old.contains(&None));

@@ -328,6 +328,7 @@ fn going_back_to_an_earlier_version_is_an_edit() {
         trial.write(edited, "a\n");
         trial.commit();
         trial.write(ROOT, "1\n");
+        trial.delete(edited);
         assert_eq!(trial.update(tree("2\n")), "  up to date\n");
         assert_eq!(trial.read(ROOT), "1\n");
     }

@@ -54,7 +54,7 @@ pub(crate) fn forget_outdated(
     if changes.is_empty() {
         return;
     }
-    let versions = held::versions(root, pristine);
+    let versions = held::versions(root, pristine, &[]);
     changes.retain(|path, _| {
         !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
             (Some(old), Some(new)) => is_unchanged(path, old, new),
