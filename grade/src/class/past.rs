@@ -94,9 +94,15 @@ impl Past {
             }
         };
 
-        // A new answer responds to the latest run. An old or cleared one is compared with the roster that it was last valid for.
-        let known = self.questioned.take().filter(|_| !is_answer_new || self.answers.is_empty());
-        let known = known.unwrap_or_else(|| self.reading.clone());
+        // A new answer responds to the latest run. An old one is compared with the roster that it was last valid for.
+        // Clearing one decides nothing, so the rivals from both still count.
+        let known = match self.questioned.take() {
+            Some(known) if !is_answer_new => known,
+            Some(Reading { fits, candidates }) if self.answers.is_empty() => {
+                Reading { fits, candidates: [candidates, self.reading.candidates.clone()].concat() }
+            }
+            _ => self.reading.clone(),
+        };
         let suggested = found.owner.map_or(&[][..], |owner| &owner.members);
         let now = Now {
             answer,

@@ -153,6 +153,10 @@ fn a_change_to_the_roster_moves_no_file_silently() {
             "Wu",
             "101,Al Wu|102,Bo Wu = ?; >102; 101,Al Wu|102,Bo Wu = Wu:Bo Wu; 101,Al Wu = ?; <102; 101,Al Wu = ?",
         ),
+        (
+            "Wu",
+            "+102; 101,Al Wu|102,Bo Wu = Wu:Bo Wu; 101,Al Wu|103,Cy Wu = ?; <102; 103,Cy Wu = ?",
+        ),
         ("T", "+nobody; 101,Al,T|102,Bo,T = ; 101,Al,T = ; <nobody; 101,Al,T = T:Al"),
     ] {
         follow(file, steps);
