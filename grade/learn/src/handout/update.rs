@@ -89,7 +89,9 @@ impl Handout {
             "{name} is not empty and is not a handout (no {PRISTINE}); choose another folder"
         );
         let base = base.unwrap_or_default();
-        Ok(Handout { held: held::versions(path, &base, &[]), folder, base, unfinished })
+        let mut handout = Handout { folder, base, unfinished, held: held::Versions::new() };
+        handout.find_held()?;
+        Ok(handout)
     }
 
     pub fn is_new(&self) -> bool {
@@ -163,7 +165,7 @@ impl Handout {
         deleted: Deleted,
         changes: &mut Changes,
     ) -> Result<()> {
-        let mut held = self.folders_to_hold(tree)?;
+        let mut held = self.edited_folders(tree)?;
         let mut unedited = self.source_folders(tree)?;
         unedited.retain(|folder| !held.contains(folder));
         unedited.iter().try_for_each(|folder| self.release(folder))?;

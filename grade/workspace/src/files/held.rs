@@ -24,8 +24,14 @@ pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
 ///
 /// Once a whole folder has been committed up to date, going back to an older version is an edit. Reading commits is
-/// slow, so this looks only at those that change the patch or one of `folders`.
-pub fn versions(root: &Path, pristine: &Files, folders: &[&str]) -> Versions {
+/// slow, so this looks only at those that change the patch or one of `folders`. `is_unedited` is given a path, the
+/// user's version and ours.
+pub fn versions(
+    root: &Path,
+    pristine: &Files,
+    folders: &[&str],
+    is_unedited: impl Fn(&str, &[u8], &[u8]) -> bool,
+) -> Versions {
     let mut versions = Versions::new();
     let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], folders].concat();
     let commits = git(root, &arguments).unwrap_or_default();
@@ -37,7 +43,7 @@ pub fn versions(root: &Path, pristine: &Files, folders: &[&str]) -> Versions {
         {
             let is_behind = |(path, ours): (&String, &Vec<u8>)| {
                 read(path)
-                    .map_or(versions.contains_key(path), |theirs| with_lf(&theirs) != with_lf(ours))
+                    .map_or(versions.contains_key(path), |theirs| !is_unedited(path, &theirs, ours))
             };
             let mut held: BTreeSet<String> = versions.keys().map(|path| folder(path)).collect();
             held.retain(|held| {
@@ -51,12 +57,8 @@ pub fn versions(root: &Path, pristine: &Files, folders: &[&str]) -> Versions {
     versions
 }
 
-fn with_lf(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).replace("\r\n", "\n")
-}
-
 /// Returns the source folder that `path` is in, such as `raft/src/`.
-fn folder(path: &str) -> String {
+pub fn folder(path: &str) -> String {
     path.split_inclusive('/').take(2).collect()
 }
 
@@ -74,7 +76,7 @@ fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
 
 /// Returns a patch with LF line ends, or `None` if `git diff` or `diff -r` has written in it. That is the user's work.
 pub fn text_of(patch: &[u8]) -> Option<String> {
-    let text = with_lf(patch);
+    let text = String::from_utf8_lossy(patch).replace("\r\n", "\n");
     (!text.lines().any(|line| line.starts_with("diff "))).then_some(text)
 }
 

@@ -37,17 +37,27 @@ impl Handout {
         Ok(files)
     }
 
-    /// Returns the edited source folders, including those that the user has rolled back after a hold had ended.
-    pub(super) fn folders_to_hold(&mut self, tree: &Files) -> Result<Vec<String>> {
-        let (edited, all) = (self.edited_folders(tree)?, self.source_folders(tree)?);
+    /// Finds the outdated versions of files. Before a hold ends, this makes sure that the folder is not a rollback.
+    pub(super) fn find_held(&mut self) -> Result<()> {
+        self.held = self.versions(&[]);
+        if self.held.is_empty() {
+            return Ok(());
+        }
+        let (edited, all) =
+            (self.edited_folders(self.latest())?, self.source_folders(self.latest())?);
         let mut outdated: Vec<&str> =
             all.iter().filter(|it| !edited.contains(it)).map(String::as_str).collect();
         outdated.retain(|folder| self.outdated_files(folder).is_ok_and(|files| !files.is_empty()));
-        if outdated.is_empty() {
-            return Ok(edited);
+        if !outdated.is_empty() {
+            self.held = self.versions(&outdated);
         }
-        self.held = held::versions(&self.folder.0, &self.base, &outdated);
-        self.edited_folders(tree)
+        Ok(())
+    }
+
+    fn versions(&self, folders: &[&str]) -> held::Versions {
+        let is_unedited =
+            |path: &str, theirs: &[u8], ours: &[u8]| self.is_unedited(path, theirs, ours);
+        held::versions(&self.folder.0, &self.base, folders, is_unedited)
     }
 
     /// Takes the outdated files in `folder`, which has no edits, as their own base. The update then replaces them.

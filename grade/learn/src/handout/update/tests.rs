@@ -329,6 +329,7 @@ fn going_back_to_an_earlier_version_is_an_edit() {
         trial.commit();
         trial.write(ROOT, "1\n");
         trial.delete(edited);
+        assert!(!Handout::open(&trial.0.0).unwrap().crates_with_work().unwrap().is_empty());
         assert_eq!(trial.update(tree("2\n")), "  up to date\n");
         assert_eq!(trial.read(ROOT), "1\n");
     }

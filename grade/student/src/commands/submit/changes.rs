@@ -1,6 +1,6 @@
 //! Finds the student's changes outside the folders that are submitted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use labworkspace::files::workspace::is_source_of;
@@ -54,13 +54,24 @@ pub(crate) fn forget_outdated(
     if changes.is_empty() {
         return;
     }
-    let versions = held::versions(root, pristine, &[]);
-    changes.retain(|path, _| {
-        !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
-            (Some(old), Some(new)) => is_unchanged(path, old, new),
-            (old, new) => old.is_none() && new.is_none(),
-        })
-    });
+    let edits = |folders: &[&str]| {
+        let versions =
+            held::versions(root, pristine, folders, |path, new, old| is_unchanged(path, old, new));
+        let mut edits = changes.clone();
+        edits.retain(|path, _| {
+            !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
+                (Some(old), Some(new)) => is_unchanged(path, old, new),
+                (old, new) => old.is_none() && new.is_none(),
+            })
+        });
+        edits
+    };
+    let found = edits(&[]);
+    // A folder that has only outdated files may be a rollback.
+    let mut outdated: BTreeSet<String> = changes.keys().map(|path| held::folder(path)).collect();
+    outdated.retain(|folder| !found.keys().any(|path| path.starts_with(folder)));
+    let outdated: Vec<&str> = outdated.iter().map(String::as_str).collect();
+    *changes = if outdated.is_empty() { found } else { edits(&outdated) };
 }
 
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
