@@ -90,7 +90,7 @@ impl Handout {
         );
         let base = base.unwrap_or_default();
         let mut handout = Handout { folder, base, unfinished, held: held::Versions::new() };
-        handout.find_held()?;
+        handout.find_held(&handout.latest().clone())?;
         Ok(handout)
     }
 
@@ -165,6 +165,9 @@ impl Handout {
         deleted: Deleted,
         changes: &mut Changes,
     ) -> Result<()> {
+        if *tree != self.base {
+            self.find_held(tree)?;
+        }
         let mut held = self.edited_folders(tree)?;
         let mut unedited = self.source_folders(tree)?;
         unedited.retain(|folder| !held.contains(folder));

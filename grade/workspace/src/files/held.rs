@@ -35,11 +35,14 @@ pub fn versions(
     let mut versions = Versions::new();
     let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], folders].concat();
     let commits = git(root, &arguments).unwrap_or_default();
+    let mut unpacked = BTreeMap::new();
     for commit in String::from_utf8_lossy(&commits).lines() {
         let read = |path: &str| git(root, &["cat-file", "blob", &format!("{commit}:./{path}")]);
         let patch = read(PATCH);
         if (patch.is_some() || !versions.is_empty())
-            && let Some(Ok(pristine)) = read(PRISTINE).map(|packed| tarball::unpack(&packed))
+            && let Some(id) = git(root, &["rev-parse", &format!("{commit}:./{PRISTINE}")])
+            && let Some(pristine) =
+                unpacked.entry(id).or_insert_with(|| tarball::unpack(&read(PRISTINE)?).ok())
         {
             let is_behind = |(path, ours): (&String, &Vec<u8>)| {
                 read(path)
@@ -53,7 +56,7 @@ pub fn versions(
             undo(&patch.unwrap_or_default(), pristine, &mut versions);
         }
     }
-    undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine.clone(), &mut versions);
+    undo(&fs::read(root.join(PATCH)).unwrap_or_default(), pristine, &mut versions);
     versions
 }
 
@@ -62,11 +65,13 @@ pub fn folder(path: &str) -> String {
     path.split_inclusive('/').take(2).collect()
 }
 
-/// Undoes a patch's changes in `files`, newest first, and adds each result to `versions`.
-fn undo(patch: &[u8], mut files: Files, versions: &mut Versions) {
-    let text = text_of(patch).unwrap_or_default();
+/// Undoes a patch's changes to `pristine`, newest first, and adds each result to `versions`.
+fn undo(patch: &[u8], pristine: &Files, versions: &mut Versions) {
+    let (text, mut files) = (text_of(patch).unwrap_or_default(), Files::new());
     for (path, changes) in sections(&text).into_iter().rev().filter_map(parse) {
-        let new = String::from_utf8_lossy(files.get(&path).map_or(&[], Vec::as_slice));
+        let new = String::from_utf8_lossy(
+            files.get(&path).or(pristine.get(&path)).map_or(&[], Vec::as_slice),
+        );
         let Ok(old) = diffy::apply(&new, &changes.reverse()) else { continue };
         let version = (changes.original() != Some(NO_FILE)).then(|| old.clone().into_bytes());
         versions.entry(path.clone()).or_default().insert(version);

@@ -38,13 +38,12 @@ impl Handout {
     }
 
     /// Finds the outdated versions of files. Before a hold ends, this makes sure that the folder is not a rollback.
-    pub(super) fn find_held(&mut self) -> Result<()> {
+    pub(super) fn find_held(&mut self, tree: &Files) -> Result<()> {
         self.held = self.versions(&[]);
         if self.held.is_empty() {
             return Ok(());
         }
-        let (edited, all) =
-            (self.edited_folders(self.latest())?, self.source_folders(self.latest())?);
+        let (edited, all) = (self.edited_folders(tree)?, self.source_folders(tree)?);
         let mut outdated: Vec<&str> =
             all.iter().filter(|it| !edited.contains(it)).map(String::as_str).collect();
         outdated.retain(|folder| self.outdated_files(folder).is_ok_and(|files| !files.is_empty()));

@@ -330,7 +330,9 @@ fn going_back_to_an_earlier_version_is_an_edit() {
         trial.write(ROOT, "1\n");
         trial.delete(edited);
         assert!(!Handout::open(&trial.0.0).unwrap().crates_with_work().unwrap().is_empty());
-        assert_eq!(trial.update(tree("2\n")), "  up to date\n");
+        // A file that is copied from the next release is no edit.
+        trial.write(edited, "b\n");
+        assert!(trial.update([(ROOT, "2\n"), (edited, "b\n")]).contains("held "));
         assert_eq!(trial.read(ROOT), "1\n");
     }
 }

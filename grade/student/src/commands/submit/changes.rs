@@ -67,9 +67,9 @@ pub(crate) fn forget_outdated(
         edits
     };
     let found = edits(&[]);
-    // A folder that has only outdated files may be a rollback.
-    let mut outdated: BTreeSet<String> = changes.keys().map(|path| held::folder(path)).collect();
-    outdated.retain(|folder| !found.keys().any(|path| path.starts_with(folder)));
+    // A file that looks outdated may be a rollback.
+    let outdated = changes.keys().filter(|path| !found.contains_key(*path));
+    let outdated: BTreeSet<String> = outdated.map(|path| held::folder(path)).collect();
     let outdated: Vec<&str> = outdated.iter().map(String::as_str).collect();
     *changes = if outdated.is_empty() { found } else { edits(&outdated) };
 }
