@@ -7,7 +7,7 @@ use labrpc::Network;
 use labrt::node::Node;
 use labrt::{channel, sim, time};
 use raftapi::harness::system::NewRaft;
-use raftapi::{EntryId, Persister, RaftView, Term};
+use raftapi::{EntryId, Persister, RaftView, RoleView, ServerId, Term};
 
 pub(super) struct Log {
     /// `None` if the view leaves out the entries or the snapshot.
@@ -24,6 +24,13 @@ impl Log {
         let term = view.and_then(|view| view.entries.last().copied()).or(last.map(|id| id.term));
         Log { last, term: term.unwrap_or(saved_term) }
     }
+}
+
+/// A server in a pre-vote may call itself a candidate too, so this also checks its vote.
+pub(super) fn is_candidate(view: Option<&RaftView>, me: usize) -> bool {
+    view.is_some_and(|view| {
+        view.role == RoleView::Candidate && view.voted_for == Some(ServerId(me))
+    })
 }
 
 /// Returns `true` if this Raft's `view` shows entries once it has some. That tells an empty log from a hidden one.
@@ -75,6 +82,16 @@ mod tests {
         assert_eq!([log(&[Term(5)], none, true), log(&[], none, true)], [(None, 5), (None, 7)]);
         let hidden = Log::of(None, false, Term(7));
         assert_eq!((hidden.last, hidden.term), (None, Term(7)));
+    }
+
+    #[test]
+    fn only_a_candidate_with_its_own_vote_has_left_the_saved_term() {
+        let is = |role, voted_for| {
+            is_candidate(Some(&RaftView { role, voted_for, ..RaftView::default() }), 0)
+        };
+        let votes = [Some(ServerId(0)), Some(ServerId(1)), None];
+        assert_eq!(votes.map(|vote| is(RoleView::Candidate, vote)), [true, false, false]);
+        assert!(!is(RoleView::default(), votes[0]));
     }
 
     /// Accepts commands if `LEADS`, and lists them in its view if `SHOWS`.
