@@ -9,7 +9,7 @@ use std::{env, fs};
 use regex::Regex;
 use walkdir::WalkDir;
 
-const TABLE: &str = "harness/core/record/src/advice/symptoms.tsv";
+const TABLE: &str = "harness/labrecord/src/advice/symptoms.tsv";
 
 fn path(file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(file)
@@ -64,7 +64,7 @@ fn general_advice_is_that_of_the_book() {
 
 /// Returns the testers' source code, without comments, unit tests and the list of former titles.
 fn testers() -> String {
-    let folders = "harness/core harness/raft harness/real/cluster/src/state.rs tests/lab mr/lab kvsrv/lab \
+    let folders = "harness tests/lab mr/lab kvsrv/lab \
         kvsrv/check rsm/lab shardkv/check shardkv/lab raftext/check raftext/lab";
     let files =
         folders.split(' ').flat_map(|folder| WalkDir::new(path(folder))).map(Result::unwrap);

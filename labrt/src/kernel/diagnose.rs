@@ -34,7 +34,7 @@ struct Edge {
 
 /// Returns `false` for a line of the harness or of a lab's tester, which a message must not blame.
 fn is_under_test(at: &Location<'_>) -> bool {
-    !["harness/core/", "harness/raft/", "shardkv/check/", "raftext/check/"]
+    !["harness/lab", "shardkv/check/", "raftext/check/"]
         .iter()
         .any(|folder| place::is_in(at, folder))
 }

@@ -206,7 +206,7 @@ fn the_advice_of_every_lab_cites_pages_of_its_folder() {
     let clone = Folder::clone_workspace("student/second");
     clone.ok("../raftlab/target/learn/debug/learn ../all-labs --labs 1,2,3,4,4CD,5,6");
     let labs = Folder::scratch("student/all-labs");
-    let advice = labs.read("harness/core/record/src/advice/symptoms.tsv");
+    let advice = labs.read("harness/labrecord/src/advice/symptoms.tsv");
     for section in advice.lines().skip(1).filter_map(|line| line.split('\t').nth(2)) {
         check_files(&labs, &format!("book/en/src/debugging/symptoms.md#{section}"));
     }

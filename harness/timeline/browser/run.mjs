@@ -10,7 +10,7 @@ import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
 const [folder, pictures] = process.argv.slice(2);
-const root = new URL("../../../../", import.meta.url);
+const root = new URL("../../../", import.meta.url);
 const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";
 if (!existsSync(executablePath)) fail(`no browser at ${executablePath}: apt-get install chromium, or set CHROMIUM`);
 if (!folder || !existsSync(folder)) fail("give the folder with the pages");

@@ -2,7 +2,7 @@
 # Creates the pages that the browser tests open, in the given folder: for recorded failures, for runs that
 # pass, for a test that fails on purpose, for two runs side by side, for the variants of `variants.mjs`, and for a grading.
 set -euo pipefail
-root=$(cd "$(dirname "$0")/../../../.." && pwd)
+root=$(cd "$(dirname "$0")/../../.." && pwd)
 mkdir -p "$1"
 pages=$(cd "$1" && pwd)
 mark=$pages/.browser-pages
@@ -16,8 +16,8 @@ cd "$root"
 cargo build --quiet --workspace --bin timeline
 timeline() { "${CARGO_TARGET_DIR:-target}/debug/timeline" "$@"; }
 
-runs=harness/raft/timeline/browser/runs
-node harness/raft/timeline/browser/variants.mjs "$pages"
+runs=harness/timeline/browser/runs
+node harness/timeline/browser/variants.mjs "$pages"
 for run in "$runs"/*.json "$pages"/*.json; do timeline "$run" --html "$pages/$(basename "$run" .json).html"; done
 rm "$pages"/*.json
 

@@ -42,7 +42,7 @@ fn the_table_lists_every_rule_with_its_contexts() {
     let rows: Vec<String> = RULES.iter().map(row).collect();
     let table = format!("| --- |\n{}\n\n", rows.join("\n"));
 
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../raft/book/en/scenarios.md");
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../raft/book/en/scenarios.md");
     assert!(std::fs::read_to_string(page).unwrap().contains(&table), "it should have:\n{table}");
 }
 

@@ -324,7 +324,7 @@ mod tests {
         }
         let tester = (Verdict::Tester, "the tester panicked".to_owned());
         assert_eq!(report("main", std), tester);
-        for place in ["harness/raft/tester/src/service.rs", "raft/lab/main.rs", "exam/story.rs"] {
+        for place in ["harness/labtester/src/service.rs", "raft/lab/main.rs", "exam/story.rs"] {
             assert_eq!(report("S1", place), tester);
             assert_eq!(report("C0", place), tester);
         }

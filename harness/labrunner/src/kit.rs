@@ -75,7 +75,7 @@ impl Kit for RaftKit {
                     )
                     .observed(format!("{}{refusal}", place(&group)))
                     .hint(
-                        "the condition above (see harness/raft/spec/README.md), and that view() \
+                        "the condition above (see harness/labspec/README.md), and that view() \
                          is accurate",
                     )
                     .always();
