@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+#[cfg(feature = "formats")]
+use grade::commands::package;
 use grade::commands::{Student, diff, doctor, handout, learn, luck, merge, run, similar, term};
 #[cfg(unix)]
 use grade::sandbox;
@@ -25,6 +27,8 @@ enum Command {
     #[command(flatten)]
     Student(Student),
     Handout(handout::Options),
+    #[cfg(feature = "formats")]
+    Package(package::Options),
     Run(Box<run::Options>),
     Term(term::Options),
     Diff(diff::Options),
@@ -44,6 +48,8 @@ fn main() -> ExitCode {
         Command::Student(Student::Merge(options)) => merge::run(&options),
         Command::Student(command) => command.run(&root),
         Command::Handout(options) => handout::run(&options, &root),
+        #[cfg(feature = "formats")]
+        Command::Package(options) => package::run(options, &root),
         Command::Run(options) => run::run(&options, &root),
         Command::Term(options) => term::run(&options, &root),
         Command::Diff(options) => diff::run(&options),

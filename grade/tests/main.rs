@@ -12,6 +12,7 @@ mod common;
 mod editor;
 mod layers;
 mod outputs;
+mod packages;
 mod real;
 mod run;
 mod stored;

@@ -5,6 +5,8 @@ pub mod doctor;
 pub mod handout;
 pub mod luck;
 pub mod merge;
+#[cfg(feature = "formats")]
+pub mod package;
 pub mod run;
 pub mod similar;
 pub mod term;

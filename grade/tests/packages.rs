@@ -2,7 +2,6 @@
 //! variables, and its rule for exit codes. Needs bash, git, python3 and unzip.
 
 #![cfg(target_os = "linux")]
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,16 +36,14 @@ struct Course(PathBuf);
 impl Course {
     fn new(name: &str) -> Course {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let course = Course(Path::new(env!("CARGO_TARGET_TMPDIR")).join(name));
+        let course = Course(Path::new(env!("CARGO_TARGET_TMPDIR")).join("packages").join(name));
         let _ = fs::remove_dir_all(&course.0);
-        let mut files = workspace::read(&here.join("../../grade/tests/toy")).unwrap();
-        for (path, contents) in workspace::read(here).unwrap() {
-            files.insert(format!("staff/gradescope/{path}"), contents);
+        let mut files = workspace::read(&here.join("tests/toy")).unwrap();
+        for (path, contents) in workspace::read(&here.join("platforms")).unwrap() {
+            files.insert(format!("grade/platforms/{path}"), contents);
         }
         // The toy's `grade` passes its arguments on to the real one.
-        let real = Path::new(env!("CARGO_BIN_EXE_gradescope")).with_file_name("examples/grade");
-        assert!(real.exists(), "run all tests of this package: cargo test -p gradescope");
-        let real = real.to_str().unwrap();
+        let real = env!("CARGO_BIN_EXE_grade");
         let main = format!(
             "use std::os::unix::process::CommandExt as _;
             fn main() {{ panic!(\"{{}}\", std::process::Command::new({real:?}).args(std::env::args().skip(1)).exec()) }}
@@ -62,8 +59,8 @@ impl Course {
         for (path, more) in [
             ("grade/Cargo.toml", manifest),
             ("grade/src/main.rs", &main),
-            ("raft/lab.toml", include_str!("../../../grade/workspace/src/labs/3.toml")),
-            ("kvraft/lab.toml", include_str!("../../../grade/workspace/src/labs/4.toml")),
+            ("raft/lab.toml", include_str!("../workspace/src/labs/3.toml")),
+            ("kvraft/lab.toml", include_str!("../workspace/src/labs/4.toml")),
             ("grade.toml", POLICY),
             ("staff/handout/raft/src/lib.rs", "pub const WORKS: bool = false;\n"),
             ("staff/handout/kvraft/src/lib.rs", "pub const WORKS: bool = false;\n"),
@@ -113,7 +110,7 @@ impl Course {
         let toolchain = "export AUTOGRADER_RUST=$(rustc --version | cut -d' ' -f2)";
         let mut shell = Command::new("bash");
         shell.args(["-ec", &format!("{toolchain}\n{script}")]).current_dir(&self.0);
-        shell.env("PACK", env!("CARGO_BIN_EXE_gradescope")).env("CARGO_NET_OFFLINE", "true");
+        shell.env("GRADE", env!("CARGO_BIN_EXE_grade")).env("CARGO_NET_OFFLINE", "true");
         shell.env("AUTOGRADER_ROOT", self.0.join("autograder")).env_remove("CARGO_TARGET_DIR");
         let output = shell.output().unwrap();
         let printed =
@@ -124,7 +121,7 @@ impl Course {
 
     #[track_caller]
     fn pack(&self, options: &str, code: i32) -> String {
-        self.expect(&format!(r#""$PACK" --root=toy --secret={SECRET} {options}"#), code)
+        self.expect(&format!(r#""$GRADE" package --root=toy --secret={SECRET} {options}"#), code)
     }
 
     fn json(&self, path: &str) -> Value {
@@ -152,10 +149,10 @@ fn contains(files: &Files, text: &str) -> bool {
 #[ignore = "make e2e"]
 fn gradescope() {
     let course = Course::new("gradescope");
-    assert!(course.pack("--tests=3Z", 1).contains("matches `3Z`"));
-    assert!(course.pack("--time-limit=1h", 1).contains("at most 40m"));
+    assert!(course.pack("--tests=3Z", 2).contains("matches `3Z`"));
+    assert!(course.pack("--time-limit=1h", 2).contains("at most 40m"));
     course.set_policy(ASSIGNMENTS);
-    assert!(course.pack("--assignment=third", 1).contains("first"));
+    assert!(course.pack("--assignment=third", 2).contains("first"));
     let printed = course.pack("--assignment=first", 0);
     assert!(printed.contains("3 tests, 12 points: 3A 5, 3B 7"), "{printed}");
     let metadata = json!({ "created_at": "2026-11-25T12:00:00.000000-08:00", "assignment": {} });
@@ -247,7 +244,7 @@ fn prairielearn() {
 #[ignore = "make e2e"]
 fn classroom50() {
     let course = Course::new("classroom50");
-    assert!(course.pack("--for=classroom50 --out=toy", 1).contains("is not empty"));
+    assert!(course.pack("--for=classroom50 --out=toy", 2).contains("is not empty"));
     course.set_policy(&format!("supplied = ['raft']\n# {HIDDEN}\n{LATE}"));
     course.pack("--for=classroom50 --tests=3A,3B --out=bundle", 0);
     let bundled = fs::read(course.0.join("bundle/workspace.tar.gz")).unwrap();
@@ -290,7 +287,7 @@ fn classroom50() {
     assert!(page.contains("LAB_SEED="), "{page}");
 
     assert!(grade(course.submission(BREAKS_THE_TESTER), 1).contains("tell the staff"));
-    let by_hand = r#""${PACK%/*}/examples/grade" run . --out ../out --classroom50 result.json"#;
+    let by_hand = r#""$GRADE" run . --out ../out --classroom50 result.json"#;
     assert!(run(Files::new(), by_hand, 2).contains("the student's own tests"));
 
     course.pack("--for=classroom50 --tests=3A,3B --time-limit=195s --out=bundle", 0);
@@ -314,13 +311,13 @@ fn a_package_replaces_only_an_unedited_one_and_keeps_nothing_of_it() {
     for edited in ["pl/question/question.html", &format!("{stale}/a.rs")] {
         course.expect(&format!("cp {edited} saved; echo edited >> {edited}"), 0);
         let before = workspace::read(&course.0.join("pl")).unwrap();
-        assert!(pack(1).contains(edited));
+        assert!(pack(2).contains(edited));
         assert!(before == workspace::read(&course.0.join("pl")).unwrap(), "{edited}");
         course.expect(&format!("mv saved {edited}"), 0);
     }
     pack(0);
     course.expect(&format!("test -f pl/notes.txt; test ! -e {stale}"), 0);
 
-    assert!(course.pack("--out=pl/notes.txt", 1).contains("already exists"));
+    assert!(course.pack("--out=pl/notes.txt", 2).contains("already exists"));
     course.expect("grep -q notes pl/notes.txt", 0);
 }

@@ -6,26 +6,27 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
-use grade::commands::handout::Reader;
-use grade::commands::run;
-use grade::files::workspace::Files;
-use grade::labs::Labs;
-use grade::labs::test_names::{self, REAL};
-use grade::policy::{Choice, Policy, Terms};
-use grade::print::print;
-use grade::testing::cargo::Build;
 use serde_json::{Value, json};
 
-pub(crate) struct Selection {
+use crate::commands::handout::Reader;
+use crate::commands::run;
+use crate::files::workspace::Files;
+use crate::labs::Labs;
+use crate::labs::test_names::{self, REAL};
+use crate::policy::{Choice, Policy, Terms};
+use crate::print::print;
+use crate::testing::cargo::Build;
+
+pub(super) struct Selection {
     policy: Policy,
     choice: Choice,
     /// The parts that are graded, with their points.
-    pub(crate) parts: Vec<(String, f64)>,
+    pub(super) parts: Vec<(String, f64)>,
 }
 
 impl Selection {
     /// Checks the policy and the filters against the tests that `reader` gets, and prints what is graded.
-    pub(crate) fn new(
+    pub(super) fn new(
         root: &Path,
         labs: &Labs,
         filters: &[String],
@@ -67,7 +68,7 @@ impl Selection {
     }
 
     /// Adds `grade.toml` to a workspace, and checks that a grader reads it there as it is meant.
-    pub(crate) fn add_to(&self, workspace: &mut Files) -> Result<()> {
+    pub(super) fn add_to(&self, workspace: &mut Files) -> Result<()> {
         let labs = Labs::of(workspace)?;
         let is_there = |name: &String| labs.all().iter().any(|lab| lab.crates.contains(name));
         let mut choice = self.choice.clone();

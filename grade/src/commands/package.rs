@@ -1,51 +1,47 @@
-//! Builds an autograder package for Gradescope, PrairieLearn or Classroom 50.
+//! `grade package`: builds an autograder package for Gradescope, PrairieLearn or Classroom 50.
 //!
 //! A package contains the grader, the tests and the course's grading policy, in the layout that
 //! the platform expects. It includes solution code only if the policy's `reference` or `supplied`
 //! setting requires it. See `grade/PLATFORMS.md` for how to set up each platform.
 //!
 //! ```text
-//! cargo run -p gradescope -- --tests 3A,3B        # writes target/gradescope.zip
-//! cargo run -p gradescope -- --for classroom50    # writes target/classroom50/
+//! grade package --tests 3A,3B        # writes target/gradescope.zip
+//! grade package --for classroom50    # writes target/classroom50/
 //! ```
 //!
 //! The modules, in reading order:
 //!
-//! - `package` assembles what all platforms need: the workspace, the scripts and the settings.
+//! - `contents` assembles what all platforms need: the workspace, the settings, and the scripts in `grade/platforms`.
 //! - `selection` chooses the tests to grade and generates the package's `grade.toml`.
 //! - `vendor` copies the dependencies' sources, so that the grader can be built offline.
 //! - `gradescope`, `prairielearn` and `classroom50` each lay out the package for one platform.
 //! - `output` replaces an earlier package without overwriting edited or unrelated files.
-//!
-//! The grading itself is done by the `grade` crate.
 
 mod classroom50;
+mod contents;
 mod gradescope;
 mod output;
-mod package;
 mod prairielearn;
 mod selection;
 mod vendor;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use clap::{Parser, ValueEnum};
-use grade::files::{hash, workspace};
-use grade::print::print;
+use clap::ValueEnum;
 
-use crate::package::Package;
+use self::contents::Package;
+use crate::files::{hash, workspace};
+use crate::print::print;
 
-#[derive(Debug, Parser)]
-#[command(about = "Build an autograder package for Gradescope, PrairieLearn or Classroom 50.")]
-struct Options {
+/// Build an autograder package for Gradescope, PrairieLearn or Classroom 50.
+#[derive(Debug, clap::Args)]
+pub struct Options {
     /// The platform to build the package for.
     #[arg(long = "for", value_enum, default_value_t = Platform::Gradescope)]
     platform: Platform,
-    /// Path to the workspace, or to any directory inside it.
-    #[arg(long, default_value = ".")]
-    root: PathBuf,
     /// Output path [default: target/gradescope.zip, or the directory target/PLATFORM; with
     /// --assignment, `-NAME` is appended to the platform name].
     #[arg(long)]
@@ -75,12 +71,11 @@ enum Platform {
     Classroom50,
 }
 
-fn main() -> Result<()> {
-    let Options { platform, root, out, secret, assignment, tests, time_limit, image } =
-        Options::parse();
+pub fn run(options: Options, root: &Path) -> Result<ExitCode> {
+    let Options { platform, out, secret, assignment, tests, time_limit, image } = options;
     // All submissions have the same seeds, so that handing in unchanged work again is not a second chance.
     let secret = secret.map_or_else(hash::secret, Ok)?;
-    let root = workspace::find(&root)?;
+    let root = workspace::find(root)?;
     let package = Package::new(root, secret, assignment.as_deref(), tests, time_limit)?;
     let suffix =
         package.assignment.as_ref().map(|one| format!("-{}", one.name)).unwrap_or_default();
@@ -99,5 +94,5 @@ fn main() -> Result<()> {
     print(&format!(
         "--secret {secret} rebuilds the package with the same seeds; keep it from students\n"
     ));
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }

@@ -5,16 +5,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use grade::files::ledger::Ledger;
-use grade::files::workspace::Files;
-use grade::print::print;
+
+use crate::files::ledger::Ledger;
+use crate::files::workspace::Files;
+use crate::print::print;
 
 /// An error names at most this number of files.
 const NAMED: usize = 10;
 
 /// Writes the files, and deletes the others of an earlier package. If any of either is in the way, nothing is changed,
 /// since a mixture of two packages would not work.
-pub(crate) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
+pub(super) fn write_folder(files: &Files, folder: &Path) -> Result<()> {
     let name = folder.display();
     let ledger = Ledger::new(folder);
     let earlier = ledger.written(Path::new(""));

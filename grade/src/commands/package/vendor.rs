@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
-use grade::files::workspace::{self, Files};
-use grade::testing::cargo;
 use serde_json::{Value, json};
+
+use crate::files::workspace::{self, Files};
+use crate::testing::cargo;
 
 /// The platform of the machines that grade.
 const PLATFORM: &str = "x86_64-unknown-linux-gnu";
 
 /// Returns the sources of every crate that the tree needs, or the `other` one. Crates for other platforms, some of them
 /// huge, are left empty, because cargo only needs them to exist.
-pub(crate) fn vendor(tree: &Path, other: Option<&Path>, folder: &Path) -> Result<Files> {
+pub(super) fn vendor(tree: &Path, other: Option<&Path>, folder: &Path) -> Result<Files> {
     let name = folder.to_str().context("the vendor directory's path is not valid UTF-8")?;
     let sync = other.map(|other| format!("--sync={}", other.join("Cargo.toml").display()));
     let mut arguments = vec!["vendor", "--locked", "--quiet", "--versioned-dirs", name];

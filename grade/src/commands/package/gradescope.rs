@@ -15,13 +15,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use grade::commands::handout::Reader;
-use grade::files::ledger;
-use grade::print::print;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use crate::package::{Package, TimeLimit};
+use super::contents::{Package, TimeLimit};
+use crate::commands::handout::Reader;
+use crate::files::ledger;
+use crate::print::print;
 
 const TIME_LIMIT: TimeLimit = TimeLimit {
     usual: Duration::from_mins(10),
@@ -29,7 +29,7 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
     margin: Duration::from_secs(30),
 };
 
-pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
+pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
     let selection = package.select(Reader::Grader)?;
     let mut files = package.source(package.workspace(Reader::Grader, &selection)?, None)?;

@@ -13,12 +13,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use grade::commands::handout::Reader;
-use grade::files::hash;
 use serde_json::json;
 
-use crate::output::write_folder;
-use crate::package::{Package, TimeLimit, below};
+use super::contents::{Package, TimeLimit, below};
+use super::output::write_folder;
+use crate::commands::handout::Reader;
+use crate::files::hash;
 
 const TIME_LIMIT: TimeLimit = TimeLimit {
     usual: Duration::from_mins(10),
@@ -26,7 +26,7 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
     margin: Duration::from_secs(30),
 };
 
-pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
+pub(super) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
     let selection = package.select(Reader::Grader)?;
     let parts: Vec<&str> = selection.parts.iter().map(|(part, _)| &**part).collect();
@@ -56,7 +56,7 @@ pub(crate) fn pack(package: &Package, image: &str, out: &Path) -> Result<()> {
             "timeout": seconds.limit,
         },
     });
-    let mut files = package.templates("prairielearn");
+    let mut files = package.templates("prairielearn")?;
     files.insert("question/info.json".to_owned(), format!("{info:#}\n").into());
     files.insert("question/tests/files".to_owned(), list.into());
     files.extend(below("question/tests", package.settings(&seconds)));

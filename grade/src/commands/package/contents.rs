@@ -5,19 +5,19 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use grade::commands::handout::{self, Reader};
-use grade::files::hash;
-use grade::files::workspace::{Files, PRISTINE};
-use grade::labs::Labs;
-use grade::policy::course::{Assignment, Course};
-use grade::print::print;
-use grade::testing::cargo;
 use humantime::format_duration;
 
-use crate::selection::Selection;
-use crate::vendor::vendor;
+use super::selection::Selection;
+use super::vendor::vendor;
+use crate::commands::handout::{self, Reader};
+use crate::files::hash;
+use crate::files::workspace::{Files, PRISTINE};
+use crate::labs::Labs;
+use crate::policy::course::{Assignment, Course};
+use crate::print::print;
+use crate::testing::cargo;
 
-pub(crate) struct Package {
+pub(super) struct Package {
     root: PathBuf,
     /// The files of the staff's workspace.
     staff: Files,
@@ -25,39 +25,39 @@ pub(crate) struct Package {
     course: Labs,
     /// The labs that are graded.
     labs: Labs,
-    pub(crate) assignment: Option<Assignment>,
-    pub(crate) secret: String,
+    pub(super) assignment: Option<Assignment>,
+    pub(super) secret: String,
     /// The filters for `grade run --tests`.
-    pub(crate) tests: Vec<String>,
+    pub(super) tests: Vec<String>,
     time_limit: Option<Duration>,
     /// A new folder for the workspaces and crates, so that nothing of an earlier package is in them.
     scratch: PathBuf,
 }
 
 /// The files of a workspace, which are also in a folder, so that cargo can read them.
-pub(crate) struct Tree {
-    pub(crate) files: Files,
+pub(super) struct Tree {
+    pub(super) files: Files,
     folder: PathBuf,
 }
 
 /// The time limit of a platform.
-pub(crate) struct TimeLimit {
-    pub(crate) usual: Duration,
-    pub(crate) longest: Duration,
+pub(super) struct TimeLimit {
+    pub(super) usual: Duration,
+    pub(super) longest: Duration,
     /// What the platform itself needs of it, and what a grading needs to stop.
-    pub(crate) margin: Duration,
+    pub(super) margin: Duration,
 }
 
 /// The time that a package has, in seconds.
-pub(crate) struct Seconds {
+pub(super) struct Seconds {
     /// Until the platform discards the results.
-    pub(crate) limit: u64,
+    pub(super) limit: u64,
     /// Until the grading stops.
-    pub(crate) grading: u64,
+    pub(super) grading: u64,
 }
 
 impl Package {
-    pub(crate) fn new(
+    pub(super) fn new(
         root: PathBuf,
         secret: String,
         assignment: Option<&str>,
@@ -88,7 +88,7 @@ impl Package {
     }
 
     /// Checks and prints the time limit.
-    pub(crate) fn seconds(&self, platform: &TimeLimit) -> Result<Seconds> {
+    pub(super) fn seconds(&self, platform: &TimeLimit) -> Result<Seconds> {
         let TimeLimit { usual, longest, margin } = *platform;
         let limit = self.time_limit.unwrap_or(usual);
         ensure!(
@@ -107,19 +107,19 @@ impl Package {
     }
 
     /// Checks and prints what is graded, if `reader` can read the package.
-    pub(crate) fn select(&self, reader: Reader) -> Result<Selection> {
+    pub(super) fn select(&self, reader: Reader) -> Result<Selection> {
         Selection::new(&self.root, &self.labs, &self.tests, reader)
     }
 
     /// Returns the workspace that grades the selection.
-    pub(crate) fn workspace(&self, reader: Reader, selection: &Selection) -> Result<Tree> {
+    pub(super) fn workspace(&self, reader: Reader, selection: &Selection) -> Result<Tree> {
         let mut tree = self.tree("workspace", reader)?;
         selection.add_to(&mut tree.files)?;
         Ok(tree)
     }
 
     /// Returns what students get.
-    pub(crate) fn handout(&self) -> Result<Tree> {
+    pub(super) fn handout(&self) -> Result<Tree> {
         self.tree("handout", Reader::Student)
     }
 
@@ -132,26 +132,29 @@ impl Package {
 
     /// Returns what `setup.sh` turns into a grader that needs no network: the scripts, the `workspace`, and every crate
     /// that it needs, or a workspace that will take its place `later`.
-    pub(crate) fn source(&self, workspace: Tree, later: Option<&Tree>) -> Result<Files> {
+    pub(super) fn source(&self, workspace: Tree, later: Option<&Tree>) -> Result<Files> {
         let others = later.map(|tree| tree.folder.as_path());
         let crates = vendor(&workspace.folder, others, &self.scratch.join("vendor"))?;
         let labs = handout::labs(&workspace.files)?;
         let first = labs.chosen().first().context("no lab is selected")?.parts[0].clone();
-        let mut source = self.templates("scripts");
+        let mut source = self.templates("scripts")?;
         source.insert("first-part".to_owned(), first.into());
         source.extend(below("workspace", workspace.files).chain(below("vendor", crates)));
         Ok(source)
     }
 
-    /// Returns the files in a folder of this crate.
-    pub(crate) fn templates(&self, folder: &str) -> Files {
-        let folder = format!("staff/gradescope/{folder}/");
+    /// Returns the files in a folder of `grade/platforms`.
+    pub(super) fn templates(&self, folder: &str) -> Result<Files> {
+        let folder = format!("grade/platforms/{folder}/");
         let name = |path: &str| path.strip_prefix(&folder).map(str::to_owned);
-        self.staff.iter().filter_map(|(path, text)| Some((name(path)?, text.clone()))).collect()
+        let files = self.staff.iter().filter_map(|(path, text)| Some((name(path)?, text.clone())));
+        let files: Files = files.collect();
+        ensure!(!files.is_empty(), "the workspace has no {folder}; use the `grade` of its release");
+        Ok(files)
     }
 
     /// Returns the files `secret` and `options`, which the function `grade` in `scripts/environment` reads.
-    pub(crate) fn settings(&self, seconds: &Seconds) -> Files {
+    pub(super) fn settings(&self, seconds: &Seconds) -> Files {
         // The filters are parts of the names of tests, so they need no quotes.
         let (tests, seconds) = (self.tests.join(","), seconds.grading);
         Files::from([
@@ -168,6 +171,6 @@ impl Drop for Package {
 }
 
 /// Moves files into a folder.
-pub(crate) fn below(folder: &str, files: Files) -> impl Iterator<Item = (String, Vec<u8>)> {
+pub(super) fn below(folder: &str, files: Files) -> impl Iterator<Item = (String, Vec<u8>)> {
     files.into_iter().map(move |(path, contents)| (format!("{folder}/{path}"), contents))
 }

@@ -11,12 +11,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use grade::commands::handout::Reader;
-use grade::files::archive;
 use serde_json::json;
 
-use crate::output::write_folder;
-use crate::package::{Package, TimeLimit};
+use super::contents::{Package, TimeLimit};
+use super::output::write_folder;
+use crate::commands::handout::Reader;
+use crate::files::archive;
 
 /// The limit is that of the whole job, which also installs the toolchain and publishes the results.
 const TIME_LIMIT: TimeLimit = TimeLimit {
@@ -28,7 +28,7 @@ const TIME_LIMIT: TimeLimit = TimeLimit {
 /// Classroom 50 fetches at most 10 MiB, of which the other files need a little.
 const LARGEST_WORKSPACE: usize = 10_000_000;
 
-pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
+pub(super) fn pack(package: &Package, out: &Path) -> Result<()> {
     let seconds = package.seconds(&TIME_LIMIT)?;
     let selection = package.select(Reader::Student)?;
     for (part, points) in &selection.parts {
@@ -44,7 +44,7 @@ pub(crate) fn pack(package: &Package, out: &Path) -> Result<()> {
     let options =
         json!({ "tests": package.tests, "seconds": seconds.grading, "secret": package.secret });
     let runtime = json!({ "rust": env!("CARGO_PKG_RUST_VERSION") });
-    let mut files = package.templates("classroom50");
+    let mut files = package.templates("classroom50")?;
     files.insert("options.json".to_owned(), format!("{options:#}\n").into());
     files.insert("runtime.json".to_owned(), format!("{runtime:#}\n").into());
     files.insert("workspace.tar.gz".to_owned(), workspace);
