@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use timeline::Run;
 
-use crate::scenario::Scenario;
+use crate::scenarios::scenario::Scenario;
 
 /// Runs a scenario on a seed. Returns the recorded run and the page with its timeline, or `None` if the run fails.
 pub(crate) fn play(scenario: &Scenario, seed: u64) -> Result<Option<(Run, String)>, String> {

@@ -20,8 +20,10 @@ fn figures_are_up_to_date() {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("scenarios");
     let _ = fs::remove_dir_all(&place);
     fs::create_dir_all(&place).unwrap();
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_scenarios")).arg("draw").current_dir(&place).output();
+    let output = Command::new(env!("CARGO_BIN_EXE_labbook"))
+        .args(["scenarios", "draw"])
+        .current_dir(&place)
+        .output();
     let output = output.unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 

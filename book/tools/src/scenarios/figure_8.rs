@@ -9,8 +9,8 @@ use raftapi::ServerId;
 use timeline::Run;
 use timeline::model::Role;
 
-use crate::figure::logs;
-use crate::scenario::{
+use crate::scenarios::figure::logs;
+use crate::scenarios::scenario::{
     Drawn, SETTLED, Scenario, all_who_took, lab, log, moment, must, servers, when,
 };
 

@@ -10,7 +10,7 @@ use timeline::replay::{Replay, Server};
 pub(crate) struct Scenario {
     /// The name of its files: the figures are `NAME-<figure>.svg`, the timeline is `NAME.html`.
     pub(crate) name: &'static str,
-    /// A seed with the required outcome. `scenarios seek NAME` finds another one.
+    /// A seed with the required outcome. `labbook scenarios seek NAME` finds another one.
     pub(crate) seed: u64,
     /// Runs the scenario once, with the settings in the environment.
     pub(crate) play: fn(),

@@ -7,8 +7,8 @@ use raftext_lab::{ExtCluster, HEARTBEAT, TIMEOUT, lab};
 use timeline::Run;
 use timeline::model::{Micros, Role};
 
-use crate::figure::lanes;
-use crate::scenario::{Drawn, Scenario, all_who_took, calls, moment, must, when};
+use crate::scenarios::figure::lanes;
+use crate::scenarios::scenario::{Drawn, Scenario, all_who_took, calls, moment, must, when};
 
 pub(crate) const PRE_VOTE: Scenario =
     Scenario { name: "pre-vote", seed: 6, play: play_pre_vote, draw: draw_pre_vote };

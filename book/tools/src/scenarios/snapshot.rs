@@ -3,8 +3,8 @@
 use raftapi::{LogIndex, ServerId};
 use timeline::Run;
 
-use crate::figure::{lanes, logs};
-use crate::scenario::{Drawn, Scenario, calls, lab, log, moment, must, servers, when};
+use crate::scenarios::figure::{lanes, logs};
+use crate::scenarios::scenario::{Drawn, Scenario, calls, lab, log, moment, must, servers, when};
 
 pub(crate) const SCENARIO: Scenario = Scenario { name: "snapshot", seed: 12, play, draw };
 

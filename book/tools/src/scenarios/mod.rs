@@ -9,8 +9,8 @@
 //! ```
 //!
 //! `make scenarios` regenerates all figures. If a scenario's seed no longer produces the required
-//! outcome, the command prints the unmet condition; use `scenarios seek NAME` to find a new seed.
-//! `cargo test -p scenarios` fails if the committed figures are out of date.
+//! outcome, the command prints the unmet condition; use `labbook scenarios seek NAME` to find a new seed.
+//! `cargo test -p labbook` fails if the committed figures are out of date.
 
 mod extensions;
 mod figure;
@@ -22,10 +22,10 @@ mod scenario;
 mod snapshot;
 mod split_vote;
 
-use std::path::Path;
-use std::process::ExitCode;
-use std::{env, fs};
+use std::fs;
+use std::path::{Path, PathBuf};
 
+use clap::Subcommand;
 use play::about;
 use scenario::Scenario;
 
@@ -41,39 +41,31 @@ static ALL: [Scenario; 9] = [
     extensions::READ_INDEX,
 ];
 
-const USAGE: &str = "\
-Generate the book's diagrams of Raft runs.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Write all figures to book/figures/runs.
+    Draw,
+    /// Write each scenario's timeline to a folder.
+    Pages { folder: PathBuf },
+    /// Find the first seed that produces a scenario's required outcome.
+    Seek { name: String },
+    /// Run a scenario like a graded test, honoring the `LAB_` variables.
+    Play { name: String },
+}
 
-scenarios draw             write all figures to book/figures/runs
-scenarios pages FOLDER     write each scenario's timeline to FOLDER
-scenarios seek NAME        find the first seed that produces a scenario's required outcome
-scenarios play NAME        run a scenario like a graded test, honoring the `LAB_` variables";
-
-// Not with clap: its derive macro needs more features of `syn`, so cargo would build serde, and with it the tester, a
-// second time for this program.
-fn main() -> ExitCode {
-    let arguments: Vec<String> = env::args().skip(1).collect();
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let done = match arguments[..] {
-        ["draw"] => draw(),
-        ["pages", folder] => pages(Path::new(folder)),
-        ["seek", name] => find(name).and_then(seek),
-        ["play", name] => find(name).map(|scenario| (scenario.play)()),
-        _ => Err(USAGE.to_owned()),
-    };
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("{problem}");
-            ExitCode::FAILURE
-        }
+pub(crate) fn run(root: &Path, action: &Action) -> Result<(), String> {
+    match action {
+        Action::Draw => draw(root),
+        Action::Pages { folder } => pages(folder),
+        Action::Seek { name } => find(name).and_then(seek),
+        Action::Play { name } => find(name).map(|scenario| (scenario.play)()),
     }
 }
 
-fn draw() -> Result<(), String> {
+fn draw(root: &Path) -> Result<(), String> {
     for scenario in &ALL {
         for (file, svg) in drawn(scenario)?.1 {
-            write(&Path::new("book/figures/runs").join(file), &svg)?;
+            write(&root.join("book/figures/runs").join(file), &svg)?;
         }
     }
     Ok(())
@@ -97,7 +89,7 @@ fn drawn(scenario: &Scenario) -> Result<(String, Vec<(String, String)>), String>
     let Scenario { name, seed, draw, .. } = scenario;
     let (run, page) = play::play(scenario, *seed)?.ok_or_else(|| {
         format!(
-            "{name}: the scenario fails on seed {seed:#x}; `scenarios play {name}` with LAB_SEED={seed:#x} shows where"
+            "{name}: the scenario fails on seed {seed:#x}; `labbook scenarios play {name}` with LAB_SEED={seed:#x} shows where"
         )
     })?;
     let figures = draw(&run).map_err(|problem| format!("{name}: {problem}"))?.into_iter();

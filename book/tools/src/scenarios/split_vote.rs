@@ -4,8 +4,8 @@ use raftapi::ServerId;
 use timeline::Run;
 use timeline::model::Role;
 
-use crate::figure::lanes;
-use crate::scenario::{Drawn, Scenario, all_who_took, lab, must};
+use crate::scenarios::figure::lanes;
+use crate::scenarios::scenario::{Drawn, Scenario, all_who_took, lab, must};
 
 pub(crate) const SCENARIO: Scenario = Scenario { name: "split-vote", seed: 412, play, draw };
 

@@ -4,8 +4,8 @@ use raftapi::ServerId;
 use timeline::Run;
 use timeline::model::Role;
 
-use crate::figure::{lanes, logs};
-use crate::scenario::{
+use crate::scenarios::figure::{lanes, logs};
+use crate::scenarios::scenario::{
     Drawn, Scenario, all_who_took, calls, lab, log, moment, must, servers, when,
 };
 

@@ -17,7 +17,7 @@ use timeline::model::Role;
 use timeline::replay::{Server, State};
 
 use super::svg::{PLAIN, Stroke, Svg, hue};
-use crate::scenario::{Instant, is_linked, servers};
+use crate::scenarios::scenario::{Instant, is_linked, servers};
 
 /// The width and height of a box.
 const BOX: u64 = 26;

@@ -1,7 +1,5 @@
 //! The advice in failure reports agrees with the book and with the testers.
 
-#![expect(clippy::unwrap_used, reason = "a test may panic")]
-
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};

@@ -1,4 +1,5 @@
 //! Checks that the lab book and other Markdown pages agree with the code and have no broken links.
+//! `scenarios` draws the book's diagrams.
 //!
 //! ```text
 //!  book/en, book/zh ─┬─ pages    both languages have the same pages, heading levels and code
@@ -23,23 +24,26 @@ mod quotes;
 mod reports;
 mod rows;
 mod run;
+mod scenarios;
 
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Parser, Subcommand};
 
 #[derive(Debug, Parser)]
-#[command(about = "Check the lab book for outdated content and broken links.")]
+#[command(
+    about = "Check the lab book for outdated content and broken links, and draw its diagrams."
+)]
 struct Options {
     /// Path to the workspace.
     #[arg(long, default_value = ".")]
     root: PathBuf,
     #[command(subcommand)]
-    what: Check,
+    what: Task,
 }
 
 #[derive(Debug, Subcommand)]
-enum Check {
+enum Task {
     /// Check that both languages have the same pages, heading levels and code.
     Pages,
     /// Check the points in the book's tables against a file that `LAB_RECORDS` wrote.
@@ -61,18 +65,22 @@ enum Check {
         /// Check only pages whose path contains this text.
         page: Option<String>,
     },
+    /// Generate the book's diagrams of Raft runs.
+    #[command(subcommand)]
+    Scenarios(scenarios::Action),
 }
 
 fn main() -> ExitCode {
     let options = Options::parse();
     let problems = match &options.what {
-        Check::Pages => pages::check(&options.root),
-        Check::Points { records } => points::check(&options.root, records),
-        Check::Quotes => [quotes::check(&options.root), reports::check(&options.root)].concat(),
-        Check::Links => links::check(&options.root.join("target/book")),
-        Check::Markdown => markdown::check(&options.root),
-        Check::Rows { write } => rows::check(&options.root, *write),
-        Check::Run { page } => run::check(&options.root, page.as_deref()),
+        Task::Pages => pages::check(&options.root),
+        Task::Points { records } => points::check(&options.root, records),
+        Task::Quotes => [quotes::check(&options.root), reports::check(&options.root)].concat(),
+        Task::Links => links::check(&options.root.join("target/book")),
+        Task::Markdown => markdown::check(&options.root),
+        Task::Rows { write } => rows::check(&options.root, *write),
+        Task::Run { page } => run::check(&options.root, page.as_deref()),
+        Task::Scenarios(action) => Vec::from_iter(scenarios::run(&options.root, action).err()),
     };
     for problem in &problems {
         eprintln!("{problem}");
