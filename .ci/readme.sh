@@ -13,7 +13,7 @@ readme() { # COMMAND...
 readme_all_have_run() {
     local commands
     # The student suite types the learner's commands.
-    grep -oE '"make [^"]*"' staff/e2e/student.rs | tr -d '"' >> "$readme_ran"
+    grep -oE '"make [^"]*"' staff/selftest/e2e/student.rs | tr -d '"' >> "$readme_ran"
     # The stages test and e2e each run one half of this.
     echo 'make e2e' >> "$readme_ran"
     # shellcheck disable=SC2016 # the backticks are those of Markdown

@@ -47,7 +47,7 @@ fn problems(output: &str) -> Vec<String> {
 #[test]
 fn each_snapshot_of_a_panic_becomes_a_problem_at_its_line() {
     let mut panics = 0;
-    for file in fs::read_dir("../staff/e2e/snapshots/reports").unwrap() {
+    for file in fs::read_dir("../staff/selftest/e2e/snapshots/reports").unwrap() {
         let report = fs::read_to_string(file.unwrap().path()).unwrap();
         let found = problems(&report);
         if let Some((_, conclusion)) = report.split_once("\na server panicked\n") {

@@ -254,7 +254,7 @@ fn reports_match_their_snapshots() {
 
     let mut changed = Vec::new();
     for bug in &BUGS {
-        let file = repository(&format!("staff/e2e/snapshots/reports/{}.txt", bug.name));
+        let file = repository(&format!("staff/selftest/e2e/snapshots/reports/{}.txt", bug.name));
         let labs = &*labs;
         // One run shows every difference.
         let compare =
