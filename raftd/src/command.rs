@@ -203,8 +203,8 @@ pub(crate) fn run() -> Result<ExitCode> {
             cluster(Options { port, proxies, checked: false, ..size.options(data)? }, page)?;
         }
         Command::Serve { file, mode } => {
-            let config = Config::read_with_names(&file)?;
-            labhost::serve_with(labsystem::SYSTEM, solution::lab6(), config, mode.start())?;
+            let config = Config::read(&file)?;
+            labhost::serve(labsystem::SYSTEM, solution::lab6(), config, mode.start())?;
         }
         Command::Get { key, server } => server.call(&["GET".into(), key])?,
         Command::Put(Write { key, value, server }) => server.call(&["SET".into(), key, value])?,
@@ -213,11 +213,11 @@ pub(crate) fn run() -> Result<ExitCode> {
         }
         Command::Member { action, server } => server.call(&action.words())?,
         Command::Inspect { file } => {
-            let config = Config::read_with_names(&file)?;
+            let config = Config::read(&file)?;
             println!("{}", recovery::inspect(labsystem::SYSTEM, solution::lab6(), config)?);
         }
         Command::Recover { file } => {
-            let config = Config::read_with_names(&file)?;
+            let config = Config::read(&file)?;
             println!("{}", recovery::recover(labsystem::SYSTEM, solution::lab6(), config)?);
         }
         Command::Certs { folder, hosts } => tls::make_certs(&folder, &hosts)?,

@@ -53,7 +53,7 @@ impl Settings {
         Ok(settings)
     }
 
-    fn of_server(self, me: usize) -> Config<Address> {
+    fn of_server(self, me: usize) -> Config {
         Config {
             cluster: self.cluster,
             servers: self.servers,
@@ -104,7 +104,7 @@ impl Cluster {
             return Err(Error(anyhow!("invalid server number {me}: expected 0 to {last}")));
         }
         let methods = client_methods.to_vec();
-        let main = move |config: &Config<Address>| run(config, &methods, boot);
+        let main = move |config: &Config| run(config, &methods, boot);
         process::run_server("server", self.0.clone().of_server(me), main).map_err(Error)
     }
 
@@ -167,7 +167,7 @@ impl Cluster {
 }
 
 fn run<S: Running>(
-    config: &Config<Address>,
+    config: &Config,
     client_methods: &[&'static str],
     boot: impl FnOnce(Env) -> S,
 ) -> anyhow::Result<()> {

@@ -22,18 +22,17 @@ pub struct Address(String);
 
 impl Address {
     /// Returns the IP address or the host name.
-    #[doc(hidden)]
     pub fn host(&self) -> &str {
         self.0.rsplit_once(':').map_or("", |(host, _)| host.trim_matches(['[', ']']))
     }
 
     /// Resolves the address to a single socket address to listen on.
-    pub fn to_listen_on(&self) -> Result<SocketAddr> {
+    pub(crate) fn to_listen_on(&self) -> Result<SocketAddr> {
         self.look_up()?.into_iter().next().with_context(|| format!("{self} has no IP address"))
     }
 
     /// Fails if traffic to this address could leave the machine without TLS.
-    pub fn ensure_protected(&self, tls: Option<&Tls>) -> Result<()> {
+    pub(crate) fn ensure_protected(&self, tls: Option<&Tls>) -> Result<()> {
         if tls.is_some() {
             return Ok(());
         }

@@ -14,15 +14,13 @@ use crate::tls::Tls;
 use crate::wire::{MAX_MESSAGE, Member};
 
 /// The contents of a server's TOML file. Paths are relative to that file.
-///
-/// `A` is the type of the addresses in `servers`. Use [`Address`] to allow host names as well as IP addresses.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Config<A = SocketAddr> {
+pub struct Config {
     /// The cluster's name. Connections from servers with a different cluster name are rejected.
     pub cluster: String,
     /// The address of every server, as seen from this one. All servers must use the same order.
-    pub servers: Vec<A>,
+    pub servers: Vec<Address>,
     /// This server's position in `servers`.
     pub me: usize,
     /// The address to listen on for peers. Default: this server's address in `servers`.
@@ -64,14 +62,11 @@ impl Config {
     /// whole log to every save.
     pub const MAX_RAFT_STATE: usize = 256 << 10;
 
-    /// Reads and validates a configuration file in which servers are given by IP address or host name.
-    pub fn read_with_names(file: &Path) -> Result<Config<Address>> {
+    /// Reads and validates a configuration file.
+    pub fn read(file: &Path) -> Result<Config> {
         read(file).with_context(|| file.display().to_string())
     }
-}
 
-#[doc(hidden)]
-impl<A: Clone + Into<Address>> Config<A> {
     /// Returns the settings for connections, with the certificate of `owner`. Fails if an address lacks the TLS that it
     /// needs.
     pub fn member(&self, owner: &str) -> Result<Member> {
@@ -80,7 +75,7 @@ impl<A: Clone + Into<Address>> Config<A> {
             "cannot load `certs`, which `raftd certs` or `Cluster::create_certs` creates",
         )?;
         for address in &self.servers {
-            address.clone().into().ensure_protected(tls.as_ref())?;
+            address.ensure_protected(tls.as_ref())?;
         }
         let max_message = self.max_message.map_or(MAX_MESSAGE, |limit| limit as usize);
         let (cluster, size) = (self.cluster.clone(), self.servers.len());
@@ -103,8 +98,8 @@ pub fn read_toml<T: DeserializeOwned>(file: &Path) -> Result<T> {
     })
 }
 
-fn read<A: DeserializeOwned>(file: &Path) -> Result<Config<A>> {
-    let mut config: Config<A> = read_toml(file)?;
+fn read(file: &Path) -> Result<Config> {
+    let mut config: Config = read_toml(file)?;
     let (me, servers) = (config.me, config.servers.len());
     ensure!(me < servers, "`me` is {me}, but there are {servers} servers, numbered from 0");
     let folder = file.parent().unwrap_or(Path::new(""));

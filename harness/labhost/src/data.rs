@@ -40,8 +40,8 @@ pub(crate) struct Data {
 
 impl Data {
     /// Locks and reads the folder. `remedy` tells the operator what to do if the data is lost.
-    pub(crate) fn open<A>(
-        config: &Config<A>,
+    pub(crate) fn open(
+        config: &Config,
         start: Start,
         can_extend: bool,
         remedy: &str,

@@ -119,21 +119,13 @@ impl StateFile {
         self.store.set_owner(owner).with_context(|| format!("cannot save {}", self.place))
     }
 
+    /// A failed save is not retried, because after a failed sync the OS may drop the data and then report success for
+    /// the next sync.
     fn exit_on_error(&self, saved: std::io::Result<()>) {
         if let Err(error) = saved {
             log::exit(2, &format!("stops, because it cannot save {}: {error}", self.place));
         }
     }
-}
-
-/// Opens the data in `folder` as a persister. Each save is durable by the time it returns.
-///
-/// If a save fails, the process exits. The save is not retried, because after a failed sync the OS may drop the data
-/// and then report success for the next sync.
-pub fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
-    let (file, persister) = Locked::new(folder)?.0.open(owner)?;
-    file.recover()?;
-    Ok(persister)
 }
 
 /// Simulates a power failure by tearing any write in `folder` that has not been synced. The folder's server must not be

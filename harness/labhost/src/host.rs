@@ -48,13 +48,12 @@ impl Host {
     /// Locks and reads the data folder. `extensions` are the parts of Lab 6 that the service has, if it can use any.
     /// `remedy` tells the operator what to do if the data is lost.
     pub fn open(
-        config: &Config<impl Clone + Into<Address>>,
+        config: &Config,
         start: Start,
         extensions: Option<&[Extension]>,
         remedy: &str,
     ) -> Result<Host> {
-        let me = config.me;
-        let servers: Vec<Address> = config.servers.iter().cloned().map(Into::into).collect();
+        let (me, servers) = (config.me, &config.servers);
         let member = config.member(&format!("S{me}"))?;
         let address = config.listen.map_or_else(|| servers[me].to_listen_on(), Ok)?;
         let can_grow = extensions.is_some_and(|parts| parts.contains(&Extension::Membership));
@@ -64,7 +63,7 @@ impl Host {
         let identity = &data.identity;
         let member = Member { size: if identity.has_joined { 0 } else { member.size }, ..member };
         let count = servers.len().max(if identity.is_extended && can_grow { POOL } else { 0 });
-        let peers = Peers::new(member, Arc::clone(&data), config.call_timeout(), &servers, count);
+        let peers = Peers::new(member, Arc::clone(&data), config.call_timeout(), servers, count);
         watch_deliveries(config.report_applied, crc32fast::hash(&disk.contents().1));
         Ok(Host { data, peers, disk, address, is_announced: false.into() })
     }
@@ -79,9 +78,8 @@ impl Host {
     pub fn listen(&self, gate: Option<Arc<Gate>>) -> Result<SocketAddr> {
         let (data, peers) = (Arc::clone(&self.data), Arc::clone(&self.peers));
         net::bind(self.address, peers.member.tls.as_ref())?;
-        // An older peer records the folder's ID even if it is only asked for a verdict.
-        self.is_announced.store(true, Relaxed);
         let _ = self.greet_everyone(0).recv_timeout(VERDICTS);
+        self.is_announced.store(true, Relaxed);
         data.positions.is_probing.store(false, SeqCst);
         let address = net::listen(self.address, peers.member.tls.clone(), spawn_task, move |to| {
             let hear = |caller| peers.hear(caller);

@@ -12,7 +12,7 @@
 //!
 //! - [`serve`] starts a server from a [`Config`], and reports [`Event`]s to the supervising
 //!   process.
-//! - `process` and `Host` are the parts of it that serve any service.
+//! - [`process`] and [`Host`] are the parts of it that serve any service.
 //! - [`wire`] sends `labrpc` calls as [`frame`]s over [`net`] connections, optionally using
 //!   [`tls`].
 //! - [`disk`] writes Raft's persistent state and snapshots to disk. `data` stops a server that has
@@ -47,9 +47,7 @@ mod metrics;
 pub mod net;
 mod peers;
 mod positions;
-#[doc(hidden)]
 pub mod process;
-#[doc(hidden)]
 pub mod recovery;
 pub mod resp;
 mod role;
@@ -62,8 +60,8 @@ mod uploads;
 pub mod wire;
 
 pub use address::Address;
-pub use config::Config;
-pub use server::serve_with;
+pub use config::{Config, read_toml};
+pub use host::Host;
+pub use log::TOPIC;
+pub use server::serve;
 pub use status::{Event, Status};
-#[doc(hidden)]
-pub use {config::read_toml, host::Host, log::TOPIC};

@@ -143,7 +143,7 @@ pub(crate) fn accept(
 
 /// Fails if traffic to or from this address could leave the machine unencrypted: it is not a loopback address, and
 /// `tls` is `None`.
-pub fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
+pub(crate) fn ensure_protected(address: SocketAddr, tls: Option<&Tls>) -> Result<()> {
     ensure!(
         address.ip().is_loopback() || tls.is_some(),
         "{address} is not a loopback address, so it needs `certs`: create them with `raftd certs` or `Cluster::create_certs`"

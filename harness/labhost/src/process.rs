@@ -36,10 +36,10 @@ pub(crate) fn random() -> Result<u64> {
 }
 
 /// Makes this process a server, and runs `main` on the server's node. `program` labels the host's log lines.
-pub fn run_server<A: Send + 'static>(
+pub fn run_server(
     program: &'static str,
-    config: Config<A>,
-    main: impl FnOnce(&Config<A>) -> Result<()> + Send + 'static,
+    config: Config,
+    main: impl FnOnce(&Config) -> Result<()> + Send + 'static,
 ) -> Result<()> {
     log::install(program, config.me, config.servers.len())?;
     net::raise_file_limit();

@@ -28,7 +28,7 @@ use crate::disk::{CURRENT, copy_access, create_like};
 use crate::extended::{Lab6, Start};
 use crate::peers::{POOL, Peers};
 use crate::server::{Running, start_server};
-use crate::{Address, Config, Host, TOPIC, log, process};
+use crate::{Config, Host, TOPIC, log, process};
 
 const MARK: &str = "#recovery-";
 
@@ -76,7 +76,7 @@ pub(crate) fn advice(found: &str, expected: &str) -> &'static str {
 }
 
 /// Describes the log in a stopped server's folder, and leaves the folder unchanged.
-pub fn inspect(system: System, lab6: Option<Lab6>, config: Config<Address>) -> Result<String> {
+pub fn inspect(system: System, lab6: Option<Lab6>, config: Config) -> Result<String> {
     examine(system, lab6, config, |config, _, server, log| {
         let mut text = log.last.map_or(NO_LOG.to_owned(), |last| {
             format!("last entry: term {}, index {}", last.term.0, last.index.0)
@@ -101,7 +101,7 @@ pub fn inspect(system: System, lab6: Option<Lab6>, config: Config<Address>) -> R
 }
 
 /// Makes a stopped server's folder the origin of a renamed cluster, and returns the operator's next steps.
-pub fn recover(system: System, lab6: Option<Lab6>, config: Config<Address>) -> Result<String> {
+pub fn recover(system: System, lab6: Option<Lab6>, config: Config) -> Result<String> {
     examine(system, lab6, config, |config, host, server, log| {
         let (me, size, identity) = (config.me, config.servers.len(), &host.data.identity);
         if let Running::Extended(server) = server
@@ -149,8 +149,8 @@ pub fn recover(system: System, lab6: Option<Lab6>, config: Config<Address>) -> R
 fn examine(
     system: System,
     lab6: Option<Lab6>,
-    config: Config<Address>,
-    finish: fn(&Config<Address>, &Host, &Running, Log) -> Result<String>,
+    config: Config,
+    finish: fn(&Config, &Host, &Running, Log) -> Result<String>,
 ) -> Result<String> {
     let main = move || {
         let remedy = "Otherwise, stop all servers and try again, or choose another folder";

@@ -21,7 +21,7 @@ use crate::net::{self, spawn_task};
 use crate::peers::Peers;
 use crate::process::{self, StopSignal};
 use crate::role::Role;
-use crate::{Address, Config, Event, Status, recovery};
+use crate::{Config, Event, Status, recovery};
 
 /// How long a leader waits for another server to take over during shutdown.
 const TRANSFER: Duration = Duration::from_secs(1);
@@ -37,15 +37,7 @@ const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// Runs a server until SIGINT or SIGTERM arrives, and then exits the process. Returns only after a failure. `start`
 /// decides whether the server runs with the Lab 6 extensions.
-pub fn serve_with<A>(
-    system: System,
-    lab6: Option<Lab6>,
-    config: Config<A>,
-    start: Start,
-) -> Result<()>
-where
-    A: Clone + Into<Address> + Send + 'static,
-{
+pub fn serve(system: System, lab6: Option<Lab6>, config: Config, start: Start) -> Result<()> {
     tune_allocator();
     process::run_server(TOPIC, config, move |config| run(system, lab6, config, start))
 }
@@ -71,12 +63,7 @@ fn tune_allocator() {
 #[cfg(not(target_env = "gnu"))]
 fn tune_allocator() {}
 
-fn run(
-    system: System,
-    lab6: Option<Lab6>,
-    config: &Config<impl Clone + Into<Address>>,
-    start: Start,
-) -> Result<()> {
+fn run(system: System, lab6: Option<Lab6>, config: &Config, start: Start) -> Result<()> {
     let remedy = format!(
         "If a recovery has renamed the cluster from {:?}, give this server the new `cluster` name and an empty folder. \
          Otherwise, with a majority and Lab 6, replace it: run `raftd member remove {}`, start `raftd serve --join` with a \

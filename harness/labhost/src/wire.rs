@@ -29,7 +29,6 @@ use labrpc::harness::{Transport, dispatch};
 use labrpc::{NoReply, Service};
 use parking_lot::Mutex;
 
-#[doc(hidden)]
 pub use self::gate::Gate;
 use self::gate::Standing;
 use self::link::Link;

@@ -260,6 +260,12 @@ fn a_change_does_not_repeat_the_log() {
     }
 }
 
+fn open(folder: &Path, owner: &str) -> Result<Arc<Persister>> {
+    let (file, persister) = Locked::new(folder)?.0.open(owner)?;
+    file.recover()?;
+    Ok(persister)
+}
+
 #[test]
 fn a_folder_has_one_owner_and_one_user_and_stays_small() {
     let scratch = tempfile::tempdir().unwrap();

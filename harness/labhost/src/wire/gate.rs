@@ -140,7 +140,6 @@ fn is_refused_by(servers: &[Peer], give_up: &GiveUp) -> bool {
     count(Standing::Refuses) > count(Standing::Accepts)
 }
 
-#[doc(hidden)]
 impl Peer {
     /// Makes this the pool of a client.
     #[must_use]

@@ -1,4 +1,4 @@
-//! Sends and reads the frames of calls. Since version 4, a frame between servers ends with the sender's
+//! Sends and reads the frames of calls. A frame between servers with data folders ends with the sender's
 //! [position](crate::positions), as a little-endian `u64`.
 
 use std::io;
