@@ -1,22 +1,28 @@
 //! A minimal HTTP server for the metrics and the live page. It handles one request per connection, with no request
 //! body.
 
-use std::io;
+use std::io::{self, BufRead, ErrorKind, Read as _};
 
 use crate::frame::invalid;
 use crate::net::Connection;
-use crate::resp::read_line;
+
+/// The limit on the size of a request's line and headers, in bytes.
+const MAX_HEAD: u64 = 256 << 10;
+const MAX_HEADERS: usize = 100;
 
 /// Reads a request, and returns its method and target, such as `GET /metrics`.
-pub fn request(connection: &mut Connection) -> io::Result<String> {
-    let line = read_line(connection)?;
-    let (request, _) = line.rsplit_once(" HTTP/").ok_or_else(|| invalid("expected HTTP"))?;
-    for _ in 0..100 {
-        if read_line(connection)?.is_empty() {
-            return Ok(request.to_owned());
+pub fn request(from: &mut impl BufRead) -> io::Result<String> {
+    let (mut from, mut head) = (from.take(MAX_HEAD), Vec::new());
+    while from.read_until(b'\n', &mut head)? > 0 {
+        let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
+        let mut request = httparse::Request::new(&mut headers);
+        if request.parse(&head).map_err(invalid)?.is_complete()
+            && let (Some(method), Some(target)) = (request.method, request.path)
+        {
+            return Ok(format!("{method} {target}"));
         }
     }
-    Err(invalid("too many headers"))
+    Err(ErrorKind::UnexpectedEof.into())
 }
 
 /// Sends a response with the content type `text/{kind}`. If `body` is `None`, this sends only the headers and omits

@@ -4,6 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use prometheus::{
+    Registry, TextEncoder, register_int_counter_with_registry, register_int_gauge_with_registry,
+};
 use raftapi::harness::Disk as _;
 use raftapi::{Persister, ServerId};
 
@@ -82,17 +85,23 @@ impl Metrics {
         let request = http::request(connection)?;
         match request.split('?').next() {
             Some("HEAD /metrics") => http::respond(connection, "200 OK", KIND, None),
-            Some("GET /metrics") => http::respond(connection, "200 OK", KIND, Some(&self.text())),
+            Some("GET /metrics") => {
+                let text = self.text().map_err(io::Error::other)?;
+                http::respond(connection, "200 OK", KIND, Some(&text))
+            }
             _ => http::respond(connection, "404 Not Found", "plain", Some("try /metrics\n")),
         }
     }
 
-    fn text(&self) -> String {
-        let lines = self.figures().map(|Figure { name, value, help }| {
-            let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-            let name = format!("raftd_{name}");
-            format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
-        });
-        lines.concat()
+    fn text(&self) -> prometheus::Result<String> {
+        let registry = Registry::new_custom(Some("raftd".to_owned()), None)?;
+        for Figure { name, value, help } in self.figures() {
+            if name.ends_with("_total") {
+                register_int_counter_with_registry!(name, help, registry)?.inc_by(value);
+            } else {
+                register_int_gauge_with_registry!(name, help, registry)?.set(value.cast_signed());
+            }
+        }
+        TextEncoder.encode_to_string(&registry.gather())
     }
 }

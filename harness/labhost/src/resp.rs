@@ -98,7 +98,7 @@ pub(crate) fn read_command<R: BufRead>(
     limit: usize,
     mut admit: impl FnMut(&mut R, usize) -> io::Result<()>,
 ) -> io::Result<Request> {
-    let line = read_bytes_line(from)?;
+    let line = read_line(from)?;
     let Some(count) = line.strip_prefix(b"*") else {
         let words = inline::split(&line).ok_or_else(|| invalid("unbalanced quotes in request"))?;
         // Reject HTTP requests. Otherwise, any web page could run commands by making a browser POST to this port.
@@ -117,7 +117,7 @@ pub(crate) fn read_command<R: BufRead>(
     let mut words = Vec::new();
     let mut bytes = 0_usize;
     for _ in 0..count {
-        let line = read_bytes_line(from)?;
+        let line = read_line(from)?;
         let size =
             length(line.strip_prefix(b"$").ok_or_else(|| invalid("expected '$'"))?, MAX_BULK)?;
         bytes = bytes.saturating_add(size);
@@ -146,7 +146,7 @@ fn read_bulk(from: &mut impl BufRead, size: usize) -> io::Result<Vec<u8>> {
 }
 
 /// Reads a line of at most `MAX_LINE` bytes, and strips its line ending.
-fn read_bytes_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
+fn read_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     let size = from.take(MAX_LINE).read_until(b'\n', &mut line)?;
     if line.pop_if(|last| *last == b'\n').is_none() {
@@ -159,11 +159,6 @@ fn read_bytes_line(from: &mut impl BufRead) -> io::Result<Vec<u8>> {
     }
     line.pop_if(|last| *last == b'\r');
     Ok(line)
-}
-
-/// Like [`read_bytes_line`], but returns a `String`, and fails if the line is not valid UTF-8.
-pub(crate) fn read_line(from: &mut impl BufRead) -> io::Result<String> {
-    String::from_utf8(read_bytes_line(from)?).map_err(invalid)
 }
 
 /// Converts arbitrary bytes to a `String` by mapping each byte to one character. Redis keys and values are byte
@@ -203,7 +198,7 @@ pub fn encode_command(command: &[impl AsRef<[u8]>]) -> Vec<u8> {
 
 /// Reads a non-array RESP2 reply. Returns its bytes (empty for nil), or the server's error.
 pub fn read_reply(from: &mut impl BufRead) -> io::Result<Result<Vec<u8>, String>> {
-    let line = read_bytes_line(from)?;
+    let line = read_line(from)?;
     match line.as_slice() {
         [b'+' | b':', text @ ..] => Ok(Ok(text.to_vec())),
         [b'-', text @ ..] => Ok(Err(String::from_utf8_lossy(text).into_owned())),
