@@ -24,9 +24,9 @@ pub(super) fn between(old: &Files, new: &Files) -> Option<String> {
     let name = release::of(new).filter(|name| release::of(old) != Some(name))?;
     let was = release::described(release::of(old));
     let mut text = format!("  release   raftlab {name}, was {was}; see {FILE}\n");
-    // A title gains its commit after the release. Unnamed releases have dates as titles.
+    // A title gains its commit after the release. The section on unnamed releases is never news.
     let is_new = |(title, _): &(&str, &str)| {
-        !title.contains('-')
+        title.starts_with(char::is_numeric)
             && releases(old, FILE)
                 .all(|(seen, _)| seen.split(' ').next() != title.split(' ').next())
     };
