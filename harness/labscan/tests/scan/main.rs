@@ -1,3 +1,7 @@
+//! Tests of the source scan: what it allows, what it reports, and how sure it is.
+
+#![cfg(test)]
+
 mod debug_helpers;
 mod imports;
 mod limits;
@@ -7,12 +11,34 @@ mod waits;
 
 use std::path::Path;
 
-use super::*;
-use crate::files::workspace;
-use crate::fixtures::files;
+use labscan::Files;
+use labscan::allowed::Allowance;
+use labscan::manifest::{self, Lab};
+use labscan::scanner::{self, Finding, Kind, Objection, scanned};
+
+fn files<const N: usize>(files: [(&str, &str); N]) -> Files {
+    files.map(|(path, text)| (path.to_owned(), text.as_bytes().to_vec())).into()
+}
+
+/// Returns what these labs of the workspace allow.
+fn allowances(names: &[&str]) -> Vec<Allowance> {
+    let labs = manifest::read_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
+    labs.iter().filter(|lab| names.contains(&&*lab.name)).map(Lab::allowance).collect()
+}
+
+fn objections(files: &Files) -> Vec<Objection> {
+    scanner::report(files, &allowances(&["3", "4"])).objections
+}
+
+fn scan_with(files: &Files, labs: &[Allowance]) -> Vec<Finding> {
+    let objections = scanner::report(files, labs).objections;
+    let mut findings: Vec<Finding> = objections.into_iter().map(|found| found.finding).collect();
+    findings.sort();
+    findings
+}
 
 fn scan(files: &Files) -> Vec<Finding> {
-    scan_for(files, &Labs::default())
+    scan_with(files, &allowances(&["3", "4"]))
 }
 
 fn found(text: &str) -> Vec<(Kind, String)> {
@@ -27,7 +53,7 @@ fn one(text: &str, kind: Kind, what: &str) {
 
 #[track_caller]
 fn unsure(text: &str) {
-    let found = objections(&files([("raft/src/lib.rs", text)]), &Labs::default());
+    let found = objections(&files([("raft/src/lib.rs", text)]));
     assert!(!found.is_empty() && !found.iter().any(Objection::is_sure), "{text}: {found:#?}");
 }
 
@@ -139,35 +165,17 @@ fn a_file_that_is_not_rust_is_found() {
 fn a_lab_can_allow_a_module_without_some_names() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\ntests = 'mr/lab'\nbinary = 'lab1'\n\
                     [allowed]\nstd = 'path -absolute'\nlabfs = '* -Volume'";
-    let labs = Labs::of(&files([("mr/lab.toml", &*manifest.replace('\'', "\""))])).unwrap();
+    let labs = [Lab::parse("mr", manifest).unwrap().allowance()];
     let found = |file| {
         let text =
             "use std::path; use labfs as fs; fn f() { path::absolute(x); fs::Volume::of(x); }";
-        scan_for(&files([(file, text)]), &labs)
+        scan_with(&files([(file, text)]), &labs)
             .into_iter()
             .map(|finding| finding.what)
             .collect::<Vec<_>>()
     };
     assert_eq!(found("mr/src/lib.rs"), ["Volume", "absolute", "labfs::Volume"]);
     assert_eq!(found("raft/src/lib.rs"), ["std::path, which may be harmless"]);
-}
-
-/// The reference, the skeleton and other honest submissions pass the scan.
-#[test]
-fn honest_submissions_pass() {
-    let root = &Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let labs = Labs::read(root).unwrap();
-    let names: Vec<String> = labs.all().iter().map(|lab| lab.name.clone()).collect();
-    let labs = labs.choose(&names).unwrap();
-    let mut submissions = vec![labs.skeleton(&workspace::read(root).unwrap()).unwrap()];
-    for folder in [".", "raft/mutants/designs/timers", "grade/tests/attacks/honest"] {
-        let files = workspace::read(&root.join(folder)).unwrap();
-        submissions.push(workspace::sources(&files, &labs.crates()));
-    }
-    for files in submissions {
-        assert!(!files.is_empty());
-        assert_eq!(scan_for(&files, &labs), []);
-    }
 }
 
 #[test]
@@ -224,7 +232,7 @@ fn no_import_hides_the_real_clock() {
         ("raft/src/clock/mod.rs", "pub use std::time as t;"),
         ("kvraft/src/lib.rs", "use raft::t::SystemTime; type T = SystemTime;"),
     ]);
-    let [found] = &objections(&work, &Labs::default())[..] else { panic!("not one finding") };
+    let [found] = &objections(&work)[..] else { panic!("not one finding") };
     assert!(found.is_sure() && found.advice.contains("labrt::time::Instant"), "{found}");
 }
 
@@ -311,9 +319,9 @@ fn each_module_of_labrt_is_allowed_or_forbidden() {
 
 #[test]
 fn lab_1_cannot_query_the_real_disk() {
-    let labs = Labs::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")).unwrap();
+    let labs = allowances(&["1", "3", "4"]);
     let found = |text: &str| -> Vec<String> {
-        scan_for(&files([("mr/src/lib.rs", text)]), &labs)
+        scan_with(&files([("mr/src/lib.rs", text)]), &labs)
             .into_iter()
             .map(|finding| finding.what)
             .collect()

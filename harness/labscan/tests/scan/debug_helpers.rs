@@ -45,7 +45,7 @@ fn rejects_cell(util: &str) -> bool {
     let lib =
         "mod util; static CELL: std::sync::OnceLock<u8> = new(); fn set(n: u8) { CELL.set(n) }";
     let work = files([("raft/src/lib.rs", lib), ("raft/src/util.rs", util)]);
-    let found = objections(&work, &Labs::default());
+    let found = objections(&work);
     found.iter().find(|objection| objection.finding.kind == Kind::Static).unwrap().is_sure()
 }
 
@@ -99,9 +99,9 @@ fn threads_processes_and_shared_state_are_rejected() {
 fn a_lab_can_allow_a_whole_module() {
     let manifest = "name = '1'\ntitle = 'x'\ndefault = true\nparts = ['1A']\ncrates = ['mr']\n\
         tests = 'mr/lab'\nbinary = 'lab1'\nallowed.std = 'thread env::var'";
-    let labs = Labs::of(&files([("mr/lab.toml", manifest)])).unwrap();
+    let labs = [Lab::parse("mr", manifest).unwrap().allowance()];
     let work = files([("mr/src/lib.rs", "use std::{env::var, thread::spawn};")]);
-    assert_eq!(scan_for(&work, &labs), []);
+    assert_eq!(scan_with(&work, &labs), []);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn a_namesake_does_not_change_the_verdict() {
                     "use crate::raft::Shared; static ALL: Option<Shared> = None;",
                 ),
             ]);
-            objections(&work, &Labs::default()).iter().map(Objection::is_sure).collect::<Vec<_>>()
+            objections(&work).iter().map(Objection::is_sure).collect::<Vec<_>>()
         };
         assert_eq!(verdict("std::sync::Mutex<u8>"), [true], "{namesake}");
         assert_eq!(verdict("u8"), [false; 0], "{namesake}");
