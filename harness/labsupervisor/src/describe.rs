@@ -19,6 +19,24 @@ use crate::terminal;
 /// How long to wait for the next description, which normally takes microseconds.
 const PATIENCE: Duration = Duration::from_secs(15);
 
+/// Like [`PATIENCE`], where there is no second attempt.
+const LAST_CHANCE: Duration = Duration::from_mins(1);
+
+/// Returns a description of each of `tests`, in the same order. Fails if one of them has no scenario.
+pub fn describe(command: Command, tests: &[String]) -> io::Result<Vec<About>> {
+    // A worker that is given no test names would run all tests.
+    if tests.is_empty() {
+        return Ok(Vec::new());
+    }
+    let Answers { abouts, details, .. } = ask(command, tests, LAST_CHANCE)?;
+    let about = |test: &String| {
+        abouts.iter().find(|about| about.test == *test).cloned().ok_or_else(|| {
+            io::Error::other(format!("the test binary returned no metadata for {test}: {details}"))
+        })
+    };
+    tests.iter().map(about).collect()
+}
+
 /// Returns a description of each test in `tests` that has a scenario. `command` must return a new `Command` that runs
 /// the test binary.
 pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<Vec<About>> {
@@ -26,7 +44,7 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     if tests.is_empty() {
         return Ok(Vec::new());
     }
-    let (mut abouts, end) = ask(command(), tests)?;
+    let Answers { mut abouts, end, .. } = ask(command(), tests, PATIENCE)?;
     // The worker may have ended early. A binary runs its tests in alphabetical order, so the tests that it did not
     // reach are those that sort after the last test it described.
     let last = abouts.last().map(|about| about.test.clone()).unwrap_or_default();
@@ -43,7 +61,8 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
         )));
     }
     for test in rest.into_iter().skip(usize::from(!was_disturbed)) {
-        let (described, end) = ask(command(), slice::from_ref(test))?;
+        let Answers { abouts: described, end, .. } =
+            ask(command(), slice::from_ref(test), PATIENCE)?;
         if described.is_empty() && end.is_from_outside() {
             return Err(io::Error::other(format!("another program killed the process of {test}")));
         }
@@ -53,19 +72,29 @@ pub fn scenarios(command: impl Fn() -> Command, tests: &[String]) -> io::Result<
     Ok(abouts)
 }
 
-/// Starts a worker for `tests`. Returns the descriptions that the worker sent, and how the worker ended. The worker is
-/// given no seeds, so it does not run any scenario.
-fn ask(mut command: Command, tests: &[String]) -> io::Result<(Vec<About>, End)> {
+struct Answers {
+    abouts: Vec<About>,
+    end: End,
+    /// How the worker ended, and the tail of its output.
+    details: String,
+}
+
+/// Starts a worker for `tests`, and collects its descriptions. The worker is given no seeds, so it does not run any
+/// scenario.
+fn ask(mut command: Command, tests: &[String], patience: Duration) -> io::Result<Answers> {
     command.env("LAB_SUPERVISOR", "stdin");
-    let limits = Limits { wall: PATIENCE, print: 1, stop: &AtomicBool::new(false) };
+    let limits = Limits { wall: patience, print: 2 << 10, stop: &AtomicBool::new(false) };
     let mut worker = Worker::start(command, tests, &Job::new(Vec::new(), None)?, &limits)?;
     let mut abouts = Vec::new();
     loop {
         match worker.receive() {
             Ok(Answer::About(about)) => abouts.push(about),
             Ok(Answer::Record(_)) => {}
-            Err(end) => return Ok((abouts, end)),
+            Err(end) => {
+                let details = format!("{}\n{}", end.words(&limits), worker.finish());
+                return Ok(Answers { abouts, end, details });
+            }
         }
-        worker.allow(PATIENCE);
+        worker.allow(patience);
     }
 }

@@ -1,42 +1,17 @@
 //! Runs the requested seeds in a test process, using the same supervisor as `cargo test`.
 
 use std::process::{Command, Stdio};
-use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
-use labrecord::{About, Answer, Seed};
+use anyhow::{Context as _, Result};
+use labrecord::{Answer, Seed};
 pub use labsupervisor::arguments::NO_SUPERVISOR;
+pub use labsupervisor::describe::describe;
 use labsupervisor::event::Job;
 use labsupervisor::process::Worker;
 pub use labsupervisor::process::{End, Limits, run, stop_after, stop_at_signals};
 
 /// The maximum number of bytes of a process's output that a grading run keeps.
 pub(crate) const PRINT_KEPT: u64 = 2 << 10;
-
-/// Asks a test binary to describe these tests, and returns the descriptions in the same order.
-pub fn describe(command: Command, tests: &[String]) -> Result<Vec<About>> {
-    let stop = AtomicBool::new(false);
-    let limits = Limits { wall: Duration::from_mins(1), print: PRINT_KEPT, stop: &stop };
-    let mut abouts: Vec<About> = Vec::new();
-    let (end, printed) = supervise(command, tests, &[], false, &limits, |message| match message {
-        Answer::About(about) => {
-            abouts.push(about);
-            Ok(())
-        }
-        Answer::Record(_) => Err("a record that was not requested".to_owned()),
-    })?;
-    for test in tests {
-        let described = abouts.iter().any(|about| about.test == *test);
-        ensure!(
-            described,
-            "the test binary returned no metadata for {test}: {}\n{printed}",
-            end.words(&limits)
-        );
-    }
-    abouts.sort_by_key(|about| tests.iter().position(|test| *test == about.test));
-    Ok(abouts)
-}
 
 /// Runs tests in a child process until the child exits or has to be killed. Returns how the child ended, and the tail
 /// of its output.
