@@ -1,8 +1,8 @@
 //! Updates a folder to a new version of the handout, without losing any of the user's work.
 //!
 //! This is a three-way merge. The *base* is the previous handout, which the folder keeps in an archive called the
-//! pristine copy. *Theirs* is the user's file, and *ours* is the file in the new handout. Line endings and
-//! `cargo fmt` do not count as edits.
+//! pristine copy. *Theirs* is the user's file, and *ours* is the file in the new handout. [`edits`] decides what
+//! counts as an edit.
 //!
 //! | theirs | ours has changed | ours is gone |
 //! | --- | --- | --- |
@@ -31,7 +31,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use labworkspace::files::workspace::PRISTINE;
-use labworkspace::files::{Files, has_extension, held, tarball};
+use labworkspace::files::{Files, edits, held, tarball};
 use labworkspace::labs::{Labs, crates_of};
 
 use self::changes::Change;
@@ -127,10 +127,8 @@ impl Handout {
         })
     }
 
-    /// Returns `true` if `theirs` is `ours`, apart from line endings and the effects of `cargo fmt`.
     fn is_unedited(&self, path: &str, theirs: &[u8], ours: &[u8]) -> bool {
-        let is_formatted = || self.folder.rustfmt(ours).is_some_and(|ours| same(theirs, &ours));
-        same(theirs, ours) || has_extension(path, "rs") && is_formatted()
+        edits::is_unedited(&self.folder.0, path, theirs, ours)
     }
 
     /// Updates the folder to the handout `tree`, which was generated from the workspace `staff`.

@@ -72,10 +72,10 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     );
 
     let present = workspace::read(&root)?;
-    let untouched = changes::untouched_crates(&pristine, &present, &labs);
+    let untouched = changes::untouched_crates(&root, &pristine, &present, &labs);
     submission.files = workspace::sources(&submission.files, &handed_in(&labs, &untouched));
 
-    let mut ignored = changes::elsewhere(&pristine, &present, &labs);
+    let mut ignored = changes::elsewhere(&root, &pristine, &present, &labs);
     let is_as_graded = ignored.is_empty() && submission.ignored.values().all(|why| why == UNUSED);
     changes::forget_outdated(&mut ignored, &root, &pristine, &present);
     ignored.extend(submission.ignored.clone());

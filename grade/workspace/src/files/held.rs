@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 
 use diffy::Patch;
 
+use super::edits::is_unedited;
 use super::workspace::PRISTINE;
 use super::{Files, tarball};
 
@@ -24,14 +25,8 @@ pub type Versions = BTreeMap<String, BTreeSet<Option<Vec<u8>>>>;
 /// Returns the outdated versions of the files in `root`, whose current pristine copy is `pristine`.
 ///
 /// Once a whole folder has been committed up to date, going back to an older version is an edit. Reading commits is
-/// slow, so this looks only at those that change the patch or one of `folders`. `is_unedited` is given a path, the
-/// user's version and ours.
-pub fn versions(
-    root: &Path,
-    pristine: &Files,
-    folders: &[&str],
-    is_unedited: impl Fn(&str, &[u8], &[u8]) -> bool,
-) -> Versions {
+/// slow, so this looks only at those that change the patch or one of `folders`.
+pub fn versions(root: &Path, pristine: &Files, folders: &[&str]) -> Versions {
     let mut versions = Versions::new();
     let arguments = [&["rev-list", "--reverse", "HEAD", "--", PATCH], folders].concat();
     let commits = git(root, &arguments).unwrap_or_default();
@@ -45,8 +40,9 @@ pub fn versions(
                 unpacked.entry(id).or_insert_with(|| tarball::unpack(&read(PRISTINE)?).ok())
         {
             let is_behind = |(path, ours): (&String, &Vec<u8>)| {
-                read(path)
-                    .map_or(versions.contains_key(path), |theirs| !is_unedited(path, &theirs, ours))
+                read(path).map_or(versions.contains_key(path), |theirs| {
+                    !is_unedited(root, path, &theirs, ours)
+                })
             };
             let mut held: BTreeSet<String> = versions.keys().map(|path| folder(path)).collect();
             held.retain(|held| {

@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Component, Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use labworkspace::files::{Files, tarball, workspace};
@@ -88,18 +87,6 @@ impl Folder {
         let folder = self.0.join(name);
         let files = if folder.is_dir() { workspace::read(&folder)? } else { Files::new() };
         Ok(files.into_iter().map(|(path, text)| (format!("{name}/{path}"), text)).collect())
-    }
-
-    /// Formats `source` as `cargo fmt` would in this folder. Returns `None` if rustfmt is missing or fails.
-    pub(super) fn rustfmt(&self, source: &[u8]) -> Option<Vec<u8>> {
-        let mut rustfmt = Command::new("rustfmt");
-        rustfmt.arg("--edition=2024").current_dir(&self.0);
-        rustfmt.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut rustfmt = rustfmt.spawn().ok()?;
-        // This cannot deadlock, because rustfmt reads all of its input before it prints.
-        let written = rustfmt.stdin.take()?.write_all(source);
-        let output = rustfmt.wait_with_output().ok()?;
-        (written.is_ok() && output.status.success()).then_some(output.stdout)
     }
 
     /// Reads the files in the archive at `path`. Returns `None` if there is no such archive.

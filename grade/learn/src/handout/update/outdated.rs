@@ -54,9 +54,7 @@ impl Handout {
     }
 
     fn versions(&self, folders: &[&str]) -> held::Versions {
-        let is_unedited =
-            |path: &str, theirs: &[u8], ours: &[u8]| self.is_unedited(path, theirs, ours);
-        held::versions(&self.folder.0, &self.base, folders, is_unedited)
+        held::versions(&self.folder.0, &self.base, folders)
     }
 
     /// Takes the outdated files in `folder`, which has no edits, as their own base. The update then replaces them.

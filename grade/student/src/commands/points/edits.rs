@@ -78,7 +78,7 @@ impl<'a> Edits<'a> {
     pub(super) fn note(&self) -> Option<String> {
         let read = |path: &String| Some((path.clone(), fs::read(self.root.join(path)).ok()?));
         let present = self.pristine.keys().filter_map(read).collect();
-        let mut changes = changes::elsewhere(&self.pristine, &present, &self.labs);
+        let mut changes = changes::elsewhere(self.root, &self.pristine, &present, &self.labs);
         changes::forget_outdated(&mut changes, self.root, &self.pristine, &present);
         let mut paths = changes
             .into_keys()

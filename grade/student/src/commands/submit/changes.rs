@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use labworkspace::files::edits::is_unedited;
 use labworkspace::files::workspace::is_source_of;
 use labworkspace::files::{Files, has_extension, held};
 use labworkspace::labs::{BESIDE, Labs};
@@ -15,6 +16,7 @@ const MAX_NAMED: usize = 5;
 /// Finds the files outside the submitted folders that differ from the handout. Maps each file's path to a note that
 /// explains how the grader treats the file.
 pub(crate) fn elsewhere(
+    root: &Path,
     pristine: &Files,
     present: &Files,
     labs: &Labs,
@@ -29,7 +31,9 @@ pub(crate) fn elsewhere(
         };
         let what = match (pristine.get(path), present.get(path)) {
             _ if written.iter().any(|name| is_source_of(name, path)) => continue,
-            (Some(old), Some(new)) if is_unchanged(path, old, new) => continue,
+            (Some(old), Some(new)) if is_unedited(root, path, &unswitched(path, new), old) => {
+                continue;
+            }
             (Some(_), Some(_)) if supplied.iter().any(is_supplied) => {
                 "you changed it; grading uses this crate as it was supplied"
             }
@@ -55,12 +59,11 @@ pub(crate) fn forget_outdated(
         return;
     }
     let edits = |folders: &[&str]| {
-        let versions =
-            held::versions(root, pristine, folders, |path, new, old| is_unchanged(path, old, new));
+        let versions = held::versions(root, pristine, folders);
         let mut edits = changes.clone();
         edits.retain(|path, _| {
             !versions.get(path).into_iter().flatten().any(|old| match (old, present.get(path)) {
-                (Some(old), Some(new)) => is_unchanged(path, old, new),
+                (Some(old), Some(new)) => is_unedited(root, path, new, old),
                 (old, new) => old.is_none() && new.is_none(),
             })
         });
@@ -77,30 +80,24 @@ pub(crate) fn forget_outdated(
 /// Returns the crates that the student has not started: those whose source files are all unchanged from the handout.
 /// New files do not count, because they are not compiled until an existing file refers to them.
 pub(super) fn untouched_crates<'a>(
+    root: &Path,
     pristine: &Files,
     present: &Files,
     labs: &'a Labs,
 ) -> Vec<&'a str> {
     let is_untouched = |name: &&str| {
         let mut handed_out = pristine.iter().filter(|(path, _)| is_source_of(name, path));
-        handed_out
-            .all(|(path, old)| present.get(path).is_some_and(|new| is_unchanged(path, old, new)))
+        handed_out.all(|(path, old)| {
+            present.get(path).is_some_and(|new| is_unedited(root, path, new, old))
+        })
     };
     labs.written().into_iter().filter(is_untouched).collect()
 }
 
-/// Returns `true` if a file is unchanged, ignoring the incidental changes made by `grade use`, git or an editor.
-fn is_unchanged(path: &str, old: &[u8], new: &[u8]) -> bool {
-    let undone = || switch::undone(new).filter(|_| path.ends_with("/Cargo.toml"));
-    old == new
-        || lines(old).eq(lines(new))
-        || undone().is_some_and(|new| lines(old).eq(lines(&new)))
-}
-
-/// Splits `text` into lines, ignoring a byte order mark, trailing whitespace and trailing blank lines.
-fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-    text.trim_ascii_end().split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end)
+/// Returns a file as it was before `grade use` switched its crate to the supplied version.
+fn unswitched(path: &str, contents: &[u8]) -> Vec<u8> {
+    let undone = path.ends_with("/Cargo.toml").then(|| switch::undone(contents));
+    undone.flatten().unwrap_or_else(|| contents.to_vec())
 }
 
 /// Lists the ignored paths with their reasons. If many share a reason, only the first few are named.
@@ -127,15 +124,6 @@ mod tests {
     use labworkspace::fixtures::files;
 
     #[test]
-    fn normalization_by_an_editor_or_git_is_not_an_edit() {
-        let pristine = files([("a.rs", "fn a() {}\n\nfn b() {}\n")]);
-        let changes = |text| elsewhere(&pristine, &files([("a.rs", text)]), &Labs::default()).len();
-        assert_eq!(changes("fn a() {}\r\n\r\nfn b() {}\r\n"), 0);
-        assert_eq!(changes("\u{feff}fn a() {} \n\t\nfn b() {}"), 0);
-        assert_eq!(changes("fn a() {}\r\n\r\nfn c() {}\r\n"), 1);
-    }
-
-    #[test]
     fn an_outdated_file_is_not_an_edit() {
         let root = Scratch::new(&std::env::temp_dir()).unwrap();
         let change = |path| format!("--- a/{path}\n+++ b/{path}\n@@ -1 +1 @@\n-1\n+2\n");
@@ -143,7 +131,7 @@ mod tests {
         std::fs::write(root.0.join(held::PATCH), patch).unwrap();
         let pristine = files([("old.rs", "2\n"), ("edited.rs", "2\n")]);
         let present = files([("old.rs", "1\n"), ("edited.rs", "mine\n")]);
-        let mut changes = elsewhere(&pristine, &present, &Labs::default());
+        let mut changes = elsewhere(&root.0, &pristine, &present, &Labs::default());
         forget_outdated(&mut changes, &root.0, &pristine, &present);
         assert!(changes.keys().eq(["edited.rs"]), "{changes:?}");
     }
@@ -151,7 +139,8 @@ mod tests {
     #[test]
     fn a_long_list_is_cut_short() {
         let pristine: Files = (100..776).map(|n| (format!("book/{n}.md"), Vec::new())).collect();
-        let listed = listed(&elsewhere(&pristine, &files([("x.rs", "")]), &Labs::default()));
+        let listed =
+            listed(&elsewhere(Path::new("."), &pristine, &files([("x.rs", "")]), &Labs::default()));
         assert_eq!(listed.lines().count(), 7, "{listed}");
         assert!(listed.contains("ignored: 671 more files: you deleted it"), "{listed}");
         assert!(listed.contains("ignored: x.rs: only raft/src and kvraft/src are handed in"));
