@@ -88,7 +88,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
     }
     if rubric.graded == Graded::Mit {
         print("  graded    MIT's tests; the others are optional\n");
-    } else if is_new && labs.chosen().iter().any(|lab| !lab.mits_tests().is_empty()) {
+    } else if is_new && labs.chosen().iter().any(|lab| !lab.mit.is_empty()) {
         print("  graded    all tests; to score only MIT's, add GRADED=mit (cargo: --graded=mit)\n");
     }
     if !is_new {

@@ -172,7 +172,8 @@ fn a_policy_is_read_as_people_write_it() {
 #[test]
 fn mits_tests_exist() {
     let lab = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab");
-    for test in labrecord::mit::OF_LABS_3_AND_4 {
+    let labs = Labs::read(&lab.join("../..")).unwrap();
+    for test in labs.chosen().iter().flat_map(|lab| &lab.mit) {
         let (module, name) = test.split_once("::").unwrap();
         let source = std::fs::read_to_string(lab.join(format!("{module}.rs"))).unwrap();
         assert!(source.replace('\r', "").contains(&format!("\n#[test]\nfn {name}()")), "{test}");
@@ -183,7 +184,8 @@ fn mits_tests_exist() {
 fn mits_tests_can_have_all_points_of_their_parts() {
     let others =
         [("raft_3A::new", 9), ("raft_3A_hidden::h", 3), ("shard_5A::s", 4), ("torture::t", 0)];
-    let all = labrecord::mit::OF_LABS_3_AND_4.into_iter().map(|test| (test, 1)).chain(others);
+    let labs = Labs::default();
+    let all = labs.all().iter().flat_map(|lab| &lab.mit).map(|test| (&**test, 1)).chain(others);
     let suite: Vec<About> = all.map(|(test, points)| about(test, points)).collect();
     for (more, count, points_of_3a, total) in [
         ("", 51, 5.0, 63.0),

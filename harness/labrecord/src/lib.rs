@@ -25,8 +25,6 @@ mod explained;
 #[doc(hidden)]
 pub mod finding;
 mod layout;
-#[doc(hidden)]
-pub mod mit;
 pub mod model;
 mod order;
 mod passes;

@@ -82,8 +82,7 @@ impl Course {
 
     /// Returns the names of MIT's tests in all labs.
     pub fn mit_tests(&self) -> BTreeSet<&str> {
-        let listed = self.labs.iter().flat_map(|lab| &lab.mit).map(String::as_str);
-        listed.chain(labrecord::mit::OF_LABS_3_AND_4).collect()
+        self.labs.iter().flat_map(|lab| &lab.mit).map(String::as_str).collect()
     }
 
     /// Returns the crates of a lab and of all labs that it depends on.

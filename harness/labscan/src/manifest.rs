@@ -1,5 +1,7 @@
 //! Reads the lab manifests, `*/lab.toml`. `docs/adding-a-lab.md` describes the format.
 
+mod stored;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -139,15 +141,8 @@ impl Lab {
         if lab.page.is_empty() {
             lab.page = format!("{folder}/index.md");
         }
+        stored::add_mits_tests(&mut lab);
         Ok(lab)
-    }
-
-    /// Returns the names of this lab's tests that also exist in MIT's version of the lab.
-    #[doc(hidden)]
-    pub fn mits_tests(&self) -> Vec<&str> {
-        let is_own = |test: &&str| self.is_named_by(test);
-        let listed = self.mit.iter().map(String::as_str);
-        labrecord::mit::OF_LABS_3_AND_4.into_iter().filter(is_own).chain(listed).collect()
     }
 
     pub fn shares_binary_with(&self, other: &Lab) -> bool {

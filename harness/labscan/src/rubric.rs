@@ -119,12 +119,12 @@ impl Rubric {
     /// - Only MIT's tests are graded, and the part has some. The total is then the sum over all of the part's tests,
     ///   including the ungraded ones.
     pub fn totals<'a>(&self, suite: &'a [About], labs: &[&Lab]) -> BTreeMap<&'a str, f64> {
-        let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
+        let mit: Vec<&String> = labs.iter().flat_map(|lab| &lab.mit).collect();
         let mut totals = BTreeMap::new();
         for About { test, part, .. } in suite {
             if let Some(points) = self.part_points(part) {
                 totals.insert(&**part, points);
-            } else if self.graded == Graded::Mit && mit.contains(&&**test) {
+            } else if self.graded == Graded::Mit && mit.contains(&test) {
                 let tests = suite.iter().filter(|about| about.part == *part);
                 totals
                     .entry(part)
@@ -166,13 +166,13 @@ impl Rubric {
         if self.graded == Graded::All {
             return suite.iter().collect();
         }
-        let mit: Vec<&str> = labs.iter().flat_map(|lab| lab.mits_tests()).collect();
-        let is_mit = |about: &&About| mit.contains(&&*about.test);
+        let mit: Vec<&String> = labs.iter().flat_map(|lab| &lab.mit).collect();
+        let is_mit = |about: &&About| mit.contains(&&about.test);
         let mit_parts: Vec<&String> = suite.iter().filter(is_mit).map(|test| &test.part).collect();
         // If a part has no MIT tests, all of its tests are still graded in two cases: the policy assigns points to the
         // part, or the part belongs to a lab that has no MIT tests at all.
         let is_graded_whole = |part: &String| {
-            let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mits_tests().is_empty();
+            let is_own_lab = |lab: &&Lab| lab.parts.contains(part) && lab.mit.is_empty();
             !mit_parts.contains(&part)
                 && (self.part_points(part).is_some() || labs.iter().any(is_own_lab))
         };

@@ -143,7 +143,7 @@ impl Workspace {
         let (mut failed, mut left_out) = (Vec::new(), Vec::new());
         // Cargo itself runs the other binaries in this package.
         for program in programs.iter().filter(|program| !self.is_here(&program.folder)) {
-            let has_no_mit_test = || self.labs_of(program).all(|lab| lab.mits_tests().is_empty());
+            let has_no_mit_test = || self.labs_of(program).all(|lab| lab.mit.is_empty());
             if arguments.filters.is_empty() && is_set("LAB_TESTS") && has_no_mit_test() {
                 continue;
             }

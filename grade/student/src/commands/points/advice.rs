@@ -42,8 +42,8 @@ pub(super) fn next_step(standings: &[Standing], course: &Course) -> String {
     let mut steps = String::new();
     for (lab, tests) in compiled {
         let records: Vec<&RunRecord> = tests.iter().flat_map(|test| &test.record).collect();
-        let mits = lab.mits_tests();
-        if let Some(first) = failures_in_order(&records, &|test| mits.contains(&test)).first() {
+        let is_mits = |test: &str| lab.mit.iter().any(|mit| mit == test);
+        if let Some(first) = failures_in_order(&records, &is_mits).first() {
             if !lab.needs.iter().any(|name| unfinished.contains(&name)) {
                 steps += &for_part(lab, first, &tests, &course.root);
             }

@@ -1,9 +1,16 @@
-//! Lists the tests of Labs 3 and 4 that come from the 2024 MIT 6.5840 labs, under their raftlab names. Each of the
-//! other labs lists its MIT tests in the `mit` key of its manifest.
+//! Completes the manifests in lab folders and grading runs of 2027.5 or earlier, where Labs 3 and 4 do not list MIT's tests.
 
-/// The names of MIT's tests in Labs 3 and 4. They are listed here, rather than in the labs' manifests, because the
-/// first releases had no manifests.
-pub const OF_LABS_3_AND_4: [&str; 51] = [
+use super::Lab;
+
+/// Adds MIT's tests to a manifest of Lab 3 or 4 that lists none of them.
+pub(super) fn add_mits_tests(lab: &mut Lab) {
+    if !lab.mit.iter().any(|test| MIT.contains(&&**test)) {
+        let own: Vec<&str> = MIT.into_iter().filter(|test| lab.is_named_by(test)).collect();
+        lab.mit.splice(..0, own.into_iter().map(str::to_owned));
+    }
+}
+
+const MIT: [&str; 51] = [
     "raft_3A::initial_election",
     "raft_3A::re_election",
     "raft_3A::many_elections",
