@@ -37,10 +37,6 @@ pub fn relocated(
     files: &Files,
     place: impl Fn(&str) -> String,
 ) -> Vec<u8> {
-    // These tables hold the advice printed in failure reports, which refers to book pages by path.
-    if path.starts_with("harness/labrecord/src/advice/") && has_extension(path, "tsv") {
-        return with_handout_paths(&String::from_utf8_lossy(&contents)).into_bytes();
-    }
     if !has_extension(path, "md") {
         return contents;
     }

@@ -53,7 +53,8 @@ impl Packages {
         Ok(Packages(packages))
     }
 
-    fn folder_of(&self, name: &str) -> Option<&str> {
+    /// Returns the folder of the package called `name`. Releases differ in where they keep the harness.
+    pub fn folder_of(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(_, package)| package.name == name).map(|(folder, _)| &**folder)
     }
 
