@@ -16,7 +16,6 @@ use crate::rubric::Rubric;
 pub const SOURCE: &str = "raftlab.source";
 
 /// The file that marks a learner's lab folder. Unlike [`SOURCE`], it is also in clones of the folder.
-#[doc(hidden)]
 pub const SELF_STUDY: &str = ".self-study";
 
 /// Returns the workspace that `grade learn` copied from when it last set up `folder`. Returns `None` if `folder` is not

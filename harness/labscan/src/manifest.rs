@@ -151,7 +151,6 @@ impl Lab {
 
     /// Returns the lab that `test` belongs to, among the labs that share this lab's test binary. The lab is looked up
     /// by the test's part or, failing that, by the crate under test.
-    #[doc(hidden)]
     pub fn lab_of<'a>(&self, test: &About, labs: &'a [Lab]) -> Option<&'a Lab> {
         let hosted = || labs.iter().filter(|lab| lab.shares_binary_with(self));
         let by_part = hosted().find(|lab| lab.parts.contains(&test.part));
@@ -163,13 +162,11 @@ impl Lab {
     ///
     /// Call this only if the course has a staff version of `name`. Pass `true` for `is_supplied` if students receive
     /// that version, and `false` if only the grader has it (`reference` in `grade.toml`).
-    #[doc(hidden)]
     pub fn replaces(&self, name: &str, subject: &str, is_supplied: bool) -> bool {
         let subject = self.crates.iter().find(|own| *own == subject).unwrap_or(&self.crates[0]);
         if is_supplied { name != subject } else { self.crates.iter().all(|own| own != name) }
     }
 
-    #[doc(hidden)]
     pub fn allowance(&self) -> Allowance {
         Allowance { crates: self.crates.clone(), allowed: self.allowed.clone() }
     }

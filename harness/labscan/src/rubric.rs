@@ -109,7 +109,7 @@ impl Rubric {
     }
 
     /// Returns the points that the policy assigns to this particular test.
-    pub fn own_points(&self, test: &str) -> Option<f64> {
+    pub(crate) fn own_points(&self, test: &str) -> Option<f64> {
         self.tests.get(test)?.points
     }
 

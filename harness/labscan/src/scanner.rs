@@ -162,7 +162,7 @@ pub(crate) fn report_with(files: &Files, labs: &[Allowance], outlines: Outlines)
 }
 
 /// Returns `true` if these files definitely cannot compile without the crate `library`.
-pub fn needs(files: &Files, library: &str) -> bool {
+pub(crate) fn needs(files: &Files, library: &str) -> bool {
     let library = library.replace('-', "_");
     let (sources, macros) = read(files, Outlines::default());
     let mut is_named = false;

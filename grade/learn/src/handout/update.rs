@@ -119,7 +119,7 @@ impl Handout {
     }
 
     /// Returns `true` if this file matches the handout, or is absent from both the folder and the handout.
-    pub fn is_pristine(&self, path: &str) -> Result<bool> {
+    pub(crate) fn is_pristine(&self, path: &str) -> Result<bool> {
         Ok(match (self.folder.find(path)?, self.base.get(path)) {
             (Found::File(theirs), Some(base)) => self.is_unedited(path, &theirs, base),
             (Found::Nothing, None) => true,

@@ -54,11 +54,11 @@ mod tests {
 
     use super::*;
     use crate::fixtures::about;
-    use crate::testing::trial::no_record;
+    use crate::testing::trial::{Culprit, lost_run};
 
     #[test]
     fn old_records_get_no_reproduction_advice() {
-        let old = no_record(&about("raft_3A::a", 5), Seed(1), "");
+        let old = lost_run(&about("raft_3A::a", 5), Seed(1), "", Culprit::Solution).base;
         assert_eq!(of(&old), "");
         let mut record = RunRecord::new(old);
         add(&mut record);
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn only_a_failure_that_depends_on_the_machine_says_so() {
         let lines = |verdict, cause| {
-            let mut record = RunRecord::new(no_record(&about("raft_3A::a", 5), Seed(1), ""));
+            let mut record = lost_run(&about("raft_3A::a", 5), Seed(1), "", Culprit::Solution);
             (record.verdict, record.cause) = (verdict, cause);
             lines(&record)
         };

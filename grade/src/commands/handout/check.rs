@@ -44,7 +44,7 @@ pub(super) fn check(root: &Path, folder: &Path) -> Result<()> {
     let build = Build { root: folder.to_owned() };
     let mut records = Vec::new();
     for lab in labs.binaries() {
-        let binary = build.tests_of_in(lab, Path::new(target))?;
+        let binary = build.tests_in(lab, Path::new(target))?;
         // The binary may also contain tests for a supplied crate. Those tests would pass, so they must be skipped.
         // `describe` omits them, because it returns only the tests of the chosen labs.
         let tests = binary.describe(&binary.graded()?, lab, &labs)?;

@@ -208,7 +208,7 @@ mod tests {
     use labrecord::{Record, Seed};
 
     use super::*;
-    use crate::testing::trial::no_record;
+    use crate::testing::trial::{Culprit, lost_run};
     use labworkspace::fixtures::about;
 
     #[test]
@@ -234,7 +234,7 @@ mod tests {
     #[test]
     fn nondeterministic_runs_fail_the_check() {
         let run = |verdict, trace: &str| {
-            let record = no_record(&about("raft_3A::a", 5), Seed(1), "");
+            let record = lost_run(&about("raft_3A::a", 5), Seed(1), "", Culprit::Solution).base;
             [RunRecord::new(Record { verdict, trace: trace.to_owned(), ..record })]
         };
         let same = run(Verdict::Pass, "abc");

@@ -67,7 +67,7 @@ pub fn run(options: &Options, root: &Path) -> Result<ExitCode> {
 }
 
 /// Returns the crates that are currently switched to their supplied version.
-pub fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
+pub(crate) fn in_use<'a>(root: &Path, labs: &'a Labs) -> Vec<&'a str> {
     let mut crates = crates_of(labs.all());
     crates.retain(|name| {
         let manifest = fs::read_to_string(root.join(name).join("Cargo.toml")).unwrap_or_default();

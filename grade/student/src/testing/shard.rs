@@ -32,7 +32,7 @@ impl Shard {
     /// | a Slurm job array | `SLURM_ARRAY_TASK_ID`, `_COUNT`, `_MIN`, `_STEP` |
     /// | a Kubernetes indexed Job | `JOB_COMPLETION_INDEX`, and `GRADE_SHARD_COUNT` in its manifest |
     /// | you, for example in a GitHub Actions matrix | `GRADE_SHARD_INDEX`, from 0, and `GRADE_SHARD_COUNT` |
-    pub fn from_environment(
+    pub(crate) fn from_environment(
         lookup: impl Fn(&str) -> Option<String>,
     ) -> Result<Option<(Shard, &'static str)>> {
         let number = |name: &str| -> Result<Option<u64>> {

@@ -311,7 +311,7 @@ fn percent(ratio: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::trial::no_record;
+    use crate::testing::trial::{Culprit, lost_run};
     use labworkspace::fixtures::about;
 
     #[test]
@@ -333,7 +333,9 @@ mod tests {
         let plan = Plan { runs: Some(runs), ..Plan::default() };
         let mut sweep = Sweep::new(plan, shard, &tests);
         for (about, n) in tests.iter().flat_map(|about| (0..runs).map(move |n| (about, n))) {
-            let mut record = no_record(about, Seed::derived(&about.test, n), "it fell over");
+            let mut record =
+                lost_run(about, Seed::derived(&about.test, n), "it fell over", Culprit::Solution)
+                    .base;
             match n % 14 {
                 0 => record.signature = Some("two leaders in one term".to_owned()),
                 7 => record.signature = Some("no agreement".to_owned()),

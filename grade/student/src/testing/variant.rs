@@ -48,5 +48,5 @@ pub fn tests_of(lab: &Lab, labs: &Labs, files: &Files, root: &Path) -> Result<Te
         // Any setting other than the default of 256 makes cargo build and cache this package separately.
         command.arg(format!("--config=profile.dev.package.{}.codegen-units=255", package.name));
     }
-    copy.run_with_progress(command)
+    copy.run_announced("building the tests", command)
 }

@@ -89,7 +89,7 @@ impl Changes {
     }
 
     /// Returns the existing files that the update has changed or removed.
-    pub fn rewritten(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn rewritten(&self) -> impl Iterator<Item = &str> {
         let kinds = [Change::Updated, Change::Merged, Change::Removed].into_iter();
         kinds.flat_map(|kind| self.of_kind(kind)).chain(self.repaired.iter().map(String::as_str))
     }
