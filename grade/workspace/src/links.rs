@@ -51,6 +51,8 @@ pub fn relocated(
 
 /// Replaces the target of each local link or image with the result of `change`. If `change` returns `None`, the link
 /// becomes plain text.
+///
+/// This uses no Markdown parser, which `make learn` would have to compile first.
 pub fn with_links(text: &str, change: impl Fn(&str) -> Option<String>) -> String {
     let mut kept = String::new();
     let mut rest = text;

@@ -1,6 +1,7 @@
 //! Temporary folders for a grading run.
 //!
 //! Most of them are in the run's build folder rather than `/tmp`. If a run is killed, the next run can then clean up.
+//! This does not use `tempfile`, which `make learn` would have to compile first.
 
 use std::fs::{self, File};
 use std::io;

@@ -4,7 +4,6 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 use super::*;
-use labworkspace::files::scratch::Scratch;
 use labworkspace::files::workspace;
 use labworkspace::fixtures::files;
 
@@ -24,18 +23,18 @@ const LAB_6: (&str, &str) = (
 );
 
 /// A folder that contains a handout.
-struct Trial(Scratch);
+struct Trial(tempfile::TempDir);
 
 impl Trial {
     fn new<const N: usize>(tree: [(&str, &str); N]) -> Trial {
-        let trial = Trial(Scratch::new(&std::env::temp_dir()).unwrap());
+        let trial = Trial(tempfile::tempdir().unwrap());
         trial.update(tree);
         trial
     }
 
     fn try_update(&self, tree: Files, deleted: Deleted) -> Result<String> {
         let staff = files([("six/skeleton/extensions.rs", TODO)]);
-        Ok(Handout::open(&self.0.0)?.update(tree, &staff, deleted)?.to_string())
+        Ok(Handout::open(self.0.path())?.update(tree, &staff, deleted)?.to_string())
     }
 
     fn update<const N: usize>(&self, tree: [(&str, &str); N]) -> String {
@@ -43,7 +42,7 @@ impl Trial {
     }
 
     fn path(&self, path: &str) -> std::path::PathBuf {
-        self.0.0.join(path)
+        self.0.path().join(path)
     }
 
     fn write(&self, path: &str, contents: impl AsRef<[u8]>) {
@@ -66,7 +65,7 @@ impl Trial {
         {
             git.args(["-c", setting]);
         }
-        assert!(git.args(arguments).current_dir(&self.0.0).status().unwrap().success());
+        assert!(git.args(arguments).current_dir(self.0.path()).status().unwrap().success());
     }
 
     fn commit(&self) {
@@ -77,7 +76,7 @@ impl Trial {
 
     #[track_caller]
     fn expect<const N: usize>(&self, expected: [(&str, &str); N]) {
-        let mut present = workspace::read(&self.0.0).unwrap();
+        let mut present = workspace::read(self.0.path()).unwrap();
         assert!(present.remove(PRISTINE).is_some());
         let present = present.iter().map(|(path, bytes)| (&**path, str::from_utf8(bytes).unwrap()));
         assert_eq!(present.collect::<std::collections::BTreeMap<_, _>>(), expected.into());
@@ -200,7 +199,7 @@ fn an_interrupted_update_is_finished_before_the_next() {
     trial.update([("early", "3"), ("late", "3"), ("merged", "a\nb\nc\nd\n3\n")]);
     trial.expect([("early", "3"), ("late", "3"), ("merged", "mine\nb\nc\nd\n3\n")]);
 
-    let first = Trial(Scratch::new(&std::env::temp_dir()).unwrap());
+    let first = Trial(tempfile::tempdir().unwrap());
     first.write(UNFINISHED, tarball::pack(&files([("a", "1"), ("b", "1")])).unwrap());
     first.write("a", "1");
     first.update([("a", "1"), ("b", "1")]);
@@ -329,7 +328,7 @@ fn going_back_to_an_earlier_version_is_an_edit() {
         trial.commit();
         trial.write(ROOT, "1\n");
         trial.delete(edited);
-        assert!(!Handout::open(&trial.0.0).unwrap().crates_with_work().unwrap().is_empty());
+        assert!(!Handout::open(trial.0.path()).unwrap().crates_with_work().unwrap().is_empty());
         // A file that is copied from the next release is no edit.
         trial.write(edited, "b\n");
         assert!(trial.update([(ROOT, "2\n"), (edited, "b\n")]).contains("held "));

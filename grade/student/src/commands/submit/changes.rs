@@ -120,19 +120,18 @@ pub(super) fn listed(ignored: &BTreeMap<String, String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use labworkspace::files::scratch::Scratch;
     use labworkspace::fixtures::files;
 
     #[test]
     fn an_outdated_file_is_not_an_edit() {
-        let root = Scratch::new(&std::env::temp_dir()).unwrap();
+        let root = tempfile::tempdir().unwrap();
         let change = |path| format!("--- a/{path}\n+++ b/{path}\n@@ -1 +1 @@\n-1\n+2\n");
         let patch = change("old.rs") + &change("edited.rs");
-        std::fs::write(root.0.join(held::PATCH), patch).unwrap();
+        std::fs::write(root.path().join(held::PATCH), patch).unwrap();
         let pristine = files([("old.rs", "2\n"), ("edited.rs", "2\n")]);
         let present = files([("old.rs", "1\n"), ("edited.rs", "mine\n")]);
-        let mut changes = elsewhere(&root.0, &pristine, &present, &Labs::default());
-        forget_outdated(&mut changes, &root.0, &pristine, &present);
+        let mut changes = elsewhere(root.path(), &pristine, &present, &Labs::default());
+        forget_outdated(&mut changes, root.path(), &pristine, &present);
         assert!(changes.keys().eq(["edited.rs"]), "{changes:?}");
     }
 
