@@ -52,16 +52,43 @@ pub struct Step {
     pub n: u64,
 }
 
-/// The kinds of faults and commands that shrinking can omit.
+impl Step {
+    /// A wildcard for replay files of version 1, which have no names for [scenario faults](Verb::is_scenario_fault).
+    /// Listing it in [`Subset::faults`] keeps all of them except [`Verb::ShortWait`]. It never occurs in a run.
+    #[doc(hidden)]
+    pub const ALL_SCENARIO_FAULTS: Step = Step { verb: Verb::Crash, n: 0 };
+}
+
+/// The kinds of faults and commands that shrinking can omit. Replay files name them in kebab case, as in `hold-back 3`,
+/// and list them in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verb {
     /// A running server crashes.
     Crash,
+    /// A shard controller is killed in the middle of a call.
+    KillClient,
     /// A running server crashes, and restarts immediately.
     Restart,
     /// A running server crashes right after it replies, or right before or after it saves, and restarts immediately.
     Strike,
+    /// A disk fills up.
+    FullDisk,
+    /// A file read fails with an I/O error.
+    ReadError,
+    /// Modifying a file or a file name fails with an I/O error.
+    WriteError,
+    /// Syncing to disk fails.
+    FailedSync,
+    /// A file read returns fewer bytes than requested.
+    ShortRead,
+    /// A file write stores fewer bytes than requested.
+    ShortWrite,
+    /// A power loss leaves garbage in a file.
+    Garbage,
+    /// A power loss interrupts a change to a file's size. A truncation leaves zeros behind, or a file that was extended
+    /// keeps only part of its growth.
+    TornSize,
     /// A server's links go down.
     Disconnect,
     /// The network is partitioned.
@@ -69,14 +96,26 @@ pub enum Verb {
     /// The network conditions change. If this step is omitted, the network is reliable.
     #[serde(alias = "hardships")]
     Conditions,
+    /// Messages chosen by the scenario are delivered in reverse order.
+    Reorder,
     /// Replies on one link are held back.
     HoldBack,
+    /// An old request is delivered again.
+    Resend,
     /// Replies on one link are lost.
     LoseReplies,
+    /// A put returns `Maybe`, as if a reply had been lost.
+    Doubt,
     /// Messages to a server are lost.
     Deafen,
+    /// Replies to a client are lost.
+    DeafenClient,
     /// A service stops receiving from its apply channel.
     Stall,
+    /// A server, or some of its tasks, is suspended at chosen moments.
+    HoldUp,
+    /// A task loses its core for up to a millisecond.
+    Preempt,
     /// A command is submitted to a server.
     Start,
     /// A command is submitted to the leader, and retried with later leaders if necessary, until
@@ -88,8 +127,13 @@ pub enum Verb {
     OneWay,
     /// All tasks of a server are paused.
     Pause,
+    /// A client or a shard controller is paused.
+    PauseClient,
     /// A server's clock runs fast or slow.
     Drift,
+    /// One of the scenario's long waits is cut to a tenth of its length. Unlike other faults, this one is off by
+    /// default: it happens only if [`Subset::faults`] lists the step for that wait.
+    ShortWait,
 }
 
 impl Verb {
@@ -97,130 +141,31 @@ impl Verb {
     pub fn is_fault(self) -> bool {
         !matches!(self, Verb::Start | Verb::Agree | Verb::Operation)
     }
+
+    /// Returns whether this is a fault that a scenario injects itself, with [`World::injects`]. The scenario's
+    /// expectations must hold even if such a fault is omitted, so [`World::rely_on_all_faults`] ignores it.
+    pub fn is_scenario_fault(self) -> bool {
+        use Verb::{Conditions, Deafen, Disconnect, HoldBack, LoseReplies, OneWay, Partition};
+        use Verb::{Crash, Drift, Pause, Restart, Stall, Strike};
+        self.is_fault()
+            && !matches!(self, Crash | Restart | Strike | Stall | Pause | Drift)
+            && !matches!(self, Disconnect | Partition | OneWay | Conditions)
+            && !matches!(self, HoldBack | LoseReplies | Deafen)
+    }
 }
 
-/// A kind of fault that a scenario injects itself, rather than through a method of [`Group`](crate::Group).
-///
-/// Call [`World::injects`] before injecting such a fault, so that shrinking can omit the fault. The scenario's
-/// expectations must hold even if the fault is omitted.
-///
-/// Each kind has its own counter, separate from the counters of the [`Verb`]s. Each kind also has its own name in
-/// replay files, as in `resend 3`. When a scenario fault is stored as a [`Step`], the step uses the most similar verb.
-/// The step's number comes from a reserved range that ordinary steps never reach.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ScenarioFault {
-    name: &'static str,
-    verb: Verb,
-}
+/// The name under which the graded tests pass a [`Verb`] to [`World::injects`].
+pub type ScenarioFault = Verb;
 
 impl ScenarioFault {
-    /// A client or a shard controller is paused.
-    #[doc(hidden)]
-    pub const PAUSE_CLIENT: ScenarioFault =
-        ScenarioFault { name: "pause-client", verb: Verb::Pause };
-    /// A shard controller is killed in the middle of a call.
-    #[doc(hidden)]
-    pub const KILL_CLIENT: ScenarioFault = ScenarioFault { name: "kill-client", verb: Verb::Crash };
-    /// Replies to a client are lost.
-    #[doc(hidden)]
-    pub const DEAFEN_CLIENT: ScenarioFault =
-        ScenarioFault { name: "deafen-client", verb: Verb::Deafen };
-    /// A put returns `Maybe`, as if a reply had been lost.
-    #[doc(hidden)]
-    pub const DOUBT: ScenarioFault = ScenarioFault { name: "doubt", verb: Verb::LoseReplies };
-    /// An old request is delivered again.
-    #[doc(hidden)]
-    pub const RESEND: ScenarioFault = ScenarioFault { name: "resend", verb: Verb::HoldBack };
-    /// Messages chosen by the scenario are delivered in reverse order.
-    pub const REORDER: ScenarioFault = ScenarioFault { name: "reorder", verb: Verb::Conditions };
-    /// A server, or some of its tasks, is suspended at chosen moments.
-    #[doc(hidden)]
-    pub const HOLD_UP: ScenarioFault = ScenarioFault { name: "hold-up", verb: Verb::Stall };
-
-    /// A disk fills up.
-    #[doc(hidden)]
-    pub const FULL_DISK: ScenarioFault = ScenarioFault::of_a_disk("full-disk");
-    /// A file read fails with an I/O error.
-    #[doc(hidden)]
-    pub const READ_ERROR: ScenarioFault = ScenarioFault::of_a_disk("read-error");
-    /// Modifying a file or a file name fails with an I/O error.
-    #[doc(hidden)]
-    pub const WRITE_ERROR: ScenarioFault = ScenarioFault::of_a_disk("write-error");
-    /// Syncing to disk fails.
-    #[doc(hidden)]
-    pub const FAILED_SYNC: ScenarioFault = ScenarioFault::of_a_disk("failed-sync");
-    /// A file read returns fewer bytes than requested.
-    #[doc(hidden)]
-    pub const SHORT_READ: ScenarioFault = ScenarioFault::of_a_disk("short-read");
-    /// A file write stores fewer bytes than requested.
-    #[doc(hidden)]
-    pub const SHORT_WRITE: ScenarioFault = ScenarioFault::of_a_disk("short-write");
-    /// A power loss leaves garbage in a file.
-    #[doc(hidden)]
-    pub const GARBAGE: ScenarioFault = ScenarioFault::of_a_disk("garbage");
-    /// A power loss interrupts a change to a file's size. A truncation leaves zeros behind, or a file that was extended
-    /// keeps only part of its growth.
-    #[doc(hidden)]
-    pub const TORN_SIZE: ScenarioFault = ScenarioFault::of_a_disk("torn-size");
-
-    /// One of the scenario's long waits is cut to a tenth of its length. Unlike other scenario faults, this fault is
-    /// off by default. A wait is shortened only if `Subset::faults` lists the step for that wait.
-    #[doc(hidden)]
-    pub const SHORT_WAIT: ScenarioFault = ScenarioFault { name: "short-wait", verb: Verb::Drift };
-
-    /// A task loses its core for up to a millisecond.
-    #[doc(hidden)]
-    pub const PREEMPT: ScenarioFault = ScenarioFault { name: "preempt", verb: Verb::Stall };
-
-    /// A wildcard step. Listing it in [`Subset::faults`] keeps every `ScenarioFault` except `SHORT_WAIT`. The wildcard
-    /// itself never occurs in a run.
-    #[doc(hidden)]
-    pub const ALL: Step = Step { verb: Verb::Crash, n: 0 };
-
-    /// The start of the step numbers that are reserved for scenario faults. No run has this many steps with one verb,
-    /// so the reserved numbers cannot collide with those of ordinary steps.
-    const BASE: u64 = 1 << 62;
-
-    /// The size of the range of step numbers that is reserved for each kind of scenario fault. The ranges are
-    /// consecutive, starting at [`BASE`](Self::BASE).
-    const SPAN: u64 = 1 << 48;
-
-    // Add new kinds at the end, because a kind's position in this list determines its range of step numbers.
-    const KINDS: [ScenarioFault; 17] = [
-        ScenarioFault::PAUSE_CLIENT,
-        ScenarioFault::KILL_CLIENT,
-        ScenarioFault::DEAFEN_CLIENT,
-        ScenarioFault::DOUBT,
-        ScenarioFault::RESEND,
-        ScenarioFault::REORDER,
-        ScenarioFault::HOLD_UP,
-        ScenarioFault::FULL_DISK,
-        ScenarioFault::READ_ERROR,
-        ScenarioFault::WRITE_ERROR,
-        ScenarioFault::FAILED_SYNC,
-        ScenarioFault::SHORT_READ,
-        ScenarioFault::SHORT_WRITE,
-        ScenarioFault::GARBAGE,
-        ScenarioFault::SHORT_WAIT,
-        ScenarioFault::TORN_SIZE,
-        ScenarioFault::PREEMPT,
-    ];
-
-    const fn of_a_disk(name: &'static str) -> ScenarioFault {
-        ScenarioFault { name, verb: Verb::Strike }
-    }
-
-    /// Returns `true` if a step is of this kind.
-    #[doc(hidden)]
-    pub fn includes(self, step: Step) -> bool {
-        (self.step(1)..=self.step(u64::MAX)).contains(&step)
-    }
-
-    fn step(self, n: u64) -> Step {
-        let place = ScenarioFault::KINDS.iter().take_while(|kind| **kind != self).count() as u64;
-        let n = ScenarioFault::BASE + place * ScenarioFault::SPAN + n.min(ScenarioFault::SPAN - 1);
-        Step { verb: self.verb, n }
-    }
+    /// [`Verb::DeafenClient`].
+    pub const DEAFEN_CLIENT: Verb = Verb::DeafenClient;
+    /// [`Verb::HoldUp`].
+    pub const HOLD_UP: Verb = Verb::HoldUp;
+    /// [`Verb::Reorder`].
+    pub const REORDER: Verb = Verb::Reorder;
+    /// [`Verb::Resend`].
+    pub const RESEND: Verb = Verb::Resend;
 }
 
 impl fmt::Display for Verb {
@@ -231,10 +176,7 @@ impl fmt::Display for Verb {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match ScenarioFault::KINDS.iter().find(|kind| kind.includes(*self)) {
-            Some(kind) => write!(f, "{} {}", kind.name, self.n - kind.step(0).n),
-            None => write!(f, "{} {}", self.verb, self.n),
-        }
+        write!(f, "{} {}", self.verb, self.n)
     }
 }
 
@@ -245,9 +187,6 @@ impl FromStr for Step {
     fn from_str(text: &str) -> Result<Step, ()> {
         let (name, n) = text.split_once(' ').ok_or(())?;
         let n = n.trim().parse().ok().filter(|n| *n > 0).ok_or(())?;
-        if let Some(kind) = ScenarioFault::KINDS.iter().find(|kind| kind.name == name) {
-            return Ok(kind.step(n));
-        }
         let name: StrDeserializer<'_, value::Error> = name.into_deserializer();
         let verb = Verb::deserialize(name).map_err(|_| ())?;
         Ok(Step { verb, n })
@@ -302,9 +241,7 @@ pub struct Choices {
 #[derive(Default)]
 struct Progress {
     used: BTreeMap<Verb, u64>,
-    scenario_faults: BTreeMap<&'static str, u64>,
     happened: Happened,
-    long_waits: u64,
     full_waits: Vec<Step>,
     fixed_commands: usize,
     altered: bool,
@@ -327,26 +264,13 @@ impl Choices {
     pub fn fault(&self, verb: Verb, about: impl FnOnce() -> String) -> bool {
         let mut progress = self.progress.lock();
         let step = progress.next(verb);
-        let happens = self.kept.faults.as_ref().is_none_or(|kept| kept.contains(&step));
+        let happens = self.kept.faults.as_ref().is_none_or(|kept| {
+            kept.contains(&step)
+                || verb.is_scenario_fault() && kept.contains(&Step::ALL_SCENARIO_FAULTS)
+        });
         if !happens {
-            progress.altered = true;
+            progress.altered |= !verb.is_scenario_fault();
         } else if self.record {
-            progress.happened.faults.push((step, sim::elapsed(), about()));
-        }
-        happens
-    }
-
-    /// Like [`fault`](Self::fault), but for a fault that the scenario injects itself.
-    #[doc(hidden)]
-    pub fn scenario_fault(&self, kind: ScenarioFault, about: impl FnOnce() -> String) -> bool {
-        let mut progress = self.progress.lock();
-        let n = progress.scenario_faults.entry(kind.name).or_default();
-        *n += 1;
-        let step = kind.step(*n);
-        let keeps_it =
-            |kept: &BTreeSet<Step>| kept.contains(&step) || kept.contains(&ScenarioFault::ALL);
-        let happens = self.kept.faults.as_ref().is_none_or(keeps_it);
-        if happens && self.record {
             progress.happened.faults.push((step, sim::elapsed(), about()));
         }
         happens
@@ -359,8 +283,7 @@ impl Choices {
             return length;
         };
         let mut progress = self.progress.lock();
-        progress.long_waits += 1;
-        let step = ScenarioFault::SHORT_WAIT.step(progress.long_waits);
+        let step = progress.next(Verb::ShortWait);
         if listed.contains(&step) {
             // Treat the shortened wait like an omitted fault. The scenario may be waiting for a fault to take effect,
             // and may now end that fault too soon.
@@ -371,7 +294,7 @@ impl Choices {
         length
     }
 
-    /// Returns a `SHORT_WAIT` step for each long wait that was not shortened in this run. Adding such a step to
+    /// Returns a `ShortWait` step for each long wait that was not shortened in this run. Adding such a step to
     /// `Subset::faults` shortens that wait in a rerun. The result is empty if this run's `Subset::faults` is `None`.
     #[doc(hidden)]
     pub fn full_waits(&self) -> Vec<Step> {

@@ -5,7 +5,7 @@ use labrt::{place, sim};
 use parking_lot::Mutex;
 
 use crate::World;
-use crate::choices::ScenarioFault;
+use crate::choices::Verb;
 
 /// The points at which tasks are delayed. Each variant holds a path fragment, such as `kvsrv/src`, that selects the
 /// solution's source files.
@@ -43,9 +43,7 @@ impl World {
             Gaps::PausePoints(_) => "at their pause points",
             Gaps::BeforeSteps(_) => "while they hold no lock",
         };
-        if !self
-            .injects(ScenarioFault::HOLD_UP, &format!("from now on, {tasks} are held up {when}"))
-        {
+        if !self.injects(Verb::HoldUp, &format!("from now on, {tasks} are held up {when}")) {
             return;
         }
         let length = Mutex::new(length);

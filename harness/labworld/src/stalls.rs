@@ -10,7 +10,7 @@ use labrt::sim::{self, Stall, StallPlace};
 use labrt::time::{self, Duration};
 use parking_lot::Mutex;
 
-use crate::choices::ScenarioFault;
+use crate::choices::Verb;
 use crate::recording::Recording;
 use crate::task::is_testers;
 use crate::{World, names, topic};
@@ -30,8 +30,8 @@ impl World {
         let holders: Arc<LockHolders> = self.singleton(Arc::default);
         sim::stall_tasks(move |stall| {
             // The tester's own tasks inject faults at exact moments.
-            let happens = !is_testers(&stall.task)
-                && choices.scenario_fault(ScenarioFault::PREEMPT, || describe(stall));
+            let happens =
+                !is_testers(&stall.task) && choices.fault(Verb::Preempt, || describe(stall));
             if happens {
                 tracing::debug!(target: topic::STALL, "{}", describe(stall));
                 if let Some(recording) = &recording {

@@ -33,7 +33,7 @@ use labfs::Volume;
 use labrecord::model::micros;
 pub use labrpc::{Bandwidth, Conditions, Decision, DelayRange, MessageKind, Network, Outgoing};
 pub use labrun::{FailedSeed, Seed, Tally, Test};
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 pub use labworld::{
     BandwidthLimit, Begun, Client, Env, Failure, Group, Program, Running, ServerId, UNRELIABLE,
     World,
@@ -105,7 +105,7 @@ pub fn lose_power(servers: &Group, server: ServerId) {
         let unsynced_since = volume.unsynced_since();
         let losses = volume.lose_power_with(&|path| {
             let what = || format!("the disk of {name} tears a change of the size of {path}");
-            servers.world().choices().scenario_fault(ScenarioFault::TORN_SIZE, what)
+            servers.world().choices().fault(Verb::TornSize, what)
         });
         let lost = if losses.is_empty() { "no data".to_owned() } else { losses.join(", ") };
         tracing::info!(target: labworld::topic::FAULT, "the power loss costs {name} {lost}");
@@ -138,16 +138,16 @@ pub fn lose_power(servers: &Group, server: ServerId) {
 pub fn set_disk_fault(servers: &Group, server: ServerId, fault: DiskFault, probability: f64) {
     assert!((0.0..=1.0).contains(&probability), "a probability is from 0 to 1, not {probability}");
     let kind = match fault {
-        DiskFault::Full => ScenarioFault::FULL_DISK,
-        DiskFault::ReadError => ScenarioFault::READ_ERROR,
-        DiskFault::WriteError => ScenarioFault::WRITE_ERROR,
-        DiskFault::FailedSync => ScenarioFault::FAILED_SYNC,
-        DiskFault::ShortRead => ScenarioFault::SHORT_READ,
-        DiskFault::ShortWrite => ScenarioFault::SHORT_WRITE,
-        DiskFault::Garbage => ScenarioFault::GARBAGE,
+        DiskFault::Full => Verb::FullDisk,
+        DiskFault::ReadError => Verb::ReadError,
+        DiskFault::WriteError => Verb::WriteError,
+        DiskFault::FailedSync => Verb::FailedSync,
+        DiskFault::ShortRead => Verb::ShortRead,
+        DiskFault::ShortWrite => Verb::ShortWrite,
+        DiskFault::Garbage => Verb::Garbage,
         _ => unreachable!("{fault:?} has no name in replay files"),
     };
     let choices = Arc::clone(servers.world().choices());
-    let happens = move |what: &str| choices.scenario_fault(kind, || what.to_owned());
+    let happens = move |what: &str| choices.fault(kind, || what.to_owned());
     Volume::of(servers.name_of(server)).set_fault(fault, probability, happens);
 }

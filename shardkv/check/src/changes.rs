@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use labrpc::harness::resend;
 use labrt::sim;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use labworld::topic;
 use rand::seq::IndexedRandom;
 use shardapi::{Config, ConfigNum, GroupId, Shard};
@@ -149,7 +149,7 @@ impl Sharded {
         for request in requests.filter(|request| self.is_up(request.group)) {
             let OldRequest { num, group, method, .. } = *request;
             let about = || format!("{method} to {group}, of the change to {num}");
-            if self.world.choices().scenario_fault(ScenarioFault::RESEND, about) {
+            if self.world.choices().fault(Verb::Resend, about) {
                 batches.entry((group, method)).or_default().push(request);
             }
         }

@@ -7,7 +7,7 @@ use kvcheck::KvClient;
 use labrpc::{Conditions, MessageKind};
 use labrt::{sim, time};
 use labworld::Begun;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use labworld::client::PATIENCE;
 use shardapi::{Config, GroupId, SHARDS, Shard};
 
@@ -157,7 +157,7 @@ impl Sharded {
     pub fn set_reply_loss(&self, group: GroupId, clerk: &KvClient, are_lost: bool) {
         let what =
             format!("the replies of {group} to {} are lost for a while", clerk.client().name());
-        let are_lost = are_lost && self.world.injects(ScenarioFault::DEAFEN_CLIENT, &what);
+        let are_lost = are_lost && self.world.injects(Verb::DeafenClient, &what);
         let conditions = are_lost.then(|| Conditions { reply_loss: 1.0, ..Conditions::reliable() });
         for server in Sharded::servers_of(group) {
             self.world.network().set_link_conditions(&server, clerk.client().name(), conditions);
@@ -173,7 +173,7 @@ impl Sharded {
         self.set_reply_loss(owner, &clerk, true);
         let what =
             format!("{} is paused after its next request, for a while", clerk.client().name());
-        if self.world.injects(ScenarioFault::PAUSE_CLIENT, &what) {
+        if self.world.injects(Verb::PauseClient, &what) {
             self.wire.pause_after_next_request(clerk.client().node());
         }
         let write = self.begin(&clerk, move |service, clerk| {

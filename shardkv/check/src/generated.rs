@@ -10,7 +10,7 @@ use labrt::rand::Rng;
 use labrt::sim::{self, PausePoint};
 use labtester::kv::Incarnations;
 use labworld::World;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use parking_lot::Mutex;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom};
@@ -152,7 +152,7 @@ pub fn run(world: &World, solution: &'static Solution, fate: Fate) {
 pub fn pause_tasks(service: &Sharded) {
     let what =
         "from now on, the tasks of controllers and servers are held up at their pause points";
-    if !service.world.injects(ScenarioFault::HOLD_UP, what) {
+    if !service.world.injects(Verb::HoldUp, what) {
         return;
     }
     let (mut rng, journal) = (service.world.rng("pauses"), Arc::clone(&service.journal));

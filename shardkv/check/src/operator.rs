@@ -8,7 +8,7 @@ use kvapi::KvClerk;
 use labrpc::Dialer;
 
 use labrt::{sim, time};
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use labworld::{Client, topic};
 
 use shardapi::{Config, ConfigNum};
@@ -255,7 +255,7 @@ impl Job {
     /// killed, because part 5B does not require solutions to handle two controllers that run at the same time.
     pub fn kill(self) {
         let about = || format!("controller {}", self.controller());
-        if !self.service.world.choices().scenario_fault(ScenarioFault::KILL_CLIENT, about) {
+        if !self.service.world.choices().fault(Verb::KillClient, about) {
             self.resume();
             self.give_time(TO_FINISH);
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kvapi::{KvClerk, PutError, Version, Versioned};
 use labrt::rand::Rng;
 use labrt::sim;
-use labworld::choices::{Choices, ScenarioFault};
+use labworld::choices::{Choices, Verb};
 use parking_lot::Mutex;
 use rand::RngExt;
 
@@ -59,7 +59,7 @@ impl WatchedStore {
     fn hides_result(&self, key: &str) -> bool {
         let about = || format!("{}'s put of {key:?} returns Maybe", self.controller);
         self.doubts.as_ref().is_some_and(|rng| !rng.lock().random::<bool>())
-            && self.choices.scenario_fault(ScenarioFault::DOUBT, about)
+            && self.choices.fault(Verb::Doubt, about)
     }
 
     /// Records a store call that has just returned. Does nothing unless the controller is recovering or changing the

@@ -10,7 +10,7 @@ use labrt::node::Node;
 use labrt::sim;
 use labrt::sync::Condvar;
 use labrt::time::{Duration, Instant};
-use labworld::choices::{Choices, ScenarioFault};
+use labworld::choices::{Choices, Verb};
 use labworld::names;
 use parking_lot::Mutex;
 use shardapi::{ConfigNum, GroupId};
@@ -98,7 +98,7 @@ impl Wire {
     pub(crate) fn watch(&self, node: &Node, num: ConfigNum, pause_at: Option<usize>) {
         let is_spared = pause_at.is_some_and(|call| {
             let about = || format!("controller {}, after call {call}", node.name());
-            !self.choices.scenario_fault(ScenarioFault::PAUSE_CLIENT, about)
+            !self.choices.fault(Verb::PauseClient, about)
         });
         let watched = Watched {
             node: node.clone(),
@@ -209,7 +209,7 @@ impl Wire {
         self.loses_replies.load(Ordering::Relaxed)
             && is_controller()
             && self.has_paused(client)
-            && self.choices.scenario_fault(ScenarioFault::DEAFEN_CLIENT, about)
+            && self.choices.fault(Verb::DeafenClient, about)
     }
 
     fn count_if_of_controller(&self, request: &Outgoing<'_>, group: Option<GroupId>) {

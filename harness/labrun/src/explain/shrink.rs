@@ -13,7 +13,7 @@ use std::time::Instant;
 use labrecord::{Cause, Reduction, RunRecord, SHRINK_MORE, Seed, Shrunk};
 use labsupervisor::event::Event;
 use labsupervisor::worker;
-use labworld::choices::{Events, Happened, ScenarioFault, Subset};
+use labworld::choices::{Events, Happened, Subset, Verb};
 use labworld::report::Failure;
 
 use crate::output::artefacts;
@@ -107,7 +107,7 @@ struct Search<'a> {
 impl Search<'_> {
     /// Drops all stalls if the failure does not need them. Most failures do not, and no scenario can rely on one.
     fn try_without_stalls(&mut self) {
-        if !self.all.faults.iter().any(|(step, ..)| ScenarioFault::PREEMPT.includes(*step)) {
+        if !self.all.faults.iter().any(|(step, ..)| step.verb == Verb::Preempt) {
             return;
         }
         let options = RunOptions { may_stall: false, ..self.options.clone() };
@@ -168,12 +168,12 @@ impl Search<'_> {
 
     fn leave_out_faults(&mut self) {
         let mut short_waits = self.options.kept.faults.clone().unwrap_or_default();
-        short_waits.retain(|step| ScenarioFault::SHORT_WAIT.includes(*step));
+        short_waits.retain(|step| step.verb == Verb::ShortWait);
         // Stalls can outnumber the other faults a hundred to one, so each kind is reduced by itself.
         for is_stall in [false, true] {
             let (faults, others): (Vec<_>, Vec<_>) = names(&self.best.happened.faults)
                 .into_iter()
-                .partition(|step| ScenarioFault::PREEMPT.includes(*step) == is_stall);
+                .partition(|step| (step.verb == Verb::Preempt) == is_stall);
             if is_stall && faults.is_empty() {
                 return;
             }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use labworld::choices::{FAULT_IS_MISSING, Happened, ScenarioFault};
+use labworld::choices::{FAULT_IS_MISSING, Happened, Verb};
 use labworld::report::{Failure, Verdict};
 
 use super::{Line, Replay, choice_notes, holds_at_any_pace, lines, notes};
@@ -43,7 +43,7 @@ impl Replay {
             return true;
         }
         // If the file shortens the scenario's waits, an expectation may fail just because it was checked too soon.
-        if self.lists(ScenarioFault::SHORT_WAIT) {
+        if self.lists(Verb::ShortWait) {
             return !holds_at_any_pace(failure) && !is_same_failure(&self.fails, &failure.title);
         }
         let is_shrunk = self.kept.commands.is_some() && !self.fails.is_empty();

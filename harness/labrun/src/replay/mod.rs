@@ -38,7 +38,7 @@ use labrecord::{Seed, excerpt};
 use labrpc::{MessageId, MessageKind};
 use labrt::sim::StallPoints;
 use labrt::time::Duration;
-use labworld::choices::{Events, Happened, ScenarioFault, Step, Subset, Verb};
+use labworld::choices::{Events, Happened, Step, Subset, Verb};
 use labworld::forced::{Forced, ForcedChoice, Point};
 use labworld::report::{Failure, Verdict};
 use labworld::text::at;
@@ -155,7 +155,7 @@ impl Line<'_> {
                 self.value
                     .parse::<Step>()
                     .ok()
-                    .filter(|step| !ScenarioFault::SHORT_WAIT.includes(*step))?
+                    .filter(|step| step.verb != Verb::ShortWait)?
                     .to_string()
             }
             "message" => message(&self.value)?.to_string(),
@@ -238,14 +238,14 @@ impl Replay {
             StallPoints::Everywhere => Some(VERSION_5),
             StallPoints::BothSides => Some(VERSION_6),
         };
-        if self.lists(ScenarioFault::PREEMPT) {
+        if self.lists(Verb::Preempt) {
             self.kept.faults.get_or_insert_default().extend(version);
         }
         self
     }
 
-    fn lists(&self, kind: ScenarioFault) -> bool {
-        self.kept.faults.iter().flatten().any(|step| kind.includes(*step))
+    fn lists(&self, verb: Verb) -> bool {
+        self.kept.faults.iter().flatten().any(|step| step.verb == verb)
     }
 
     /// Applies one line of the file. Returns `None` if it is invalid.
@@ -253,7 +253,9 @@ impl Replay {
         let Replay { test, seed, fails, kept } = self;
         let step = |is_fault| value.parse().ok().filter(|s: &Step| s.verb.is_fault() == is_fault);
         match key {
-            "version" if value == "1" => add(&mut kept.faults, value, Some(ScenarioFault::ALL))?,
+            "version" if value == "1" => {
+                add(&mut kept.faults, value, Some(Step::ALL_SCENARIO_FAULTS))?
+            }
             "version" if value == "5" => add(&mut kept.faults, value, Some(VERSION_5))?,
             "version" if value == "6" => add(&mut kept.faults, value, Some(VERSION_6))?,
             "version" if ["2", "3", "4"].contains(&value) => {}
@@ -338,17 +340,17 @@ impl Display for Replay {
         let Replay { test, seed, fails, kept } = self;
         let mut faults = kept.faults.clone();
         let has_all_scenario_faults =
-            faults.as_mut().is_none_or(|faults| faults.remove(&ScenarioFault::ALL));
+            faults.as_mut().is_none_or(|faults| faults.remove(&Step::ALL_SCENARIO_FAULTS));
         let mut take = |mark| faults.as_mut().is_some_and(|faults| faults.remove(&mark));
         let version = if take(VERSION_5) {
             5
         } else if take(VERSION_6) {
             6
-        } else if self.lists(ScenarioFault::PREEMPT) {
+        } else if self.lists(Verb::Preempt) {
             4
         } else if has_all_scenario_faults {
             1
-        } else if self.lists(ScenarioFault::SHORT_WAIT) || self.lists(ScenarioFault::TORN_SIZE) {
+        } else if self.lists(Verb::ShortWait) || self.lists(Verb::TornSize) {
             3
         } else {
             2
@@ -391,10 +393,7 @@ mod tests {
             assert_eq!(replay.to_string(), text);
 
             let choices = Choices::new(replay.kept, false);
-            assert_eq!(
-                [(); 2].map(|()| choices.scenario_fault(ScenarioFault::RESEND, String::new)),
-                resent
-            );
+            assert_eq!([(); 2].map(|()| choices.fault(Verb::Resend, String::new)), resent);
             assert_eq!(choices.fault(Verb::HoldBack, String::new), version == 1);
         }
     }

@@ -7,7 +7,7 @@ use labrt::channel::{self, Receiver, Sender};
 use labrt::rand::Rng;
 use labrt::time::{Duration, Instant};
 use labtester::KvCluster;
-use labtester::choices::ScenarioFault;
+use labtester::choices::Verb;
 use labtester::kv::{Begun, Client};
 use raftapi::ServerId;
 use rand::RngExt as _;
@@ -248,7 +248,7 @@ impl Load for Clients {
         let operations = self.unanswered(rng);
         let worker = &self.workers[worker];
         let what = format!("the replies of {server} to {} are lost", worker.task.client());
-        if self.kv.world().injects(ScenarioFault::DEAFEN_CLIENT, &what) {
+        if self.kv.world().injects(Verb::DeafenClient, &what) {
             self.kv.network().set_link(&server.to_string(), worker.task.client(), false);
         }
         worker.is_busy.store(true, Ordering::Relaxed);

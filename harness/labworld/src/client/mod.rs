@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 pub use self::deadlines::PATIENCE;
 use self::deadlines::{Deadlines, Overdue, UnderWay};
-use crate::choices::{LEFT_OUT, ScenarioFault, Verb};
+use crate::choices::{LEFT_OUT, Verb};
 use crate::group::Group;
 use crate::report::Failure;
 use crate::text::{at, span};
@@ -83,8 +83,8 @@ impl World {
     /// Registers a fault that the scenario is about to inject itself, and logs `what` as its description.
     ///
     /// Returns `false` if shrinking omits the fault, in which case the scenario must not inject it.
-    pub fn injects(&self, fault: ScenarioFault, what: &str) -> bool {
-        let happens = self.choices().scenario_fault(fault, || what.to_owned());
+    pub fn injects(&self, fault: Verb, what: &str) -> bool {
+        let happens = self.choices().fault(fault, || what.to_owned());
         if happens {
             tracing::info!(target: topic::FAULT, "{what}");
         }
@@ -94,9 +94,7 @@ impl World {
     /// Pauses a client's node until the caller resumes it, unless shrinking omits this fault.
     #[doc(hidden)]
     pub fn pause_client(&self, node: &Node) {
-        if self
-            .injects(ScenarioFault::PAUSE_CLIENT, &format!("{} is paused for a while", node.name()))
-        {
+        if self.injects(Verb::PauseClient, &format!("{} is paused for a while", node.name())) {
             node.pause();
         }
     }

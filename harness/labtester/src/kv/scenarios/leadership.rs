@@ -10,7 +10,7 @@ use labrt::rand::Rng;
 use labrt::time::{self, Duration, Instant};
 use labrt::{event, sim};
 use labworld::Premise;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use labworld::client::PATIENCE;
 use labworld::task::poll;
 use parking_lot::Mutex;
@@ -223,10 +223,9 @@ impl KvCluster {
         self.world().await_moment("a service is slow while requests wait", LATE, &is_held);
         self.sleep(kept.saturating_sub(AROUND));
         if node.is_alive()
-            && self.world().injects(
-                ScenarioFault::HOLD_UP,
-                &format!("{leader} is held up for {}", span(AROUND * 2)),
-            )
+            && self
+                .world()
+                .injects(Verb::HoldUp, &format!("{leader} is held up for {}", span(AROUND * 2)))
         {
             node.pause();
             event::after(AROUND * 2, move || node.resume());
@@ -325,7 +324,7 @@ impl KvCluster {
         let reader = self.client_at(sleeper);
         let what =
             format!("{sleeper} is held up once it has sent its next entry, until it is replaced");
-        if !self.world().injects(ScenarioFault::HOLD_UP, &what) {
+        if !self.world().injects(Verb::HoldUp, &what) {
             return;
         }
 

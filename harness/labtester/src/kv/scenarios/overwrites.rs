@@ -4,7 +4,7 @@ use labrpc::{Conditions, DelayRange};
 use labrt::event;
 use labrt::rand::Rng;
 use labrt::time::Duration;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use labworld::task::poll;
 use raftapi::ServerId;
 use rand::RngExt as _;
@@ -137,7 +137,7 @@ impl KvCluster {
             }
         };
         let what = format!("for a while, each request of {} arrives twice", writer.name());
-        if has_retries && self.world().injects(ScenarioFault::REORDER, &what) {
+        if has_retries && self.world().injects(Verb::Reorder, &what) {
             let twice = Conditions {
                 duplicate: 1.0,
                 duplicate_delay: DelayRange::NONE,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use labrpc::NetEventKind;
 use labrt::time::{Duration, Instant};
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
@@ -81,7 +81,7 @@ impl KvCluster {
             "the reply to {}'s next append is lost, and its retry is held back",
             client.name()
         );
-        if !self.world().injects(ScenarioFault::DEAFEN_CLIENT, &what) {
+        if !self.world().injects(Verb::DeafenClient, &what) {
             return None;
         }
         let replies = self.lose_replies_from(request, client.name());

@@ -13,7 +13,7 @@ use labrt::rand::stream;
 use labrt::time::{Duration, Instant};
 use labrt::{event, sim};
 use labworld::Gaps;
-use labworld::choices::ScenarioFault;
+use labworld::choices::Verb;
 use raftapi::ServerId;
 use rand::RngExt as _;
 
@@ -152,7 +152,7 @@ impl KvCluster {
         client.get("x");
         self.expect_no_timeouts();
         let what = format!("from now on, {leader} is often held up after it sends a request");
-        let over = Arc::new(AtomicBool::new(!self.world().injects(ScenarioFault::HOLD_UP, &what)));
+        let over = Arc::new(AtomicBool::new(!self.world().injects(Verb::HoldUp, &what)));
         let (node, is_over) = (self.node(leader), Arc::clone(&over));
         let (name, fate) = (leader.to_string(), stream("test/stutter"));
         let measures = Arc::clone(self.world().measures());
