@@ -1,4 +1,4 @@
-//! The faults that the tester can inject, and a switch for disabling one of them.
+//! Helpers for injecting faults, and a switch for disabling one fault.
 //!
 //! If a fault stopped working, the graded tests would still pass, and nobody would notice. `labstress` therefore has a
 //! test for each fault. That test fails if the fault has no effect.
@@ -15,54 +15,8 @@ use labrt::thread::{Builder, JoinHandle};
 use labrt::time::{self, Duration, Instant};
 use parking_lot::Mutex;
 
-/// A fault that the tester can inject.
-#[expect(missing_docs, reason = "the test of the same name shows what each does")]
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fault {
-    RequestLoss,
-    ReplyLoss,
-    ExtraRequestDelay,
-    Duplicates,
-    LateRequests,
-    LateReplies,
-    LongNoPath,
-    SlowLinks,
-    Crash,
-    Disconnect,
-    Partition,
-    HoldBackReplies,
-    DelayRequests,
-    LoseReplies,
-    Deafen,
-    Stall,
-    CrashAfterReplies,
-    CrashAtSaves,
-    CrashNow,
-    CrashHere,
-    Pause,
-    Drift,
-    SlowDisk,
-    SlowSaves,
-    SlowApplies,
-    OneWay,
-}
-
-impl Fault {
-    /// Returns whether `make dead-faults` has disabled this fault.
-    #[cfg(feature = "dead-faults")]
-    pub fn is_dead(self) -> bool {
-        is_dead(&format!("{self:?}"))
-    }
-
-    /// Always returns `false`, because faults cannot be disabled without the `dead-faults` feature.
-    #[cfg(not(feature = "dead-faults"))]
-    pub const fn is_dead(self) -> bool {
-        false
-    }
-}
-
-/// Returns whether `make dead-faults` has disabled a fault. This is like [`Fault::is_dead`], but for a fault that has
-/// no variant in `Fault`. `name` is the name of the fault's test in `labstress`.
+/// Returns whether `make dead-faults` has disabled a fault. `name` is the name of the fault's test in `labstress`. It
+/// must be a literal, because `.ci/dead-faults` finds the faults by searching for calls of this function.
 #[inline]
 pub fn is_dead(name: &str) -> bool {
     static DEAD: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("LAB_DEAD_FAULT").ok());
@@ -72,16 +26,16 @@ pub fn is_dead(name: &str) -> bool {
 /// Returns `conditions` without any fault that `LAB_DEAD_FAULT` has disabled.
 pub fn that_work(conditions: Conditions) -> Conditions {
     let without = Conditions::reliable();
-    let source = |fault: Fault| if fault.is_dead() { &without } else { &conditions };
+    let source = |is_dead| if is_dead { &without } else { &conditions };
     Conditions {
-        request_loss: source(Fault::RequestLoss).request_loss,
-        reply_loss: source(Fault::ReplyLoss).reply_loss,
-        extra_request_delay: source(Fault::ExtraRequestDelay).extra_request_delay,
-        duplicate: source(Fault::Duplicates).duplicate,
-        late_request: source(Fault::LateRequests).late_request,
-        late_reply: source(Fault::LateReplies).late_reply,
-        no_path_delay: source(Fault::LongNoPath).no_path_delay,
-        per_kilobyte: source(Fault::SlowLinks).per_kilobyte,
+        request_loss: source(is_dead("RequestLoss")).request_loss,
+        reply_loss: source(is_dead("ReplyLoss")).reply_loss,
+        extra_request_delay: source(is_dead("ExtraRequestDelay")).extra_request_delay,
+        duplicate: source(is_dead("Duplicates")).duplicate,
+        late_request: source(is_dead("LateRequests")).late_request,
+        late_reply: source(is_dead("LateReplies")).late_reply,
+        no_path_delay: source(is_dead("LongNoPath")).no_path_delay,
+        per_kilobyte: source(is_dead("SlowLinks")).per_kilobyte,
         ..conditions
     }
 }

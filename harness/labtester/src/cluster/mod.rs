@@ -35,7 +35,7 @@ use crate::checker::{Checker, Measures};
 use crate::choices::{Choices, Verb};
 use crate::commits::Commits;
 use crate::coverage::Coverage;
-use crate::fault::Fault;
+use crate::fault;
 use crate::following::Following;
 use crate::purpose::{Purpose, Purposes};
 use crate::recorder::Recorder;
@@ -258,7 +258,7 @@ impl Cluster {
         if happens {
             tracing::info!(target: topic::FAULT, "the service of {name} stalls");
         }
-        Stalls::begin(&self.shared.stalls, server, happens && !Fault::Stall.is_dead())
+        Stalls::begin(&self.shared.stalls, server, happens && !fault::is_dead("Stall"))
     }
 
     /// Crashes a server, with the given probability, just after it replies to a `method` request. The server restarts

@@ -7,7 +7,7 @@ use labrpc::{Conditions, DelayRange};
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault;
 use crate::text::list;
 use crate::topic;
 
@@ -90,7 +90,8 @@ impl Group {
     pub fn delay_replies(&self, from: ServerId, to: ServerId, by: DelayRange) -> LinkConditions {
         let late = Conditions { late_reply: 1.0, late_reply_delay: by, ..Conditions::reliable() };
         let what = format!("delay the replies from {from} to {to}");
-        self.disturb((Verb::HoldBack, Fault::HoldBackReplies), &what, vec![(from, to)], late)
+        let label = (Verb::HoldBack, fault::is_dead("HoldBackReplies"));
+        self.disturb(label, &what, vec![(from, to)], late)
     }
 
     /// Delays every request that `from` sends to `to`. Requests may be reordered, and callers keep
@@ -98,14 +99,16 @@ impl Group {
     pub fn delay_requests(&self, from: ServerId, to: ServerId, by: DelayRange) -> LinkConditions {
         let late = Conditions { extra_request_delay: by, ..Conditions::reliable() };
         let what = format!("delay the requests from {from} to {to}");
-        self.disturb((Verb::HoldBack, Fault::DelayRequests), &what, vec![(from, to)], late)
+        let label = (Verb::HoldBack, fault::is_dead("DelayRequests"));
+        self.disturb(label, &what, vec![(from, to)], late)
     }
 
     /// Drops every reply that `from` sends to `to`.
     pub fn lose_replies(&self, from: ServerId, to: ServerId) -> LinkConditions {
         let lost = Conditions { reply_loss: 1.0, ..Conditions::reliable() };
         let what = format!("lose the replies from {from} to {to}");
-        self.disturb((Verb::LoseReplies, Fault::LoseReplies), &what, vec![(from, to)], lost)
+        let label = (Verb::LoseReplies, fault::is_dead("LoseReplies"));
+        self.disturb(label, &what, vec![(from, to)], lost)
     }
 
     /// Drops every request that other servers send to `server`. It can still send messages and
@@ -124,7 +127,7 @@ impl Group {
         let lost = Conditions { request_loss: 1.0, ..Conditions::reliable() };
         let links = servers.iter().flat_map(|from| self.servers().map(move |to| (*from, to)));
         let what = format!("lose all requests from {}", list(servers));
-        self.disturb((Verb::Deafen, Fault::Deafen), &what, links.collect(), lost)
+        self.disturb((Verb::Deafen, fault::is_dead("Deafen")), &what, links.collect(), lost)
     }
 
     /// Drops every message sent on the given `(sender, receiver)` links. Unlike a partition, this
@@ -136,7 +139,8 @@ impl Group {
             reply_loss: 1.0,
             ..Conditions::reliable()
         };
-        self.disturb_as((Verb::Deafen, Fault::Deafen), What::AllMessages("lose"), links, lost)
+        let label = (Verb::Deafen, fault::is_dead("Deafen"));
+        self.disturb_as(label, What::AllMessages("lose"), links, lost)
     }
 
     /// Like [`lose_messages_on`](Self::lose_messages_on), but delays the messages instead of dropping them.
@@ -155,7 +159,7 @@ impl Group {
             ..Conditions::reliable()
         };
         let what = What::AllMessages("delay");
-        self.disturb_as((Verb::HoldBack, Fault::HoldBackReplies), what, links, late)
+        self.disturb_as((Verb::HoldBack, fault::is_dead("HoldBackReplies")), what, links, late)
     }
 
     /// Duplicates every request on these links. `after` is the delay between the original and the copy.
@@ -167,7 +171,7 @@ impl Group {
     ) -> LinkConditions {
         let twice = Conditions { duplicate: 1.0, duplicate_delay: after, ..Conditions::reliable() };
         let what = format!("repeat all requests {}", describe(&links));
-        self.disturb((Verb::HoldBack, Fault::Duplicates), &what, links, twice)
+        self.disturb((Verb::HoldBack, fault::is_dead("Duplicates")), &what, links, twice)
     }
 
     /// Drops every request and reply that other servers send to `server`. Its outgoing messages
@@ -179,22 +183,18 @@ impl Group {
 
     fn deafen_to(&self, server: ServerId, kind: &str, lost: Conditions) -> LinkConditions {
         let links = self.all_but(&[server]).into_iter().map(|other| (other, server)).collect();
-        self.disturb(
-            (Verb::Deafen, Fault::Deafen),
-            &format!("lose all {kind} to {server}"),
-            links,
-            lost,
-        )
+        let label = (Verb::Deafen, fault::is_dead("Deafen"));
+        self.disturb(label, &format!("lose all {kind} to {server}"), links, lost)
     }
 
     fn disturb(
         &self,
-        kind: (Verb, Fault),
+        label: (Verb, bool),
         what: &str,
         links: Vec<(ServerId, ServerId)>,
         conditions: Conditions,
     ) -> LinkConditions {
-        self.disturb_as(kind, What::Text(format!("{what}{}", self.place())), links, conditions)
+        self.disturb_as(label, What::Text(format!("{what}{}", self.place())), links, conditions)
     }
 
     /// Returns the suffix ` in NAME`, which names this group in a fault's description. It is empty for an unnamed
@@ -205,7 +205,7 @@ impl Group {
 
     fn disturb_as(
         &self,
-        (verb, fault): (Verb, Fault),
+        (verb, is_dead): (Verb, bool),
         what: What,
         links: Vec<(ServerId, ServerId)>,
         conditions: Conditions,
@@ -216,7 +216,7 @@ impl Group {
         }
         let disturbed =
             LinkConditions { group: self.clone(), links, what: happens.then_some(what) };
-        disturbed.set(Some(conditions).filter(|_| happens && !fault.is_dead()));
+        disturbed.set(Some(conditions).filter(|_| happens && !is_dead));
         disturbed
     }
 

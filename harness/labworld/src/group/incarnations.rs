@@ -17,7 +17,7 @@ use labrt::time::{self, Duration};
 use super::standing::{Belief, ServerSet};
 use super::{Env, Group, Running, Shared};
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault;
 use crate::topic;
 
 /// The polling interval of a task that is waiting for its turn to crash or start a server.
@@ -134,7 +134,7 @@ impl Group {
             return;
         }
         let _turn = self.shared.incarnations.change(server);
-        if !Fault::Crash.is_dead() {
+        if !fault::is_dead("Crash") {
             self.end(server);
         }
     }

@@ -4,7 +4,7 @@ use labdisk::ServerId;
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault;
 use crate::topic;
 
 /// # Partitions
@@ -44,7 +44,7 @@ impl Group {
     /// [`World::settle`](crate::World::settle).
     pub fn partition(&self, side_of: impl Fn(ServerId) -> usize) {
         let mut sides: Vec<usize> = self.servers().map(side_of).collect();
-        if Fault::Partition.is_dead() {
+        if fault::is_dead("Partition") {
             sides.fill(0);
         }
         let parts = sides.iter().any(|side| *side != sides[0]);
@@ -109,7 +109,7 @@ impl Group {
             servers[server.0].connected = false;
         }
         tracing::info!(target: topic::FAULT, "disconnect {}", self.name_of(server));
-        if Fault::Disconnect.is_dead() {
+        if fault::is_dead("Disconnect") {
             return;
         }
         self.cut(server);

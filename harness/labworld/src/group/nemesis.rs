@@ -21,7 +21,7 @@ use rand::RngExt as _;
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault::{self, Fault};
+use crate::fault;
 use crate::names::server;
 use crate::task;
 use crate::token::{Hold, Token};
@@ -49,7 +49,7 @@ impl Group {
         let active = Token::default();
         let nemesis = Nemesis { _active: active.hold() };
         let victims = self.start_restarter(|group, victim| {
-            if !Fault::CrashAfterReplies.is_dead() {
+            if !fault::is_dead("CrashAfterReplies") {
                 group.restart_as(victim, Verb::Strike);
             }
         });
@@ -73,7 +73,7 @@ impl Group {
             let fate = stream(&format!("test/crash {name} at saves"));
             self.persister(server).on_save(move |disk| {
                 if active.is_held()
-                    && !Fault::CrashAtSaves.is_dead()
+                    && !fault::is_dead("CrashAtSaves")
                     && fate.at(disk.saves()).random_bool(probability)
                     && choices.fault(Verb::Strike, || format!("{name}, at a save"))
                 {
@@ -160,7 +160,7 @@ impl Group {
         let Some(Some(node)) = sim::observe(|| self.node_if_up(server)) else {
             return;
         };
-        if Fault::CrashNow.is_dead() {
+        if fault::is_dead("CrashNow") {
             return;
         }
         node.pause(); // freeze the server until it is killed below
@@ -179,7 +179,7 @@ pub fn crash_here(then: impl FnOnce(bool) + Send + 'static) {
     let node = Node::current();
     let crashed = node.clone();
     event::after(Duration::ZERO, move || then(!crashed.is_alive()));
-    if !Fault::CrashHere.is_dead() {
+    if !fault::is_dead("CrashHere") {
         node.kill();
     }
 }

@@ -5,7 +5,7 @@ use labrt::node::Node;
 
 use super::Group;
 use crate::choices::Verb;
-use crate::fault::Fault;
+use crate::fault;
 use crate::topic;
 
 /// A guard that keeps a server paused. Dropping it resumes the server.
@@ -28,7 +28,7 @@ impl Group {
         let about = || self.name_of(server).to_owned();
         let node =
             self.node_if_up(server).filter(|_| self.world().choices().fault(Verb::Pause, about));
-        if let Some(node) = node.as_ref().filter(|_| !Fault::Pause.is_dead()) {
+        if let Some(node) = node.as_ref().filter(|_| !fault::is_dead("Pause")) {
             tracing::info!(target: topic::FAULT, "{} is paused", self.name_of(server));
             self.shared.monitor.paused(server);
             self.shared.paused.set(server, true);

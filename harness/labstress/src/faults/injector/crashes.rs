@@ -11,7 +11,7 @@ use labrt::{event, sim};
 use labtester::choices::Verb;
 use labtester::cluster::Cluster;
 use labtester::coverage::Situation;
-use labtester::fault::Fault;
+use labtester::fault;
 use labtester::nemesis::{self, server};
 use labtester::topic;
 use raftapi::harness::Disk as _;
@@ -93,7 +93,7 @@ impl FaultInjector {
         self.cluster.persister(server).before_save(move |_| {
             let mut rng = fate.at(saves.fetch_add(1, Ordering::Relaxed));
             if !shared.is_over()
-                && !Fault::SlowDisk.is_dead()
+                && !fault::is_dead("SlowDisk")
                 && rng.random_bool(slow_disk)
                 && choices.fault(Verb::Pause, || format!("a task of {server}, at a save"))
             {
@@ -151,7 +151,7 @@ impl FaultInjector {
                 shared.crash_here(server, Situation::CrashesAtSave);
             } else if is_slow && choices.fault(Verb::Pause, || format!("{server}, at a save")) {
                 let node = Node::current();
-                if !Fault::SlowSaves.is_dead() {
+                if !fault::is_dead("SlowSaves") {
                     shared.coverage.met(Situation::SlowSaves);
                     node.pause();
                 }

@@ -11,7 +11,7 @@ use labrt::{event, sim};
 use labtester::choices::Verb;
 use labtester::cluster::{Cluster, WeakCluster};
 use labtester::coverage::Situation;
-use labtester::fault::{self, Fault};
+use labtester::fault;
 use labtester::report::Failure;
 use labtester::service::Hooks;
 use labtester::text::at;
@@ -45,7 +45,7 @@ pub(super) struct ApplyFaults {
 impl Hooks for ApplyFaults {
     fn on_start(&self, server: ServerId, node: &Node) {
         let rate = self.shared.environment.clocks[server.0];
-        let drifts = (rate - 1.0).abs() > f64::EPSILON && !Fault::Drift.is_dead();
+        let drifts = (rate - 1.0).abs() > f64::EPSILON && !fault::is_dead("Drift");
         if !self.shared.is_over() && drifts && !self.shared.accurate.has(server) {
             node.set_clock_rate(rate);
         }
@@ -121,7 +121,7 @@ impl Hooks for ApplyFaults {
 impl ApplyFaults {
     fn maybe_slow_down(&self) {
         let slow = self.shared.environment.slow_applies && !self.shared.is_over();
-        if slow && !Fault::SlowApplies.is_dead() {
+        if slow && !fault::is_dead("SlowApplies") {
             let since = sim::elapsed();
             time::sleep(SLOW_APPLY);
             let took = sim::elapsed().saturating_sub(since);

@@ -5,7 +5,7 @@ use labrt::rand::Rng;
 use labrt::time::Duration;
 use labtester::choices::Verb;
 use labtester::coverage::Situation;
-use labtester::fault::{self, Fault};
+use labtester::fault;
 use labtester::topic;
 use labworld::group::driver::Split;
 use raftapi::ServerId;
@@ -59,7 +59,7 @@ impl FaultInjector {
                 reply_loss: 1.0,
                 ..self.shared.environment.conditions
             };
-            self.set_links(&links, Some(dead).filter(|_| !Fault::OneWay.is_dead()));
+            self.set_links(&links, Some(dead).filter(|_| !fault::is_dead("OneWay")));
             let since = self.shared.effects.last_event();
             Some(move || {
                 let is_cut = |from, to| links.contains(&(from, to));

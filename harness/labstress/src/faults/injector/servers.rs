@@ -5,7 +5,7 @@ use labrt::rand::Rng;
 use labrt::time::{self, Duration};
 use labtester::choices::Verb;
 use labtester::coverage::Situation;
-use labtester::fault::{self, Fault};
+use labtester::fault;
 use labtester::topic;
 use labworld::token::Hold;
 use raftapi::ServerId;
@@ -18,7 +18,7 @@ impl FaultInjector {
         let rate = self.shared.environment.clocks[server.0];
         if (rate - 1.0).abs() > f64::EPSILON
             && let Some(running) = self.cluster.running(server)
-            && !Fault::Drift.is_dead()
+            && !fault::is_dead("Drift")
         {
             if self.cluster.choices().fault(Verb::Drift, || format!("{server} at {rate:.2}")) {
                 running.node.set_clock_rate(rate);
@@ -74,7 +74,7 @@ impl FaultInjector {
             };
             tracing::info!(target: topic::FAULT, "{victim} is paused");
             self.cluster.recorder().paused(victim);
-            if !Fault::Pause.is_dead() {
+            if !fault::is_dead("Pause") {
                 node.pause();
             }
             let since = self.shared.effects.last_event();
