@@ -92,7 +92,7 @@ pub fn check(history: &History, budget: Budget) -> CheckResult {
 /// Groups the operations by key. Each key's operations are in call order.
 fn partitions(history: &History) -> Orders {
     let mut partitions = Orders::new();
-    for (id, operation) in history.operations() {
+    for (id, operation) in history.with_ids() {
         match partitions.get_mut(&**operation.op.key()) {
             Some(ids) => ids.push(id),
             None => drop(partitions.insert(Arc::clone(operation.op.key()), vec![id])),

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use crate::history::{Completion, History, OpId, Operation};
+use crate::history::{History, OpId, Operation};
 use crate::kv::{KvOp, KvOutput};
 use crate::verdict::Violation;
 
@@ -66,8 +66,8 @@ impl Violation {
 /// `culprit`.
 fn because(other: &Operation, culprit: &Operation) -> String {
     let (called, returned) = (seconds(other.called.time), returned(other));
-    let relation = match &other.outcome {
-        Completion::Returned { at, .. } if at.place < culprit.called.place => {
+    let relation = match other.returned() {
+        Some((at, _)) if at.place < culprit.called.place => {
             format!(
                 "had returned at {returned}, before the call at {}",
                 seconds(culprit.called.time)

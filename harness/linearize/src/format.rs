@@ -262,7 +262,7 @@ fn parse_time(words: &[Word]) -> Result<Duration, String> {
 /// Formats a history as text that [`parse`] reads back unchanged, with nanosecond timestamps.
 pub fn write(history: &History) -> String {
     let mut lines = vec![String::new(); 2 * history.len()];
-    for (_, operation) in history.operations() {
+    for operation in history.operations() {
         let client = word(&operation.client);
         let (name, words) = match &operation.op {
             KvOp::Get(key) => ("get", word(key)),

@@ -1,12 +1,12 @@
 //! Records the operations that clients observed: [`History`], and [`Recorder`] for sharing one between clients.
 
-use std::ops::Index;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::kv::{KvOp, KvOutput};
+use crate::model;
 
 /// Identifies an operation within one history. Operations are numbered in the order of their calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,42 +31,8 @@ impl Moment {
     }
 }
 
-/// A recorded client operation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Operation {
-    /// The name of the client that called the operation.
-    pub client: Arc<str>,
-    /// The operation and its arguments.
-    pub op: KvOp,
-    /// When the operation was called. It cannot take effect before this moment.
-    pub called: Moment,
-    /// Whether the operation returned, and with what result.
-    pub outcome: Completion,
-}
-
-impl Operation {
-    /// Returns when the operation returned and its result, or `None` if it is still pending.
-    pub fn returned(&self) -> Option<(Moment, &KvOutput)> {
-        match &self.outcome {
-            Completion::Returned { at, output } => Some((*at, output)),
-            Completion::Open => None,
-        }
-    }
-}
-
-/// Whether an operation has returned.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Completion {
-    /// The operation returned, so it took effect between its call and `at`.
-    Returned {
-        /// When the operation returned.
-        at: Moment,
-        /// The result that the client received.
-        output: KvOutput,
-    },
-    /// The operation is pending. It may take effect at any time after its call, or never.
-    Open,
-}
+/// A recorded operation on a key/value store.
+pub type Operation = model::Operation<KvOp, KvOutput>;
 
 /// A record of all clients' operations on a key/value store, and the input to
 /// [`check`](crate::check).
@@ -86,58 +52,7 @@ pub enum Completion {
 /// history.returned(read, ms(3), KvOutput::value("a"));
 /// assert!(check(&history, Budget::default()).is_linearizable());
 /// ```
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct History {
-    operations: Vec<Operation>,
-    /// The number of calls and returns recorded so far.
-    events: u64,
-}
-
-impl History {
-    /// Records that `client` calls `op`. The operation is [`Completion::Open`] until it returns.
-    pub fn call(&mut self, client: impl Into<Arc<str>>, time: Duration, op: KvOp) -> OpId {
-        let called = Moment::next(&mut self.events, time);
-        let client = client.into();
-        self.operations.push(Operation { client, op, called, outcome: Completion::Open });
-        OpId(self.operations.len() - 1)
-    }
-
-    /// Records that the operation returns `output`.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the operation has already returned.
-    #[track_caller]
-    pub fn returned(&mut self, id: OpId, time: Duration, output: KvOutput) {
-        let at = Moment::next(&mut self.events, time);
-        let outcome = &mut self.operations[id.0].outcome;
-        assert_eq!(*outcome, Completion::Open, "operation {} returned twice", id.0);
-        *outcome = Completion::Returned { at, output };
-    }
-
-    /// Returns all operations with their ids, in the order of their calls.
-    pub fn operations(&self) -> impl ExactSizeIterator<Item = (OpId, &Operation)> {
-        self.operations.iter().enumerate().map(|(i, operation)| (OpId(i), operation))
-    }
-
-    /// Returns the number of operations.
-    pub fn len(&self) -> usize {
-        self.operations.len()
-    }
-
-    /// Returns `true` if there are no operations.
-    pub fn is_empty(&self) -> bool {
-        self.operations.is_empty()
-    }
-}
-
-impl Index<OpId> for History {
-    type Output = Operation;
-
-    fn index(&self, id: OpId) -> &Operation {
-        &self.operations[id.0]
-    }
-}
+pub type History = model::History<KvOp, KvOutput>;
 
 /// A handle that lets concurrent clients record into one [`History`]. Clones are cheap, and share
 /// the history.

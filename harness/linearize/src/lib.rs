@@ -103,7 +103,7 @@ mod verdict;
 pub use anomaly::{Anomaly, anomaly};
 pub use budget::Budget;
 pub use check::check;
-pub use history::{Completion, History, Moment, OpId, Operation, Recorder};
+pub use history::{History, Moment, OpId, Operation, Recorder};
 pub use kv::{KvOp, KvOutput};
 pub use model_search::check_model;
 pub use text::Text;

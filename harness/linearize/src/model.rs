@@ -118,6 +118,11 @@ pub struct Operation<Op, Output> {
 }
 
 impl<Op, Output> Operation<Op, Output> {
+    /// Returns when the operation returned and its result, or `None` if it is still pending.
+    pub fn returned(&self) -> Option<(Moment, &Output)> {
+        self.returned.as_ref().map(|returned| (returned.at, &returned.output))
+    }
+
     /// Returns the operation's result, or `None` if it has not returned.
     pub fn output(&self) -> Option<&Output> {
         self.returned.as_ref().map(|returned| &returned.output)
@@ -176,6 +181,21 @@ impl<Op, Output> History<Op, Output> {
     /// Returns all operations in the order of their calls. An [`OpId`] is an index into them.
     pub fn operations(&self) -> &[Operation<Op, Output>] {
         &self.operations
+    }
+
+    /// Returns all operations with their ids, in the order of their calls.
+    pub fn with_ids(&self) -> impl Iterator<Item = (OpId, &Operation<Op, Output>)> {
+        (0..).map(OpId).zip(&self.operations)
+    }
+
+    /// Returns the number of operations.
+    pub fn len(&self) -> usize {
+        self.operations.len()
+    }
+
+    /// Returns `true` if there are no operations.
+    pub fn is_empty(&self) -> bool {
+        self.operations.is_empty()
     }
 }
 

@@ -80,7 +80,7 @@ impl VersionedStore {
     pub fn check(history: &History) -> Verdict<Versioned> {
         // Longer histories get a larger budget. To linearize an operation, the search spends one step on each
         // overlapping operation.
-        let steps = Budget::default().steps + 200 * history.operations().len() as u64;
+        let steps = Budget::default().steps + 200 * history.len() as u64;
         check_model(&VersionedStore, history, Budget::of_steps(steps))
     }
 }

@@ -126,7 +126,7 @@ where
                 ))
                 .always(),
             Verdict::Unknown { used_up, .. } => Failure::undecided_history()
-                .observed(format!("the checker ran out of {used_up} on {} operations", history.operations().len()))
+                .observed(format!("the checker ran out of {used_up} on {} operations", history.len()))
                 .hint("whether you can reduce overlapping or unanswered operations, or implement `Model::key` and `Model::is_read_only`")
                 .with_history(history.operations().iter().map(|operation| describe(operation) + "\n").collect()),
         })

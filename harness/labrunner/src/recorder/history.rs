@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use labrecord::words::clip;
-use linearize::{
-    Anomaly, Budget, CheckResult, Completion, History, KvOp, KvOutput, OpId, anomaly, check,
-};
+use linearize::{Anomaly, Budget, CheckResult, History, KvOp, KvOutput, OpId, anomaly, check};
 use timeline::Run;
 use timeline::model::{Mark, Operation, micros};
 
@@ -34,7 +32,7 @@ pub(super) fn add(history: &History, commands: &Commands, run: &mut Run) {
             orders.extend(undecided.others.values().map(Vec::as_slice));
         }
     }
-    let drawn = history.operations().map(|(_, operation)| {
+    let drawn = history.operations().iter().map(|operation| {
         let (to, output) = operation.returned().map(|(at, output)| (at.time, output)).unzip();
         let answer = output.map(ToString::to_string).filter(|answer| !answer.is_empty());
         Operation {
@@ -78,8 +76,8 @@ fn executed(operations: &[Operation]) -> Vec<OpId> {
 
 /// If `culprit` is a get with an incorrect result, marks the write that was lost or duplicated in that result.
 fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTreeMap<OpId, Mark>) {
-    let (KvOp::Get(key), Completion::Returned { output: KvOutput::Value(value), .. }) =
-        (&history[culprit].op, &history[culprit].outcome)
+    let (KvOp::Get(key), Some(KvOutput::Value(value))) =
+        (&history[culprit].op, history[culprit].output())
     else {
         return;
     };
@@ -89,8 +87,9 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
         |op: &KvOp| matches!(op, KvOp::Put(own, value) if own == key && value.as_str().is_empty());
     let before = history
         .operations()
-        .filter(|(_, op)| is_reset(&op.op) && op.called.time <= history[culprit].called.time);
-    let reset = before.map(|(_, op)| op.called.time).max();
+        .iter()
+        .filter(|op| is_reset(&op.op) && op.called.time <= history[culprit].called.time);
+    let reset = before.map(|op| op.called.time).max();
     let executed = executed.iter().filter(|id| Some(history[**id].called.time) >= reset);
     let executed = executed.map(|id| (*id, &history[*id].op));
     // Operations are matched to log entries heuristically, so confirm any anomaly by counting how often the written
@@ -111,8 +110,8 @@ fn compare(history: &History, culprit: OpId, executed: &[OpId], marks: &mut BTre
 /// its value is missing from `answer`.
 fn last_write(history: &History, get: OpId, answer: &str) -> Option<OpId> {
     let get = &history[get];
-    let writes = history.operations().filter_map(|(id, op)| match (&op.op, &op.outcome) {
-        (KvOp::Put(key, value) | KvOp::Append(key, value), Completion::Returned { at, .. })
+    let writes = history.with_ids().filter_map(|(id, op)| match (&op.op, op.returned()) {
+        (KvOp::Put(key, value) | KvOp::Append(key, value), Some((at, _)))
             if key == get.op.key() && at.time <= get.called.time =>
         {
             Some((at.time, id, value.as_str()))

@@ -18,7 +18,7 @@ pub(super) fn find(
     history: &History,
     wanted: &dyn Fn(&Op) -> bool,
 ) -> Option<(String, &'static str)> {
-    let ops: Vec<&Op> = history.operations().map(|(_, op)| op).collect();
+    let ops: Vec<&Op> = history.operations().iter().collect();
     let mut keys = BTreeSet::new();
     keys.extend(ops.iter().map(|op| &**op.op.key()));
     let wrong = keys.into_iter().filter_map(|key| Key::of(key, &ops)?.first_anomaly(wanted));

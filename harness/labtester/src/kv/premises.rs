@@ -96,7 +96,7 @@ impl KvCluster {
         let leaders = || self.checker().ask(|history| history.elections.leaders());
         let leaders = sim::observe(leaders).unwrap_or_else(leaders);
         let history = self.shared.history.history();
-        let operations: Vec<&Operation> = history.operations().map(|(_, op)| op).collect();
+        let operations: Vec<&Operation> = history.operations().iter().collect();
         let outages = self.outages();
 
         let shown = [
@@ -179,7 +179,7 @@ mod tests {
     }
 
     fn all(history: &History) -> Vec<&Operation> {
-        history.operations().map(|(_, op)| op).collect()
+        history.operations().iter().collect()
     }
 
     #[test]

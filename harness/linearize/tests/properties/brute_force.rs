@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use linearize::{Completion, History, KvOp, KvOutput, OpId, Operation};
+use linearize::{History, KvOp, KvOutput, OpId, Operation};
 
 /// The values of all keys.
 pub(crate) type Store = BTreeMap<String, String>;
@@ -19,12 +19,12 @@ pub(crate) fn apply(store: &mut Store, op: &KvOp) -> KvOutput {
     KvOutput::Done
 }
 
-/// An operation that constrains which orders are valid linearizations. Setting its outcome to [`Completion::Open`]
+/// An operation that constrains which orders are valid linearizations. Setting its `returned` to `None`
 /// weakens the constraint, because a pending operation may take effect at any time after its call, or never.
 pub(crate) type Constraint = (OpId, Operation);
 
 pub(crate) fn constraints(history: &History) -> Vec<Constraint> {
-    history.operations().map(|(id, operation)| (id, operation.clone())).collect()
+    history.with_ids().map(|(id, operation)| (id, operation.clone())).collect()
 }
 
 /// Returns the constraints whose operations access `key`.
@@ -38,7 +38,7 @@ pub(crate) fn before(constraints: &[Constraint], place: u64) -> Vec<Constraint> 
     constraints.retain(|(_, operation)| operation.called.place < place);
     for (_, operation) in &mut constraints {
         if operation.returned().is_some_and(|(at, _)| at.place >= place) {
-            operation.outcome = Completion::Open;
+            operation.returned = None;
         }
     }
     constraints

@@ -8,7 +8,7 @@ use std::cell::Cell;
 
 use brute_force::{Constraint, before, constraints, has_order, of_key, verify_order};
 use histories::{histories, of_all_kinds, two_keys, unique};
-use linearize::{Budget, CheckResult, Completion, History, Violation, check, format};
+use linearize::{Budget, CheckResult, History, Violation, check, format};
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestCaseError, TestCaseResult, TestRunner};
 
@@ -119,14 +119,14 @@ fn blame_is_true(
     let mut core = with_culprit;
     for (id, operation) in &mut core {
         if id != culprit && !violation.contradicts.contains(id) {
-            operation.outcome = Completion::Open;
+            operation.returned = None;
         }
     }
     prop_assert!(!has_order(&core));
     for id in &violation.contradicts {
         bump(contradictions);
         let mut less = core.clone();
-        less.iter_mut().find(|(other, _)| other == id).unwrap().1.outcome = Completion::Open;
+        less.iter_mut().find(|(other, _)| other == id).unwrap().1.returned = None;
         prop_assert!(has_order(&less), "{id:?} is not needed");
     }
     Ok(())

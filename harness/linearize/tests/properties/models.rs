@@ -41,24 +41,6 @@ impl Model for Strings {
     }
 }
 
-/// Converts a key/value history to the generic `History` type, keeping the operation IDs and the order of events.
-fn convert(history: &linearize::History) -> History<KvOp, KvOutput> {
-    let mut events = Vec::new();
-    for (id, operation) in history.operations() {
-        events.push((operation.called, id, None));
-        events.extend(operation.returned().map(|(at, output)| (at, id, Some(output))));
-    }
-    events.sort_by_key(|(at, ..)| *at);
-    let mut converted = History::default();
-    for (at, id, output) in events {
-        match output {
-            None => assert_eq!(converted.call("C", at.time, history[id].op.clone()), id),
-            Some(output) => converted.returned(id, at.time, output.clone()),
-        }
-    }
-    converted
-}
-
 #[test]
 fn verdicts_agree_with_brute_force() {
     let [yes, no] = [const { Cell::new(0) }; 2];
@@ -66,7 +48,7 @@ fn verdicts_agree_with_brute_force() {
         let all = constraints(&history);
         for knows_reads in [false, true] {
             let model = Strings { knows_reads };
-            match check_model(&model, &convert(&history), Budget::default()) {
+            match check_model(&model, &history, Budget::default()) {
                 Verdict::Linearizable(orders) => {
                     bump(&yes);
                     for (_, operation) in &all {
@@ -136,7 +118,7 @@ fn long_correct_histories_are_never_refuted() {
     let passed = Cell::new(0);
     for_each(30, histories(200, 0, two_keys()), |history| {
         let model = Strings { knows_reads: true };
-        let verdict = check_model(&model, &convert(&history), Budget::of_steps(20_000));
+        let verdict = check_model(&model, &history, Budget::of_steps(20_000));
         prop_assert!(!matches!(verdict, Verdict::NotLinearizable(_)), "{verdict:?}");
         if verdict.is_linearizable() {
             bump(&passed);

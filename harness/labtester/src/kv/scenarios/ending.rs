@@ -47,7 +47,7 @@ impl KvCluster {
         self.allow_long_logs();
         self.set_patience(PATIENCE);
         let history = self.shared.history.history();
-        let keys: BTreeSet<&str> = history.operations().map(|(_, op)| &**op.op.key()).collect();
+        let keys: BTreeSet<&str> = history.operations().iter().map(|op| &**op.op.key()).collect();
 
         let renewed = self.overwrite_one_key();
         self.restart_all();
