@@ -199,7 +199,7 @@ impl Lab {
         };
         let test = self.test.solution(solution).guarded().estimate(|length, measures| {
             let servers = measures.servers.load(Ordering::Relaxed);
-            effort::of_the_reference(servers, length, &Arc::clone(measures).into())
+            effort::of_the_reference(servers, length, measures)
         });
         let test = if self.is_hunted { test.hunted(target) } else { test };
         test.run_as(name, move |world, seed| {

@@ -11,10 +11,11 @@ use labrt::node::Node;
 use labrt::sim::{self, Config};
 use labrt::time::{self, Duration};
 use labtester::choices::{Choices, Subset};
-use labtester::cluster::{Cluster, ServiceKind, Setup};
+use labtester::cluster::{Boot, Cluster, ServiceKind, Setup};
 use labtester::coverage::{Coverage, Situation};
 use labtester::effort::Echo;
 use labtester::nemesis::Nemesis;
+use labworld::World;
 use parking_lot::Mutex;
 use raftapi::harness::Disk as _;
 use raftapi::{LogIndex, ServerId};
@@ -49,7 +50,8 @@ fn play_keeping(
         };
         let outcome = sim::run(Config::with_seed(seed), move || {
             let choices = Arc::new(Choices::new(kept, false));
-            let cluster = Cluster::start_up(&setup, Arc::default(), choices, Arc::new(()));
+            let world = World::new(Arc::default(), choices, None);
+            let cluster = Cluster::start_in(&world, "", &setup, Boot::of(&setup), Arc::new(()));
             scenario(&cluster);
             cluster.finish();
         });

@@ -1,56 +1,19 @@
 //! Collects all observations of a cluster in one history, and checks each one as it is recorded.
 
-use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use labrt::sim;
 use labrt::sync::{Condvar, Mutex};
 use labrt::time::{Duration, Instant};
-use labworld::{Group, World};
+use labworld::Group;
 use raftapi::{ServerId, Term};
 
 use crate::applied::Applied;
-use crate::coverage::Coverage;
 use crate::elections::Elections;
 use crate::inspect::Observation;
 use crate::majorities::Majorities;
 use crate::report::Failure;
 use crate::views::Views;
-
-/// A run's measurements, extended with Raft-specific coverage. Dereferences to the world's measurements.
-#[derive(Debug, Default)]
-pub struct Measures {
-    pub(crate) of_world: Arc<labworld::Measures>,
-    /// Counts how often each situation of interest occurred in the run. `None` unless the scenario has called
-    /// `set_coverage`.
-    pub coverage: parking_lot::Mutex<Option<Arc<Coverage>>>,
-}
-
-impl Measures {
-    pub(crate) fn of(world: &World) -> Measures {
-        Measures::from(Arc::clone(world.measures()))
-    }
-
-    /// Sets the run's coverage counters, which are reported even if the run fails.
-    pub fn set_coverage(&self, coverage: &Arc<Coverage>) {
-        *self.coverage.lock() = Some(Arc::clone(coverage));
-        self.include(coverage.clone());
-    }
-}
-
-impl From<Arc<labworld::Measures>> for Measures {
-    fn from(of_world: Arc<labworld::Measures>) -> Measures {
-        Measures { of_world, coverage: parking_lot::Mutex::default() }
-    }
-}
-
-impl Deref for Measures {
-    type Target = labworld::Measures;
-
-    fn deref(&self) -> &labworld::Measures {
-        &self.of_world
-    }
-}
 
 /// Records what the tester observes of a cluster, and checks each observation against Raft's safety rules.
 ///

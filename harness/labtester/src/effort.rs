@@ -16,7 +16,7 @@ use labrt::sim::{self, Config};
 use labrt::time::Duration;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::Measures;
+use labworld::Measures;
 
 /// The number of echo RPCs in one measurement.
 const ECHOES: u32 = 500;

@@ -2,7 +2,7 @@
 //!
 //! A server can be observed whenever it sends or receives a request or a reply. To keep runs fast, the tester checks
 //! views at only a sample of these events. If a violation is visible only through `view`, the run gets a
-//! [warning](crate::notes) instead of failing. A failed run is recorded in full, so its timeline may reveal an earlier
+//! warning instead of failing. A failed run is recorded in full, so its timeline may reveal an earlier
 //! violation that the sampling missed.
 
 use std::sync::atomic::Ordering;

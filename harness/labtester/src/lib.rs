@@ -38,7 +38,7 @@
 //!   replicates its state through Raft.
 //! - [`Checker`] keeps the history of the run. The rules in [`Elections`] are checked after each message, and those in
 //!   [`Applied`] whenever a Lab 3 server applies an entry. [`Views`] checks implementations that provide `view`, and
-//!   reports violations as [`notes`] rather than failures.
+//!   reports violations as warnings rather than failures.
 //! - [`Purpose`] classifies RPC methods, whatever the student has named them.
 //! - [`Failure`] describes a failed check.
 //! - [`premises`] defines the coverage conditions: events that must occur for a pass to count.
@@ -89,8 +89,6 @@ mod log_matching;
 mod majorities;
 #[doc(hidden)]
 pub mod marks;
-#[doc(hidden)]
-pub mod notes;
 pub mod premises;
 pub mod purpose;
 mod recorder;

@@ -41,7 +41,7 @@ impl Clients {
     pub fn expect_linearizable(self) {
         poll(AGREEMENT, HEARTBEAT / 6, || self.are_served.load(Ordering::Relaxed));
         self.phase.end();
-        check_linearizable(&self.history.history(), Budget::default(), || false);
+        check_linearizable(&self.history.history(), Budget::default());
     }
 }
 

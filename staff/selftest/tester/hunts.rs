@@ -10,11 +10,12 @@ use labrunner::search::Limits;
 use labstress::search::hunt;
 use labsystem::{SYSTEM, lab};
 use labtester::choices::{Choices, Subset};
-use labtester::cluster::{ServiceKind, Setup};
+use labtester::cluster::{Boot, ServiceKind, Setup};
 use labtester::forced::{Choice, Forced, Point};
 use labtester::kv::KvCluster;
 use labtester::system::System;
 use labtester::{Cluster, Failure};
+use labworld::World;
 use raftapi::Persister;
 use raftapi::harness::Disk as _;
 
@@ -104,7 +105,8 @@ fn run_scenario(system: System, forced: Forced, scenario: fn(&Cluster)) -> Outco
     let service = ServiceKind::Tester { snapshots: false };
     let setup = Setup { system, servers: 3, conditions: Conditions::reliable(), service };
     sim::run(Config::with_seed(1), move || {
-        scenario(&Cluster::start_up(&setup, Arc::default(), choices.clone(), Arc::new(())));
+        let world = World::new(Arc::default(), choices.clone(), None);
+        scenario(&Cluster::start_in(&world, "", &setup, Boot::of(&setup), Arc::new(())));
         choices.happened().points
     })
 }
@@ -173,7 +175,9 @@ fn a_stalled_service_is_not_blamed_for_its_long_log() {
     let service = ServiceKind::Kv { max_raft_state: Some(LIMIT) };
     let setup = Setup { system: SYSTEM, servers: 3, conditions: Conditions::reliable(), service };
     let outcome = sim::run(Config::with_seed(1), move || {
-        let kv = KvCluster::of(&Cluster::start_up(&setup, Arc::default(), choices, Arc::new(())));
+        let world = World::new(Arc::default(), choices, None);
+        let kv =
+            KvCluster::of(&Cluster::start_in(&world, "", &setup, Boot::of(&setup), Arc::new(())));
         for server in kv.servers() {
             kv.persister(server)
                 .on_save(|disk| _ = LARGEST.fetch_max(disk.raft_state_size(), Ordering::Relaxed));

@@ -21,7 +21,7 @@ use labrt::time::Duration;
 pub use labworld::UNRELIABLE;
 pub use labworld::group::{LinkConditions, Pause};
 use labworld::group::{Nemesis, ServerSet};
-use labworld::{Group, Requirement, World};
+use labworld::{Group, Measures, Requirement, World};
 use raftapi::{ServerId, Term};
 
 pub use self::commands::PROMPT;
@@ -31,7 +31,7 @@ pub use self::incarnations::{Boot, BootRaft, BootService, Incarnation};
 use self::members::Members;
 use crate::answers::Replies;
 use crate::attempts::Attempts;
-use crate::checker::{Checker, Measures};
+use crate::checker::Checker;
 use crate::choices::{Choices, Verb};
 use crate::commits::Commits;
 use crate::coverage::Coverage;
@@ -111,8 +111,8 @@ struct Shared {
     commits: Arc<Commits>,
     purposes: parking_lot::Mutex<Purposes>,
     replies: Replies,
-    measures: Arc<Measures>,
-    choices: Arc<Choices>,
+    /// The scenario's own coverage counters, if it has any.
+    coverage: parking_lot::Mutex<Option<Arc<Coverage>>>,
     /// Every request between servers so far, in order.
     requests: Arc<parking_lot::Mutex<Vec<Request>>>,
     /// One lock per server, held while the tester queries that server. Each lock guards its server's last `get_state`
@@ -143,18 +143,6 @@ impl Deref for Cluster {
 }
 
 impl Cluster {
-    /// Creates a new world, and starts and connects all servers in it.
-    pub fn start_up(
-        setup: &Setup,
-        measures: Arc<Measures>,
-        choices: Arc<Choices>,
-        recorder: Arc<dyn Recorder>,
-    ) -> Cluster {
-        let world = World::new(Arc::clone(&measures.of_world), choices, None);
-        world.singleton(|| measures);
-        Cluster::start_in(&world, "", setup, Boot::of(setup), recorder)
-    }
-
     /// Starts and connects a named cluster in an existing world; see [`World::start_group`]. If the setup specifies
     /// unreliable network conditions, they apply to the whole world.
     pub fn start_in(
@@ -179,8 +167,7 @@ impl Cluster {
                 commits: Arc::default(),
                 purposes: parking_lot::Mutex::default(),
                 replies: Replies::default(),
-                measures: world.singleton(|| Arc::new(Measures::of(world))),
-                choices: Arc::clone(world.choices()),
+                coverage: parking_lot::Mutex::default(),
                 requests: Arc::default(),
                 looking: (0..setup.servers).map(|_| Mutex::new((Term(0), false))).collect(),
                 stalls: Arc::new(Stalls::default()),
@@ -339,12 +326,19 @@ impl Cluster {
 
     /// Returns the [`Choices`] that decide which faults and commands occur.
     pub fn choices(&self) -> &Arc<Choices> {
-        &self.shared.choices
+        self.world().choices()
     }
 
     /// Returns the run's measurements.
     pub fn measures(&self) -> &Arc<Measures> {
-        &self.shared.measures
+        self.world().measures()
+    }
+
+    /// Sets the cluster's coverage counters, which are reported even if the run fails.
+    #[doc(hidden)]
+    pub fn set_coverage(&self, coverage: &Arc<Coverage>) {
+        *self.shared.coverage.lock() = Some(Arc::clone(coverage));
+        self.measures().include(coverage.clone());
     }
 
     /// Returns the run's recorder.
@@ -377,12 +371,12 @@ impl Cluster {
         self.witness_history();
         if let ServiceKind::Tester { .. } = self.shared.setup.service {
             let highest = self.checker().ask(|history| history.applied.highest());
-            self.shared.measures.commands.store(highest.0, Ordering::Relaxed);
+            self.measures().commands.store(highest.0, Ordering::Relaxed);
         }
         // Compute the coverage inside `sim::observe` if possible, so that doing so does not affect scheduling.
         let count = || Arc::new(Coverage::at_the_end_of(self));
         let counted = sim::observe(count).unwrap_or_else(count);
-        let own = self.shared.measures.coverage.lock().clone();
+        let own = self.shared.coverage.lock().clone();
         self.measures().include(own.unwrap_or(counted));
     }
 

@@ -7,8 +7,8 @@ use super::pieces;
 use crate::report::Failure;
 use crate::text::at;
 
-/// Fails the run unless this history is linearizable. The last argument is unused.
-pub fn check_linearizable(history: &History, budget: Budget, _: impl FnOnce() -> bool) {
+/// Fails the run unless this history is linearizable.
+pub fn check_linearizable(history: &History, budget: Budget) {
     let failure = match check(history, budget) {
         CheckResult::Linearizable(_) => return,
         CheckResult::NotLinearizable(violation) => {

@@ -120,7 +120,7 @@ impl KvCluster {
     /// Like [`expect_linearizable`](Self::expect_linearizable), but limits the number of steps that the check may take.
     /// The test fails if the check exceeds this budget.
     pub fn expect_linearizable_within(&self, budget: Budget) {
-        check_linearizable(&self.shared.history.history(), budget, || false);
+        check_linearizable(&self.shared.history.history(), budget);
     }
 
     /// Checks that `value` contains each of the appended strings in `pieces` exactly once, and in the given order. This

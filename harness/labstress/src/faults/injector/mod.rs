@@ -151,7 +151,7 @@ impl FaultInjector {
             ServiceKind::Tester { .. } => Coverage::of_all_but(&NOT_OVER_RAFT),
             ServiceKind::Kv { .. } => Coverage::of_all_but(&NOT_OVER_THE_SERVICE),
         });
-        cluster.measures().set_coverage(&coverage);
+        cluster.set_coverage(&coverage);
         let (orders, next_order) = channel::unbounded();
         let shared = Arc::new(Shared {
             gates: parking_lot::Mutex::new(cluster.servers().map(|_| Gate::default()).collect()),

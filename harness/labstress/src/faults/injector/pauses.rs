@@ -7,9 +7,9 @@ use std::sync::Arc;
 use labrt::sim::PausePoint;
 use labrt::time::Duration;
 use labrunner::StoppedTask;
-use labtester::checker::Measures;
 use labtester::choices::{Choices, Verb};
 use labtester::{Cluster, fault, topic};
+use labworld::Measures;
 use raftapi::ServerId;
 
 /// The longest pause, as stated in the book.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use labrecord::Seed;
 use labrpc::Conditions;
 use labrt::sim::{self, Config};
-use labtester::checker::Measures;
 use labtester::choices::{Choices, Subset};
-use labtester::cluster::{Cluster, ServiceKind, Setup};
+use labtester::cluster::{Boot, Cluster, ServiceKind, Setup};
+use labworld::{Measures, World};
 
 use super::case::SIZES;
 use super::*;
@@ -87,7 +87,8 @@ fn run(seed: Seed, part: Part) -> Arc<Measures> {
     let of_run = Arc::clone(&measures);
     let outcome = sim::run(Config::with_seed(seed.0), move || {
         let choices = Arc::new(Choices::new(Subset::EVERYTHING, false));
-        let cluster = Cluster::start_up(&setup, of_run, choices, Arc::new(()));
+        let world = World::new(of_run, choices, None);
+        let cluster = Cluster::start_in(&world, "", &setup, Boot::of(&setup), Arc::new(()));
         crate::generated::raft(&cluster, part);
     });
     outcome.result.unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
